@@ -2,6 +2,7 @@
 // A node among others: applications that name each other are one queue service.
 
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
@@ -38,7 +39,8 @@ struct ClusterOptions {
   /// a peer. `tcp://` needs it; elsewhere it is asked for besides what the connection proves, when it is
   /// given.
   std::string key_file = {};
-  /// Of `tls://`: each peer has a certificate for the host of its `address`, by one authority.
+  /// Of `tls://`: each peer has a certificate for the host of its `address` and for its id (`peer_id_of`), by
+  /// the one authority in `authority_file`.
   TlsOptions tls = {};
   /// Of `shm://`: who may connect besides the user that runs this process.
   ShmOptions shm = {};
@@ -61,6 +63,13 @@ struct ClusterOptions {
   /// Named where these options are made, so that who has none needs no transport.
   decltype(&all_transports) make_transports = &all_transports;
 };
+
+/// The id of the peer that `directory` is, or is going to be: where there is no data yet, the directory is
+/// made and an id is drawn for it. Over `tls://` a peer's certificate has the alternative name
+/// `URI:urn:peerq:peer:<id>`, so this comes first. The id lasts as long as the directory (S51).
+/// **Errors** data_dir_unsupported, storage_full, corrupt. **Durable** on return. **Thread** blocks on the
+/// disk; a node may have the directory open.
+PEERQ_API Result<std::uint64_t> peer_id_of(const std::string& directory);
 
 struct RecoveryOptions {
   /// Where others reach this peer from now on; empty: where they did.

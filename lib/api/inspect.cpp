@@ -6,7 +6,10 @@
 #include "api/node_state.hpp"
 #include "api/progress.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/cluster.hpp"
+#include "security/system_entropy.hpp"
 #include "storage/backup_directory.hpp"
+#include "storage/founder.hpp"
 #include "storage/inspected_store.hpp"
 
 namespace peerq {
@@ -61,6 +64,19 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
   for (const auto& damage : found->damages.first())
     out.damages.push_back({damage.file, damage.offset, damage.what});
   return out;
+}
+
+Result<std::uint64_t> peer_id_of(const std::string& directory) {
+  if (!storage::is_data_directory(directory)) {
+    const auto drawn = storage::founder_id(directory, *security::make_system_entropy());
+    if (!drawn) return drawn.error();
+    return drawn->value;
+  }
+  const auto found = inspect(directory);
+  if (!found) return found.error();
+  if (found->peer_id == 0)
+    return Error(errc::corrupt, directory + ": its id cannot be read; replace this peer");
+  return found->peer_id;
 }
 
 }  // namespace peerq

@@ -38,6 +38,10 @@ class LocalTransport final : public port::Transport {
     return remote::transport_for(transports_, to)->dial(to, options, std::move(handler));
   }
 
+  Result<port::PeerIdentity> own_identity(const std::string& address) override {
+    return remote::transport_for(transports_, address)->own_identity(address);
+  }
+
  private:
   std::vector<std::shared_ptr<port::Transport>> transports_;
   std::map<std::string, std::string> local_addresses_;

@@ -1,5 +1,6 @@
 #include "api/peer.hpp"
 
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include "calendar/system_calendar.hpp"
 #include "remote/guest_executor.hpp"
 #include "remote/joining.hpp"
+#include "remote/peer_certificate.hpp"
 #include "remote/transport_for.hpp"
 #include "replication/configuration.hpp"
 #include "security/body_digest.hpp"
@@ -116,10 +118,29 @@ Error PeerOpening::check() const {
       return invalid("no transport for the address " + address);
     const bool is_open = address.starts_with("tcp://") && options_.key_file.empty() && !options_.insecure;
     if (is_open) return {errc::config_insecure, "cluster: tcp:// needs a key_file; or use tls://"};
+    if (address.starts_with("tls://") && options_.transports.empty() && options_.tls.authority_file.empty())
+      return invalid("tls:// needs tls.authority_file (--client-ca-file): who signs the peers' certificates");
   }
   if (options_.election_timeout < election_timeout_min || options_.election_timeout > election_timeout_max)
     return invalid("election_timeout is " + std::to_string(options_.election_timeout.count()) +
                    " ms, must be 250 ms to 1 min");
+  return {};
+}
+
+/// The others would turn this peer away without saying why.
+Result<void> PeerOpening::check_certificate(PeerId self) const {
+  std::vector<std::string> addresses = options_.peers;
+  addresses.push_back(options_.address);
+  for (const std::string& address : addresses) {
+    const auto shown = remote::transport_for(transports_, address)->own_identity(address);
+    if (!shown) return shown.error();
+    Error error = remote::check_certified_id(*shown, self);
+    if (error.code == errc::ok) error = remote::check_certified_host(*shown, options_.address);
+    if (error.code == errc::ok) continue;
+    return invalid(fmt::format(
+        "this directory is peer {}, but {}; it needs one for the host of its address, with the alternative name URI:{}",
+        self.value, error.detail, remote::uri_of(self)));
+  }
   return {};
 }
 
@@ -149,6 +170,12 @@ remote::PeerRules PeerOpening::rules(ClusterId cluster, PeerId self) const {
           .insecure = options_.insecure};
 }
 
+remote::PeerRules PeerOpening::guest_rules(ClusterId cluster, PeerId place) const {
+  remote::PeerRules out = rules(cluster, place);
+  out.ids_are_places = true;
+  return out;
+}
+
 std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding answer) const {
   const auto addresses = sorted(options_.peers);
   std::vector<port::Server> places;
@@ -160,7 +187,7 @@ std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding ans
   auto known = std::make_shared<remote::KnownPeers>();
   known->agree(places);
   auto authenticator =
-      std::make_shared<remote::PeerAuthenticator>(rules(founding_id(addresses), own), std::move(known));
+      std::make_shared<remote::PeerAuthenticator>(guest_rules(founding_id(addresses), own), std::move(known));
   return std::make_shared<remote::Founders>(std::move(authenticator), std::move(answer));
 }
 
@@ -213,7 +240,7 @@ Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) c
   auto known = std::make_shared<remote::KnownPeers>();
   known->agree(remote::places_of(options_.peers));
   auto authenticator = std::make_shared<remote::PeerAuthenticator>(
-      rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
+      guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
   parts.observer->log(
       LogLevel::info,
       "waiting for the cluster to let this peer in; it has to be added there: " + options_.address);
@@ -227,6 +254,7 @@ Result<void> PeerOpening::found(const OpenParts& parts, port::StoreOptions& stor
   if (storage::is_data_directory(store.directory)) return {};
   const auto id = storage::founder_id(store.directory, *parts.entropy);
   if (!id) return id.error();
+  if (auto certified = check_certificate(*id); !certified) return certified;
   auto founding = joins() ? knock(parts, *id) : find_others(parts, *id);
   if (!founding) return std::move(founding).error();
   store.identity = founding->identity;
@@ -242,6 +270,7 @@ Result<void> PeerOpening::found(const OpenParts& parts, port::StoreOptions& stor
 }
 
 Result<void> PeerOpening::prepare(port::Store& store) const {
+  if (auto certified = check_certificate(store.identity().peer); !certified) return certified;
   const auto members = members_of(store.log());
   if (!members) return members.error();
   if (!members->are_new() && !members->are_one()) return {};
@@ -282,10 +311,10 @@ Result<void> PeerOpening::join(OpenParts& parts) {
   }
   if (!joins()) joined.founders = founders(std::move(answer));
   auto newcomers = std::make_shared<remote::KnownPeers>();
-  joined.joining = std::make_shared<remote::Joining>(
-      remote::Joining{.authenticator = std::make_shared<remote::PeerAuthenticator>(
-                          rules(remote::joining_cluster(), remote::place_of(options_.address)), newcomers),
-                      .identity = joined.identity});
+  joined.joining = std::make_shared<remote::Joining>(remote::Joining{
+      .authenticator = std::make_shared<remote::PeerAuthenticator>(
+          guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), newcomers),
+      .identity = joined.identity});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       rules(joined.identity.cluster, joined.identity.peer), joined.known);
   joined.links_timer = std::make_shared<remote::GuestExecutor>(parts.executor);

@@ -40,7 +40,8 @@ class PeerOpening {
 
   /// If there is no directory, waits for the other founders, or to be let in by a cluster that is there; and
   /// sets with what it is to begin.
-  /// **Errors** timeout, peer_rejected; in_use, config_insecure: as port::Transport::listen.
+  /// **Errors** timeout, peer_rejected; invalid_argument: the certificate is another peer's; in_use,
+  /// config_insecure: as port::Transport::listen.
   Result<void> found(const OpenParts& parts, port::StoreOptions& store);
   /// The store is open: what was a node alone becomes the first peer of a cluster, a new peer's log begins
   /// with what it hears. **Errors** invalid_argument; corrupt: and nobody else has what is damaged.
@@ -54,6 +55,7 @@ class PeerOpening {
   explicit PeerOpening(const ClusterOptions& options) : options_(options) {}
 
   Error check() const;
+  Result<void> check_certificate(PeerId self) const;
   /// A cluster that is there.
   bool joins() const;
   Result<port::Founding> knock(const OpenParts& parts, PeerId self) const;
@@ -62,6 +64,7 @@ class PeerOpening {
   Result<port::Founding> find_others(const OpenParts& parts, PeerId self) const;
   std::shared_ptr<const remote::Founders> founders(port::Founding answer) const;
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
+  remote::PeerRules guest_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;
   std::shared_ptr<node::Service> stand_before(const std::shared_ptr<node::Core>& core);
 

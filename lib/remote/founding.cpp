@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "remote/joining.hpp"
+#include "remote/peer_certificate.hpp"
 #include "remote/transport_for.hpp"
 
 namespace peerq::remote {
@@ -93,6 +94,8 @@ class FounderQuestion final : public port::ConnectionHandler {
   }
   Error take(port::Founding& founding) {
     if (!is_welcome_) return {errc::frame_invalid, "an answer before the welcome"};
+    if (Error error = check_certified_id(connection()->peer(), founding.peer); error.code != errc::ok)
+      return error;
     answer(std::move(founding));
     connection()->close();
     return {};

@@ -1,8 +1,9 @@
 #include "remote/peer_authenticator.hpp"
 
-#include <algorithm>
 #include <string>
 #include <utility>
+
+#include "remote/peer_certificate.hpp"
 
 namespace peerq::remote {
 
@@ -11,28 +12,6 @@ namespace {
 Error rejected(std::string why) { return {errc::peer_rejected, std::move(why)}; }
 
 std::string named(PeerId peer) { return "peer " + std::to_string(peer.value); }
-
-/// `host` of `scheme://host:port`; IPv6 without its brackets.
-std::string_view host_of(std::string_view address) {
-  const std::size_t scheme = address.find("://");
-  if (scheme != std::string_view::npos) address.remove_prefix(scheme + 3);
-  address = address.substr(0, address.rfind(':'));
-  if (address.starts_with('[') && address.ends_with(']')) address = address.substr(1, address.size() - 2);
-  return address;
-}
-
-bool same_host(std::string_view a, std::string_view b) {
-  const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [&](char x, char y) { return small(x) == small(y); });
-}
-
-/// A name with a wildcard names nobody.
-bool names_host(const port::PeerIdentity& other, std::string_view host) {
-  const auto is_it = [&](const std::string& name) { return !name.empty() && same_host(name, host); };
-  const auto& hosts = other.certificate_hosts;
-  return is_it(other.certificate_name) || std::any_of(hosts.begin(), hosts.end(), is_it);
-}
 
 class AsPeer final : public Identification {
  public:
@@ -59,7 +38,7 @@ Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const p
   if (greeting.cluster != rules_.cluster) return rejected("another cluster answers there");
   if (wanted == PeerId() ? !known_->has(greeting.peer) : greeting.peer != wanted)
     return rejected(named(greeting.peer) + " answers there");
-  if (Error error = check_way(other); error.code != errc::ok) return error;
+  if (Error error = check_way(other, greeting.peer); error.code != errc::ok) return error;
   port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
   if (needs_key(other)) login.proof = sign(facts(handshake, other, rules_.self), port::PeerSide::dialling);
   return login;
@@ -76,14 +55,9 @@ Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const por
   const auto peer = known_->find(login.peer);
   if (!peer || login.peer == rules_.self)
     return rejected("it says to be " + named(login.peer) + ", who is no other member");
-  if (Error error = check_way(other); error.code != errc::ok) return error;
-  // Over an encrypted way between machines the certificate tells the peers apart.
-  const bool has_kernels_word = other.same_process || other.uid;
-  if (other.is_private && !has_kernels_word && !names_host(other, host_of(peer->address))) {
-    return rejected("it says to be " + named(login.peer) + " at " + peer->address +
-                    ", and its certificate is " +
-                    (other.certificate_name.empty() ? "missing" : "for " + other.certificate_name));
-  }
+  if (Error error = check_way(other, login.peer); error.code != errc::ok) return error;
+  // Who dials has its transport check the host.
+  if (Error error = check_certified_host(other, peer->address); error.code != errc::ok) return error;
   if (needs_key(other)) {
     Error error = check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof);
     if (error.code != errc::ok) return error;
@@ -112,12 +86,14 @@ port::PeerFacts PeerAuthenticator::facts(const Handshake& handshake, const port:
 }
 
 /// What the transport must know of the other side, whatever that can sign.
-Error PeerAuthenticator::check_way(const port::PeerIdentity& other) const {
+Error PeerAuthenticator::check_way(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
   if (other.uid) {
     return *other.uid == rules_.uid ? Error() : rejected("it runs as user " + std::to_string(*other.uid));
   }
-  if (other.is_private || rules_.key != nullptr || rules_.insecure) return {};
+  if (other.is_private)
+    return check_certified_id(other, rules_.ids_are_places ? std::nullopt : std::optional(claimed));
+  if (rules_.key != nullptr || rules_.insecure) return {};
   return rejected("peers need the cluster's key where others can read and write; or tls://, or insecure");
 }
 

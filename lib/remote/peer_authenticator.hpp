@@ -22,6 +22,9 @@ struct PeerRules {
   std::shared_ptr<const port::Credentials> credentials = nullptr;
   /// Said in so many words: over `tcp://` who says to be a peer is one.
   bool insecure = false;
+  /// Among founders and with newcomers: ids stand for addresses. The real ones are told after the login, and
+  /// compared with the certificates then.
+  bool ids_are_places = false;
 };
 
 /// Both sides of a login. What is wrong is told as `peer_rejected`, with a detail for this side's log.
@@ -48,7 +51,7 @@ class PeerAuthenticator {
 
  private:
   port::PeerFacts facts(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
-  Error check_way(const port::PeerIdentity& other) const;
+  Error check_way(const port::PeerIdentity& other, PeerId claimed) const;
   bool needs_key(const port::PeerIdentity& other) const noexcept;
   std::string sign(const port::PeerFacts& facts, port::PeerSide side) const;
   Error check_signature(const port::PeerFacts& facts, port::PeerSide side, const std::string& proof) const;

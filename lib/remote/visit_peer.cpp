@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "remote/peer_certificate.hpp"
 #include "remote/visit.hpp"
 
 namespace peerq::remote {
@@ -67,6 +68,8 @@ void Server::Visit::take(port::PeerWords& said) {
 
 void Server::Visit::take(const port::Founding& asked) {
   if (!is_guest()) return refuse(Error(errc::frame_invalid, "not asked by a founder"));
+  if (const Error error = check_certified_id(connection_->peer(), asked.peer); error.code != errc::ok)
+    return refuse(error);
   if (parts().joining != nullptr && guests_ == parts().joining->authenticator.get()) return admit(asked.peer);
   send(parts().founders->answer());
 }

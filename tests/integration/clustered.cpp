@@ -22,16 +22,15 @@ std::string_view way_between() {
 
 }  // namespace
 
-Clustered::Clustered(std::size_t peers, std::size_t founders)
-    : founders_(founders == 0 ? peers : founders), nodes_(peers) {
-  if (way_between() == "inproc") inside_ = {make_inproc_transport()};
+Clustered::Clustered(std::size_t peers, std::size_t founders, std::string_view way)
+    : way_(way.empty() ? way_between() : way), founders_(founders == 0 ? peers : founders), nodes_(peers) {
+  if (way_ == "inproc") inside_ = {make_inproc_transport()};
   for (std::size_t i = 0; i < peers; ++i) {
     const std::string name = "peer" + std::to_string(i);
-    if (way_between() == "inproc") addresses_.push_back("inproc://" + name);
-    if (way_between() == "shm") addresses_.push_back("shm://" + directory_.inside(name));
-    if (way_between() == "tcp") addresses_.push_back("tcp://127.0.0.1:" + free_port());
-    if (way_between() == "tls") addresses_.push_back("tls://localhost:" + free_port());
-    certificates_.push_back(authority_.issue(name));
+    if (way_ == "inproc") addresses_.push_back("inproc://" + name);
+    if (way_ == "shm") addresses_.push_back("shm://" + directory_.inside(name));
+    if (way_ == "tcp") addresses_.push_back("tcp://127.0.0.1:" + free_port());
+    if (way_ == "tls") addresses_.push_back("tls://localhost:" + free_port());
   }
   key_file_ = directory_.inside("cluster.key");
   REQUIRE(create_login_key(key_file_));
@@ -39,14 +38,23 @@ Clustered::Clustered(std::size_t peers, std::size_t founders)
   user_key_ = create_login_key(user_key_file_).value();
 }
 
+/// As an operator gets it: for the id that the directory has now.
+CertificateFiles Clustered::certificate_of(std::size_t peer) const {
+  const std::uint64_t id = peer_id_of(directory_of(peer)).value();
+  const std::lock_guard lock(mutex_);
+  const auto [found, is_new] = certificates_.try_emplace(id);
+  if (is_new) found->second = authority_.issue("peer" + std::to_string(id), of_peer(id));
+  return found->second;
+}
+
 NodeOptions Clustered::options(std::size_t peer) const {
   ClusterOptions cluster;
   cluster.address = addresses_[peer];
   cluster.peers.assign(addresses_.begin(), addresses_.begin() + static_cast<std::ptrdiff_t>(founders_));
   cluster.transports = inside_;
-  if (way_between() == "tcp") cluster.key_file = key_file_;
-  if (way_between() == "tls") {
-    const CertificateFiles& files = certificates_[peer];
+  if (way_ == "tcp") cluster.key_file = key_file_;
+  if (way_ == "tls") {
+    const CertificateFiles files = certificate_of(peer);
     cluster.tls = {
         .certificate_file = files.certificate, .key_file = files.key, .authority_file = authority_.file()};
   }

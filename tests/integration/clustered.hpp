@@ -5,9 +5,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "peerq/client.hpp"
@@ -20,7 +23,8 @@ namespace peerq::test {
 class Clustered {
  public:
   /// `founders`: how many of them begin the cluster; 0 = all. The others join it once they were added.
-  explicit Clustered(std::size_t peers = 3, std::size_t founders = 0);
+  /// `way`: for a test of one way alone.
+  explicit Clustered(std::size_t peers = 3, std::size_t founders = 0, std::string_view way = {});
 
   /// Of a peer; may be changed before it is opened.
   NodeOptions options(std::size_t peer) const;
@@ -51,15 +55,20 @@ class Clustered {
   const std::string& address(std::size_t peer) const { return addresses_[peer]; }
   std::string directory_of(std::size_t peer) const { return directory_.inside(std::to_string(peer)); }
   const TemporaryDirectory& directory() const noexcept { return directory_; }
+  const Authority& authority() const noexcept { return authority_; }
 
  private:
+  CertificateFiles certificate_of(std::size_t peer) const;
+
+  const std::string way_;
   TemporaryDirectory directory_;
   Authority authority_{directory_.path(), "authority"};
   /// What `inproc` shares.
   std::vector<std::shared_ptr<port::Transport>> inside_;
   std::vector<std::string> addresses_;
   std::size_t founders_;
-  std::vector<CertificateFiles> certificates_;
+  mutable std::mutex mutex_;
+  mutable std::map<std::uint64_t, CertificateFiles> certificates_;
   std::string key_file_;
   std::string user_key_file_;
   std::string user_key_;

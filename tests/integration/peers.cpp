@@ -6,6 +6,7 @@
 #include <memory>
 #include <mutex>
 #include <numeric>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -46,10 +47,10 @@ class Peers {
     if (way_ == "tcp") key_ = security::generate_login_key();
   }
 
-  /// Of `tls`, a peer's certificate is for its host.
+  /// Of `tls`, a peer's certificate is for its host, and its id.
   static std::string host(std::uint64_t id) { return "peer" + std::to_string(id) + ".test"; }
 
-  TestPeerOptions options(std::uint64_t id, const std::string& certificate_of = "") {
+  TestPeerOptions options(std::uint64_t id, const std::optional<CertificateWishes>& shows = {}) {
     TestPeerOptions out{.id = PeerId(id), .key = key_};
     if (way_ == "inproc") out.address = "inproc://" + host(id);
     if (way_ == "shm") out.address = "shm://" + directory_.inside(host(id));
@@ -57,8 +58,7 @@ class Peers {
     TcpOptions tcp;
     tcp.look_up = [](const std::string&) { return std::vector<std::string>{"127.0.0.1"}; };
     if (way_ == "tls") {
-      const std::string name = certificate_of.empty() ? host(id) : certificate_of;
-      const auto files = authority_.issue(name + std::to_string(id), {name, "DNS:" + name});
+      const auto files = authority_.issue(host(id), shows.value_or(of_peer(id, host(id))));
       tcp.tls = {files.certificate, files.key, authority_.file()};
     }
     if (inside_ != nullptr) {
@@ -190,13 +190,16 @@ TEST_CASE("peers: a certificate or a key of somebody else is no peer's") {
   SECTION("tls") {
     Peers peers("tls");
     const auto one = peers.open(peers.options(1));
-    // What peer 2 shows is a client's, or another peer's.
-    const std::string name = GENERATE("ann", "peer3.test");
-    const auto two = peers.open(peers.options(2, name));
+    // What peer 2 shows is that of a client or another peer of its host, or is for another host.
+    const auto refused = GENERATE(table<CertificateWishes, std::string>(
+        {{CertificateWishes{"peer2.test", "DNS:peer2.test"}, "no certificate that names a peer"},
+         {of_peer(3, "peer2.test"), "names urn:peerq:peer:3, not peer 2"},
+         {of_peer(2, "peer3.test"), "and its certificate is for peer3.test"}}));
+    const auto two = peers.open(peers.options(2, std::get<0>(refused)));
     const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
     one->links->connect(servers, {});
     two->links->connect(servers, {});
-    CHECK(eventually([&] { return peers.log->have("and its certificate is for " + name); }));
+    CHECK(eventually([&] { return peers.log->have(std::get<1>(refused)); }));
     CHECK(eventually([&] { return peers.log->have("peer 2 at " + servers[1].address + ": no connection"); }));
     CHECK_FALSE(one->reaches(two->id));
     CHECK_FALSE(two->reaches(one->id));

@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <openssl/x509.h>
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -16,6 +17,11 @@ struct CertificateWishes {
   std::string other_names = "DNS:localhost,IP:127.0.0.1,IP:::1";
   bool is_expired = false;
 };
+
+/// Of a peer of a cluster.
+inline CertificateWishes of_peer(std::uint64_t id, const std::string& host = "localhost") {
+  return {host, "DNS:" + host + ",URI:urn:peerq:peer:" + std::to_string(id)};
+}
 
 /// Paths of files in PEM form.
 struct CertificateFiles {

@@ -369,13 +369,22 @@ cluster() {
   stop TERM
 }
 
-# A peer whose address has a name in it listens at one in numbers.
+# A peer over TLS as docs/operations.md has it: its certificate names its id, and it listens at an address in
+# numbers.
 cluster_address() {
-  certify
+  openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=peers -keyout authority.key -out authority.crt \
+    2>/dev/null
+  id=$("$tool" cluster id data)
+  openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=a.example \
+    -CA authority.crt -CAkey authority.key -addext basicConstraints=CA:FALSE \
+    -addext "subjectAltName=DNS:a.example,URI:urn:peerq:peer:$id" -keyout a.key -out a.crt 2>/dev/null
   named=tls://a.example:7400
-  options="--address $named --peer $named --cert-file certificate --cert-key-file key"
+  options="--address $named --peer $named --cert-file a.crt --cert-key-file a.key"
+  options="$options --client-ca-file authority.crt"
+  expect 2 "names urn:peerq:peer:$id, not peer" "$tool" serve other --listen tls://0.0.0.0:0 $options
   serve tls://0.0.0.0:0 "shm://$work/socket"
-  expect 0 "$named *leader" "$tool" cluster status
+  expect 0 "$id *$named *leader" "$tool" cluster status
+  expect 0 "\"peer\":$id" "$tool" --json cluster id data
   stop TERM
 }
 

@@ -248,6 +248,18 @@ void add_leading(CLI::App& cluster, const Common& common, const std::shared_ptr<
   drain->add_flag("--end", wanted->ends, "It may lead again");
 }
 
+void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* command =
+      cluster.add_subcommand("id",
+                             "Show the id of the peer that a directory is, or is going to be.\n"
+                             "For tls:// its certificate needs the alternative name URI:urn:peerq:peer:ID");
+  command->add_option("directory", wanted->directory, "Its data directory; created when missing")->required();
+  command->callback([wanted, &common] {
+    const std::uint64_t id = need(peer_id_of(wanted->directory));
+    say(common, std::to_string(id), {{"peer", id}});
+  });
+}
+
 void recover(const Common& common, const PeerRequest& wanted) {
   const auto done = need(recover_from_lost_majority(wanted.directory, {.address = wanted.address}));
   say(common, done.warning);
@@ -267,6 +279,7 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
   cluster.add_subcommand("status", "Show the peers, and how far each of them is")->callback([&common] {
     show(common);
   });
+  add_id(cluster, common, wanted);
   add_members(cluster, common, wanted);
   add_leading(cluster, common, wanted);
   auto* last = cluster.add_subcommand(

@@ -160,7 +160,8 @@ void add_serve(CLI::App& app, const Common& common) {
       ->required();
   command->add_option("--cert-file", wanted->tls.certificate_file, "Certificate of tls://");
   command->add_option("--cert-key-file", wanted->tls.key_file, "Its key");
-  command->add_option("--client-ca-file", wanted->tls.authority_file, "Authority of clients' certificates");
+  command->add_option("--client-ca-file", wanted->tls.authority_file,
+                      "Authority of clients' and peers' certificates");
   command->add_flag("--require-client-cert", wanted->tls.require_client_certificate,
                     "Refuse clients without a certificate");
   take_one_each(

@@ -85,6 +85,12 @@ Result<void> Tls::check_for_listening() {
   return {};
 }
 
+Result<port::PeerIdentity> Tls::own_identity() {
+  const auto context = this->context();
+  if (!context) return context.error();
+  return identity_by(SSL_CTX_get0_certificate(context->get()));
+}
+
 Result<std::unique_ptr<Stream>> Tls::accept(int socket) {
   const auto context = this->context();
   if (!context) return context.error();

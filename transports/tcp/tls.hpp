@@ -27,6 +27,9 @@ class Tls {
   /// Whether a listener could begin. **Errors** invalid_argument: a file cannot be used; config_insecure.
   Result<void> check_for_listening();
 
+  /// What this side's certificate says. **Errors** as above.
+  Result<port::PeerIdentity> own_identity();
+
   /// The side that was dialled. **Errors** as above.
   Result<std::unique_ptr<Stream>> accept(int socket);
   /// The side that dials: the certificate must be for `host`, a name or an address.

@@ -21,13 +21,22 @@ struct FreeBioMethod {
   void operator()(BIO_METHOD* method) const noexcept { BIO_meth_free(method); }
 };
 
+std::string string_of(const ASN1_STRING* value) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(value)),
+          static_cast<std::size_t>(ASN1_STRING_length(value))};
+}
+
+/// Names are compared and written down.
+bool is_printable(const std::string& name) {
+  return std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c < 0x7f; });
+}
+
 /// A host that a certificate is for: a name, or an address in numbers. Empty: neither.
 std::string host_in(const GENERAL_NAME& name) {
-  const ASN1_STRING* const value = name.type == GEN_DNS ? name.d.dNSName : name.d.iPAddress;
-  if (name.type != GEN_DNS && name.type != GEN_IPADD) return {};
-  const unsigned char* const bytes = ASN1_STRING_get0_data(value);
-  const auto size = static_cast<std::size_t>(ASN1_STRING_length(value));
-  if (name.type == GEN_DNS) return {reinterpret_cast<const char*>(bytes), size};
+  if (name.type == GEN_DNS) return string_of(name.d.dNSName);
+  if (name.type != GEN_IPADD) return {};
+  const unsigned char* const bytes = ASN1_STRING_get0_data(name.d.iPAddress);
+  const int size = ASN1_STRING_length(name.d.iPAddress);
   std::array<char, INET6_ADDRSTRLEN> text{};
   if (size == 4) ::inet_ntop(AF_INET, bytes, text.data(), text.size());
   if (size == 16) ::inet_ntop(AF_INET6, bytes, text.data(), text.size());
@@ -47,7 +56,7 @@ std::string common_name_in(const X509* certificate) {
 }
 
 /// The name that a certificate was made for: the first DNS name among its alternative names, else its common
-/// name. Empty when that is not printable, as names are compared and written down.
+/// name. Empty when that is not printable.
 void read_names(const X509* certificate, port::PeerIdentity& identity) {
   std::string name;
   auto* const others =
@@ -57,11 +66,13 @@ void read_names(const X509* certificate, port::PeerIdentity& identity) {
     std::string host = host_in(*other);
     if (name.empty() && other->type == GEN_DNS) name = host;
     if (!host.empty()) identity.certificate_hosts.push_back(std::move(host));
+    if (other->type != GEN_URI) continue;
+    std::string uri = string_of(other->d.uniformResourceIdentifier);
+    if (is_printable(uri)) identity.certificate_uris.push_back(std::move(uri));
   }
   GENERAL_NAMES_free(others);
   if (name.empty()) name = common_name_in(certificate);
-  const bool is_printable = std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c < 0x7f; });
-  if (is_printable) identity.certificate_name = std::move(name);
+  if (is_printable(name)) identity.certificate_name = std::move(name);
 }
 
 /// Readers and writers of one stream share OpenSSL's state, so there is one lock for both.
@@ -113,11 +124,8 @@ class TlsStream final : public Stream {
 
   port::PeerIdentity identity() const override {
     const std::lock_guard lock(mutex_);
-    port::PeerIdentity identity;
-    identity.is_private = true;
     // Whatever certificate there is here has been accepted.
-    const X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
-    if (certificate != nullptr) read_names(certificate, identity);
+    port::PeerIdentity identity = identity_by(SSL_get0_peer_certificate(ssl_.get()));
     constexpr std::string_view label = "EXPORTER-peerq";
     auto& binding = identity.channel_binding.emplace();
     if (SSL_export_keying_material(ssl_.get(), reinterpret_cast<unsigned char*>(binding.data()),
@@ -279,6 +287,13 @@ class TlsStream final : public Stream {
 };
 
 }  // namespace
+
+port::PeerIdentity identity_by(const X509* certificate) {
+  port::PeerIdentity identity;
+  identity.is_private = true;
+  if (certificate != nullptr) read_names(certificate, identity);
+  return identity;
+}
 
 std::unique_ptr<Stream> make_tls_stream(int socket, SslPointer ssl) {
   return std::make_unique<TlsStream>(socket, std::move(ssl));

@@ -17,6 +17,9 @@ using SslPointer = std::unique_ptr<SSL, FreeSsl>;
 /// `ssl` knows its role and whom it expects. **Errors** std::bad_alloc.
 std::unique_ptr<Stream> make_tls_stream(int socket, SslPointer ssl);
 
+/// Who shows this certificate over TLS; null: none.
+port::PeerIdentity identity_by(const X509* certificate);
+
 /// What OpenSSL found, from its queue of errors; `result` is that of SSL_get_error.
 Error tls_error(const SSL* ssl, int result);
 

@@ -78,6 +78,13 @@ class TcpTransport final : public port::Transport {
     return link->for_user();
   }
 
+  Result<port::PeerIdentity> own_identity(const std::string& address) override {
+    const auto parsed = parse_address(address);
+    if (!parsed) return parsed.error();
+    if (!parsed->is_tls) return port::PeerIdentity();
+    return tls_->own_identity();
+  }
+
  private:
   Result<void> check_listening(const Address& address, const boost::asio::ip::address& host) const {
     if (address.is_tls) return tls_->check_for_listening();

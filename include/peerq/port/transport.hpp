@@ -36,6 +36,8 @@ struct PeerIdentity {
   std::string certificate_name;
   /// Every host that this certificate is for: names, and addresses in numbers.
   std::vector<std::string> certificate_hosts;
+  /// The URIs among its alternative names: that of a peer of a cluster has the peer's id in one.
+  std::vector<std::string> certificate_uris;
   /// Secret that only the two ends of this very connection know, for proofs that cannot be carried to another
   /// one (RFC 5705, label "EXPORTER-peerq"); none where `is_private` comes from the kernel, or is false.
   std::optional<std::array<std::byte, 32>> channel_binding;
@@ -169,6 +171,11 @@ class Transport {
   /// handler that needs its connection takes a lock that is held around `dial`.
   virtual std::shared_ptr<Connection> dial(const std::string& address, const DialOptions& options,
                                            std::shared_ptr<ConnectionHandler> handler) = 0;
+
+  /// Where connections at this address are proved by certificates: what the other side learns of this one
+  /// (`is_private` and the certificate's names). So a wrong certificate is told where it can be mended.
+  /// Elsewhere nothing is set. Reads files. **Errors** as `listen`.
+  virtual Result<PeerIdentity> own_identity(const std::string& /*address*/) { return PeerIdentity(); }
 };
 
 }  // namespace peerq::port

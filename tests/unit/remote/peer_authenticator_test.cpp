@@ -44,11 +44,13 @@ const port::PeerIdentity this_machine = near(false, uid);
 const port::PeerIdentity other_user = near(false, uid + 1);
 const port::PeerIdentity network{};
 
-port::PeerIdentity certified(const std::string& name, std::vector<std::string> hosts = {}) {
+port::PeerIdentity certified(const std::string& name, std::vector<std::string> hosts = {},
+                             std::vector<std::string> uris = {"urn:peerq:peer:2"}) {
   port::PeerIdentity out;
   out.is_private = true;
   out.certificate_name = name;
   out.certificate_hosts = std::move(hosts);
+  out.certificate_uris = std::move(uris);
   out.channel_binding.emplace().fill(std::byte{9});
   return out;
 }
@@ -69,7 +71,9 @@ Handshake handshake(std::uint8_t connection = 1) {
 /// How peer 1 and who calls it come out of a login.
 struct Met {
   Met(const PeerAuthenticator& caller, const PeerAuthenticator& one, const port::PeerIdentity& way) {
-    const auto login = caller.login(handshake(), way, PeerId(1));
+    port::PeerIdentity back = way;
+    back.certificate_uris = {"urn:peerq:peer:1"};
+    const auto login = caller.login(handshake(), back, PeerId(1));
     if (!login) {
       dialling = login.error();
       return;
@@ -79,7 +83,7 @@ struct Met {
       dialled = who.error();
       return;
     }
-    dialling = caller.check(handshake(), way, one.welcome(handshake(), way, *who));
+    dialling = caller.check(handshake(), back, one.welcome(handshake(), way, *who));
   }
   bool are_peers() const { return dialling.code == errc::ok && dialled.code == errc::ok; }
 
@@ -103,12 +107,31 @@ TEST_CASE("peers: what each way has to prove before anything is said") {
   SECTION("over tls it is the certificate for the host where the list says that the peer is") {
     CHECK(Met(*two, *one, certified("two.test")).are_peers());
     CHECK(Met(*two, *one, certified("other", {"10.0.0.1", "two.TEST"})).are_peers());
-    CHECK(Met(*peer(3), *one, certified("", {"::1"})).are_peers());
+    CHECK(Met(*peer(3), *one, certified("", {"::1"}, {"urn:peerq:peer:3"})).are_peers());
     for (const char* name : {"ann", "one.test", "*.test", "two.test.evil", "two", ""}) {
       CAPTURE(name);
       CHECK(Met(*two, *one, certified(name)).dialled == errc::peer_rejected);
     }
     CHECK(Met(*peer(3), *one, certified("two.test")).dialled == errc::peer_rejected);
+  }
+  SECTION("over tls the certificate names the id of who dials, and no other") {
+    const auto showing = [&](std::vector<std::string> uris) {
+      return Met(*two, *one, certified("two.test", {}, std::move(uris)));
+    };
+    CHECK(showing({"spiffe://test/orders", "urn:peerq:peer:2"}).are_peers());
+    CHECK(showing({}).dialled == errc::peer_rejected);
+    CHECK(showing({"urn:peerq:peer:2", "urn:peerq:peer:3"}).dialled == errc::peer_rejected);
+    for (const char* uri : {"urn:peerq:peer:3", "urn:peerq:peer:22", "urn:peerq:peer:", "urn:other:peer:2"}) {
+      CAPTURE(uri);
+      CHECK(showing({uri}).dialled == errc::peer_rejected);
+    }
+  }
+  SECTION("over tls it names the id of who answers, also when any peer would do") {
+    for (const PeerId wanted : {PeerId(1), PeerId()}) {
+      CHECK(two->login(handshake(), certified("one.test", {}, {"urn:peerq:peer:1"}), wanted));
+      CHECK_FALSE(two->login(handshake(), certified("one.test", {}, {"urn:peerq:peer:3"}), wanted));
+      CHECK_FALSE(two->login(handshake(), certified("one.test", {}, {}), wanted));
+    }
   }
   SECTION("over a network that others can read it is the cluster's key, or an insecure word") {
     CHECK(Met(*two, *one, network).dialling == errc::peer_rejected);
