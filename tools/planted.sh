@@ -51,14 +51,16 @@ all=0 && found=0
 rules=0 && rules_found=0
 for plant; do
   detectors_of "$plant" >"$work/detectors"
+  by_all=1
   while IFS= read -r detector; do
     verdict=$(judge "$plant" "$detector")
     one=0
     [ "$verdict" != found ] || one=1
-    all=$((all + 1)) && found=$((found + one))
-    case $plant in raft_*) rules=$((rules + 1)) && rules_found=$((rules_found + one)) ;; esac
-    printf '%-28s %s\n' "$plant" "$verdict"
+    all=$((all + 1)) && found=$((found + one)) && by_all=$((by_all * one))
+    [ $one = 0 ] || verdict="found by $detector"
+    printf '%-34s %s\n' "$plant" "$verdict"
   done <"$work/detectors"
+  case $plant in raft_*) rules=$((rules + 1)) && rules_found=$((rules_found + by_all)) ;; esac
 done
 echo "raft rules $rules_found of $rules"
 echo "planted: $found of $all"

@@ -127,7 +127,9 @@ Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entrop
                                          .self = core.store->identity().peer,
                                          .seed = static_cast<std::uint32_t>(entropy.number()),
                                          .election_timeout = core.handover_time,
-                                         .cache_bytes_max = cache_bytes};
+                                         .cache_bytes_max = cache_bytes,
+                                         // Each peer goes by its own copy for logins and rights.
+                                         .announces_commits = id == catalog_shard};
   node::GroupPart& group = core.groups[id.value] = {};
   port::Log& log = core.store->log();
   const SteadyTime now = core.clock->steady();

@@ -66,15 +66,24 @@ Result<MemberStep> RaftReplicator::pursue(SteadyTime now, const std::vector<port
   for (const auto& server : servers) {
     if (find(wanted, server.id) == nullptr) leaving_.push_back(server.id);
   }
-  // Who leads leaves last, as it has to give way for that.
-  std::partition(leaving_.begin(), leaving_.end(), [&](PeerId peer) { return peer != options_.self; });
+  // Who is away leaves first: the others are needed to decide on that. Who leads leaves last, as it has to
+  // give way.
+  const auto turn = [&](PeerId peer) { return std::pair(peer == options_.self, is_heard(peer)); };
+  std::stable_sort(leaving_.begin(), leaving_.end(), [&](PeerId a, PeerId b) { return turn(a) < turn(b); });
+  bool awaits_voter = false;
   for (const auto& server : wanted) {
     const port::Server* member = find(servers, server.id);
     if (member == nullptr) return add(server, update);
-    if (member->role != server.role && server.role == port::ServerRole::voter)
-      return promote(*member, update);
+    if (member->role == server.role || server.role != port::ServerRole::voter) continue;
+    // Of an idle log also a dead peer has everything.
+    if (is_heard(server.id)) return promote(*member, update);
+    awaits_voter = true;
   }
-  return leaving_.empty() ? MemberStep::done : remove(leaving_.front(), update);
+  // Who is awaited may be the one that replaces a voter that leaves.
+  for (const PeerId peer : leaving_) {
+    if (!awaits_voter || find(servers, peer)->role != port::ServerRole::voter) return remove(peer, update);
+  }
+  return awaits_voter ? MemberStep::catching_up : MemberStep::done;
 }
 
 /// At first it only listens: a spare would not even get the log. One that lost its disk comes back under a
@@ -132,6 +141,8 @@ MemberStep RaftReplicator::change(const std::vector<port::Server>& servers, Memb
     if (!is_open) (void)propose(SteadyTime{}, port::EntryType::barrier, {}, update);
     return MemberStep::settling;
   }
+  // They count as soon as they are in the log: without their majority not even this could be taken back.
+  if (step != MemberStep::adding && !hears_majority_of(servers)) return MemberStep::settling;
   if (!propose(SteadyTime{}, port::EntryType::change, encode_configuration(servers), update))
     return MemberStep::settling;
   round_.reset();
@@ -179,6 +190,17 @@ bool RaftReplicator::is_heard(PeerId peer) const {
   const auto found = outgoing_.find(peer);
   return found != outgoing_.end() &&
          now_ms_ - found->second.heard_ms < static_cast<std::uint64_t>(options_.election_timeout.count());
+}
+
+bool RaftReplicator::hears_majority_of(const std::vector<port::Server>& servers) const {
+  std::size_t voters = 0;
+  std::size_t heard = 0;
+  for (const port::Server& server : servers) {
+    if (server.role != port::ServerRole::voter) continue;
+    ++voters;
+    if (server.id == options_.self || is_heard(server.id)) ++heard;
+  }
+  return heard > voters / 2;
 }
 
 }  // namespace peerq::replication

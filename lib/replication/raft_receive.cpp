@@ -41,6 +41,16 @@ RaftEngineMessage head_of(int type, const port::PeerMessage& message) noexcept {
   return out;
 }
 
+/// For the engine a beat is always due, so it answers each "yes" with one, which is answered too: without end
+/// where a round trip takes a millisecond (D82). One that names no entry tells of a peer that needs the
+/// state.
+bool is_echo(const RaftEngineMessage& heard, const RaftEngineUpdate& step) noexcept {
+  if (heard.type != raft_message_append_result || heard.rejected != 0 || step.message_count != 1)
+    return false;
+  const RaftEngineMessage& said = step.messages[0];
+  return said.type == raft_message_append && said.entry_count == 0 && said.index != 0;
+}
+
 }  // namespace
 
 Result<void> RaftReplicator::receive(SteadyTime now, port::PeerMessage&& message, RaftUpdate& update) {
@@ -92,8 +102,9 @@ const char* RaftReplicator::flaw_of_records(const port::PeerMessage& message,
 void RaftReplicator::feed(const RaftEngineMessage& message, std::span<const port::LogRecord> offered,
                           RaftUpdate& update) {
   RaftEngineUpdate step;
-  if (check(raft_engine_receive(engine_.get(), now_ms_, &message, &step), "receive"))
-    carry_out(step, offered, update);
+  if (!check(raft_engine_receive(engine_.get(), now_ms_, &message, &step), "receive")) return;
+  if (is_echo(message, step)) step.message_count = 0;
+  carry_out(step, offered, update);
 }
 
 void RaftReplicator::take(const port::PeerMessage& message, port::AppendEntries& append, RaftUpdate& update) {

@@ -216,6 +216,7 @@ void RaftReplicator::carry_out(const RaftEngineUpdate& step, std::span<const por
   committed_ = std::max(committed_, LogIndex(raft_engine_commit(engine_.get())));
   confirm_changes(committed_, update);
   release(update);
+  if (options_.announces_commits) announce_commit(update);
   give_way(update);
   tell_committed(update);
   if (PEERQ_PLANTED(ack_before_sync) && step.entry_count > 0) report_stored(update);

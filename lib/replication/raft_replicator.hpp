@@ -40,6 +40,8 @@ struct RaftOptions {
   std::size_t message_bytes_max = std::size_t{1024} * 1024;
   /// Records kept for peers that are a little behind; those that are not durable yet come on top.
   std::size_t cache_bytes_max = std::size_t{16} * 1024 * 1024;
+  /// Followers hear at once what is committed, for one more message each; else with the next entry or beat.
+  bool announces_commits = false;
 };
 
 using port::MemberStep;
@@ -132,6 +134,8 @@ class RaftReplicator final : public port::Consensus {
     /// The newest that went out since `begun_at`, and when.
     LogIndex sent;
     std::uint64_t sent_ms = 0;
+    /// The newest entry that it was told of by `announce_commit`.
+    LogIndex announced;
     /// When it last answered.
     std::uint64_t heard_ms = 0;
     bool is_reading = false;
@@ -162,6 +166,7 @@ class RaftReplicator final : public port::Consensus {
   bool is_settled() const;
   bool leaves(PeerId peer) const;
   bool is_heard(PeerId peer) const;
+  bool hears_majority_of(const std::vector<port::Server>& servers) const;
   Result<MemberStep> add(const port::Server& server, RaftUpdate& update);
   MemberStep remove(PeerId peer, RaftUpdate& update);
   MemberStep change(const std::vector<port::Server>& servers, MemberStep step, RaftUpdate& update);
@@ -194,7 +199,9 @@ class RaftReplicator final : public port::Consensus {
   void show_life(const port::PeerMessage& message, RaftUpdate& update);
   void release(RaftUpdate& update);
   void release(Outgoing& outgoing, RaftUpdate& update);
+  void announce_commit(RaftUpdate& update);
   bool is_outdated(const Held& held) const;
+  bool waits_for_voters(const Held& held) const;
   bool fill(Outgoing& outgoing, RaftUpdate& update);
   bool hand_out(Outgoing& outgoing, std::span<const port::LogRecord> records, RaftUpdate& update);
 

@@ -99,6 +99,17 @@ void RaftReplicator::show_life(const port::PeerMessage& message, RaftUpdate& upd
       {message.peer, message.term, port::AppendEntries{known, terms_.at(known), LogIndex(0), {}}});
 }
 
+/// To each peer once, when it is known to have the entry.
+void RaftReplicator::announce_commit(RaftUpdate& update) {
+  if (!leading() || gate_ > writes_done_) return;
+  for (auto& [peer, outgoing] : outgoing_) {
+    const LogIndex known = std::min(match(peer), committed_);
+    if (known <= outgoing.announced || terms_.at(known) == Term(0)) continue;
+    outgoing.announced = known;
+    update.messages.push_back({peer, term(), port::AppendEntries{known, terms_.at(known), known, {}}});
+  }
+}
+
 void RaftReplicator::release(RaftUpdate& update) {
   for (auto& [peer, outgoing] : outgoing_) release(outgoing, update);
 }
@@ -112,7 +123,7 @@ void RaftReplicator::release(Outgoing& outgoing, RaftUpdate& update) {
     }
     if (first.gate > writes_done_) return;
     if (first.missing > 0) {
-      if (!fill(outgoing, update)) return;
+      if (waits_for_voters(first) || !fill(outgoing, update)) return;
       continue;
     }
     update.messages.push_back(std::move(first.message));
@@ -124,6 +135,17 @@ void RaftReplicator::release(Outgoing& outgoing, RaftUpdate& update) {
 bool RaftReplicator::is_outdated(const Held& held) const {
   return std::holds_alternative<port::AppendEntries>(held.message.body) &&
          (!leading() || held.message.term != term());
+}
+
+/// Who only listens gets nothing open before the term has committed something. Else it alone may be left with
+/// the newest term in its log: it never stands, and denies its vote to one whose log says that it has one.
+bool RaftReplicator::waits_for_voters(const Held& held) const {
+  const LogIndex previous = std::get<port::AppendEntries>(held.message.body).previous;
+  if (terms_.at(committed_) == term() || previous.value + held.missing <= committed_.value) return false;
+  const auto servers = members();
+  return std::any_of(servers.begin(), servers.end(), [&](const port::Server& server) {
+    return server.id == held.message.peer && server.role != port::ServerRole::voter;
+  });
 }
 
 /// Sends the records that the first message lacks, as far as one message can; false when they have to be

@@ -140,6 +140,12 @@ SimLogLosses SimJournal::keep_first(std::size_t commits) {
   return losses;
 }
 
+const SimShardLog& SimJournal::durable(ShardId shard) const {
+  static const SimShardLog empty;
+  const auto found = durable_.find(shard);
+  return found == durable_.end() ? empty : found->second;
+}
+
 std::uint64_t SimJournal::live_bytes() const noexcept {
   std::uint64_t sum = 0;
   for (const auto& [shard, log] : current_) sum += log.bytes;

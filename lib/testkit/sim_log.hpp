@@ -58,6 +58,7 @@ class SimJournal {
   const SimShardLogs& current() const noexcept { return current_; }
   /// As the next process will see it at least.
   const SimShardLogs& durable() const noexcept { return durable_; }
+  const SimShardLog& durable(ShardId shard) const;
   std::size_t unsynced() const noexcept { return frames_.size(); }
   std::uint64_t live_bytes() const noexcept;
 

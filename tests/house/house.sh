@@ -341,7 +341,7 @@ test_soak() {
 test_planted() {
   put tests/soak/planted.txt 'one detect\ntwo detect
 three broken\nfour missing_program\nfive usage\nsix crash\neight unable\nnine abandons\nten detect
-ten finds\n'
+ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds\n'
   said='echo "detect: runs 5 violations 0 seed 1 seconds 1"'
   program detect 'if [ "$PEERQ_PLANT" = one ]; then
     echo "detect: runs 5 violations 2 seed 1 seconds 1"; exit 1; fi; '"$said"
@@ -361,6 +361,7 @@ ten finds\n'
   expect 5 'its detector (fails without|failed, but not with a violation)' $planted four five six eight nine
   expect 1 'seven +no detector' $planted seven
   expect 1 '^planted: 1 of 2$' $planted ten
+  expect 1 '^raft rules 1 of 2$' $planted raft_half raft_whole
   expect 1 '^status 1$' status_of $planted
 }
 

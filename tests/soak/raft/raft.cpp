@@ -39,18 +39,22 @@ int run(int count, char** arguments) {
   crash::SoakProgram program("raft", "Raft groups under every fault, and the rules that libraft needs");
   std::uint64_t seeds = 1'000;
   program.options().add_option("--seeds", seeds, "how many lives");
+  bool lives_only = false;
+  program.options().add_flag("--lives-only", lives_only,
+                             "without the tests of the rules; ends at a violation");
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
 
-  std::uint64_t violations = keeps_rules() ? 0 : 1;
-  for (std::uint64_t i = 0; i < seeds; ++i) {
-    program.progress(fmt::format("{} of {}", i, seeds));
-    const std::uint64_t seed = program.seed() + i;
+  std::uint64_t violations = lives_only || keeps_rules() ? 0 : 1;
+  std::uint64_t lived = 0;
+  for (; lived < seeds && !(lives_only && violations > 0); ++lived) {
+    program.progress(fmt::format("{} of {}", lived, seeds));
+    const std::uint64_t seed = program.seed() + lived;
     if (survives(seed)) continue;
     ++violations;
     program.say(fmt::format("raft: seed {} failed (again with: ./run soak --only raft --seeds 1 --seed {})",
                             seed, seed));
   }
-  return program.finish(fmt::format("seeds {}", seeds), violations);
+  return program.finish(fmt::format("seeds {}", lived), violations);
 }
 
 }  // namespace

@@ -7,8 +7,9 @@
 
 namespace peerq::support {
 
-/// Crashes, cuts, late and repeated messages, slow disks, other members, shorter logs; then peace, in which
-/// all have to agree. What Raft does not allow and yet happened, at most ten of it.
+/// Storms of crashes, cuts, late and repeated messages, slow disks, other members and shorter logs, each with
+/// another part of them. After each a bare majority has to commit, or all have to agree. What Raft does not
+/// allow and yet happened, about ten of it at most.
 std::vector<std::string> live_through_chaos(std::uint64_t seed);
 
 }  // namespace peerq::support

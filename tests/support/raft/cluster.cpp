@@ -20,6 +20,20 @@ std::string text_of(const port::LogRecord& record) {
   return std::to_string(static_cast<int>(record.type)).append(as_text(record.body.bytes()));
 }
 
+/// The machines of those who vote.
+std::set<std::size_t> voters_among(const std::vector<port::Server>& servers) {
+  std::set<std::size_t> out;
+  for (const port::Server& server : servers) {
+    if (server.role == port::ServerRole::voter) out.insert(server.id.value - 1);
+  }
+  return out;
+}
+
+bool holds_for_most(const std::vector<port::Server>& servers, const std::function<bool(std::size_t)>& holds) {
+  const auto voters = voters_among(servers);
+  return static_cast<std::size_t>(std::ranges::count_if(voters, holds)) > voters.size() / 2;
+}
+
 }  // namespace
 
 struct RaftCluster::Machine {
@@ -32,6 +46,8 @@ struct RaftCluster::Machine {
   std::uint64_t life = 0;
   std::deque<port::LogWrite> writes;
   std::size_t writing = 0;
+  /// Reads of the log under way: messages wait behind them.
+  std::size_t reading = 0;
   testkit::Duration disk;
   SteadyTime wake_at = SteadyTime::never();
   LogIndex applied;
@@ -47,6 +63,7 @@ RaftCluster::RaftCluster(const RaftClusterOptions& options) : options_(options),
   first.records.push_back(
       {LogIndex(1), Term(1), port::EntryType::change, replication::encode_configuration(servers)});
   first.hard = port::HardState{Term(1), PeerId(0)};
+  configurations_[{LogIndex(1), Term(1)}] = servers;
   for (std::size_t i = 0; i < options.machines; ++i) {
     auto& machine = *machines_.emplace_back(std::make_unique<Machine>());
     machine.number = i;
@@ -64,6 +81,22 @@ void RaftCluster::set_disk(std::size_t machine, testkit::Duration disk) { machin
 
 bool RaftCluster::runs(std::size_t machine) const { return machines_[machine]->replicator != nullptr; }
 
+/// Those before the newest that are committed count no more.
+bool RaftCluster::can_spare(std::size_t machine) const {
+  for (auto one = configurations_.rbegin(); one != configurations_.rend(); ++one) {
+    if (!holds_for_most(one->second, [&](std::size_t voter) { return voter != machine && runs(voter); }))
+      return false;
+    const auto committed = committed_.find(one->first.first);
+    if (committed != committed_.end() && committed->second == one->first.second) break;
+  }
+  return true;
+}
+
+void RaftCluster::want(std::vector<std::size_t> voters) {
+  wanted_ = std::move(voters);
+  has_wanted_ = false;
+}
+
 void RaftCluster::crash(std::size_t number) {
   Machine& machine = *machines_[number];
   if (machine.replicator == nullptr) return;
@@ -71,7 +104,7 @@ void RaftCluster::crash(std::size_t number) {
   for (std::size_t i = 0; i < kept; ++i) (void)machine.log.commit({machine.writes[i]});
   machine.replicator.reset();
   machine.writes.clear();
-  machine.writing = 0;
+  machine.writing = machine.reading = 0;
   ++machine.life;
 }
 
@@ -92,7 +125,8 @@ void RaftCluster::restart(std::size_t number) {
                                          .self = machine.id,
                                          .seed = static_cast<std::uint32_t>(scheduler_.below(1U << 31)),
                                          .message_bytes_max = 256,
-                                         .cache_bytes_max = options_.cache_bytes_max},
+                                         .cache_bytes_max = options_.cache_bytes_max,
+                                         .announces_commits = options_.seed % 5 == 0},
                                         scheduler_.now(), update);
   if (!opened) return violated("peer does not start: " + opened.error().text());
   machine.replicator = std::move(*opened);
@@ -103,11 +137,12 @@ void RaftCluster::restart(std::size_t number) {
   });
 }
 
+/// A change that goes out before the beat is the first to say that the one before it is committed.
 void RaftCluster::beat(Machine& machine) {
+  pursue(machine);
   replication::RaftUpdate update;
   machine.replicator->beat(scheduler_.now(), update);
   carry_out(machine, std::move(update));
-  pursue(machine);
   scheduler_.after(beat_every, [this, &machine, life = machine.life] {
     if (life == machine.life) beat(machine);
   });
@@ -184,11 +219,7 @@ std::size_t RaftCluster::leaders() const {
   return out;
 }
 
-std::size_t RaftCluster::voters() const {
-  return static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), [](const auto& server) {
-    return server.role == port::ServerRole::voter;
-  }));
-}
+std::size_t RaftCluster::voters() const { return voters_among(members_).size(); }
 
 /// A follower may keep an entry that was never committed until the next one takes its place.
 bool RaftCluster::agrees() const {
@@ -229,7 +260,7 @@ void RaftCluster::carry_out(Machine& machine, replication::RaftUpdate&& update) 
     if (one.cut_from) machine.terms.erase(machine.terms.lower_bound(*one.cut_from), machine.terms.end());
     for (const auto& record : one.records) {
       machine.terms[record.index] = record.term;
-      note(record);
+      note(machine, record);
     }
     machine.writes.push_back(std::move(one));
   }
@@ -261,6 +292,8 @@ void RaftCluster::write(Machine& machine) {
 
 void RaftCluster::send(Machine& from, port::PeerMessage&& message) {
   Machine& to = *machines_[message.peer.value - 1];
+  look_at_vote(from, message);
+  look_at_acknowledgement(from, message);
   const auto& faults = options_.faults;
   if (cuts_.contains({from.number, to.number}) || scheduler_.once_in(faults.lost)) return;
   message.peer = from.id;
@@ -282,8 +315,10 @@ void RaftCluster::send(Machine& from, port::PeerMessage&& message) {
 }
 
 void RaftCluster::read(Machine& machine, const replication::RecordsWanted& wanted) {
+  ++machine.reading;
   scheduler_.after(scheduler_.draw(machine.disk), [this, &machine, life = machine.life, wanted] {
     if (life != machine.life) return;
+    --machine.reading;
     std::vector<port::LogRecord> records;
     (void)machine.log.read(shard, wanted.first, wanted.last, [&](const port::LogRecord& record) {
       if (records.size() < 3) records.push_back(record);
@@ -304,14 +339,56 @@ void RaftCluster::plan_wake(Machine& machine) {
     machine.wake_at = SteadyTime::never();
     replication::RaftUpdate update;
     machine.replicator->wake(scheduler_.now(), update);
+    look_at_campaign(machine, update.messages);
     carry_out(machine, std::move(update));
   });
 }
 
-void RaftCluster::note(const port::LogRecord& record) {
+void RaftCluster::note(const Machine& machine, const port::LogRecord& record) {
   const auto [found, is_new] = contents_.try_emplace({record.index, record.term}, text_of(record));
   if (!is_new && found->second != text_of(record))
     violated("two entries " + std::to_string(record.index.value) + " of one term");
+  if (!is_new || record.type != port::EntryType::change || record.index == LogIndex(1)) return;
+  configurations_[found->first] = replication::decode_configuration(record.body.bytes()).value();
+  // Else two leaders can each make a change, whose majorities do not meet (Ongaro, raft-dev, July 2015).
+  const auto before = machine.terms.find(LogIndex(record.index.value - 1));
+  if (before == machine.terms.end() || before->second != record.term)
+    violated("a term begins with a change of members: " + std::to_string(record.index.value));
+}
+
+void RaftCluster::look_at_vote(const Machine& from, const port::PeerMessage& message) {
+  const auto* vote = std::get_if<port::VoteResult>(&message.body);
+  if (vote == nullptr || !vote->granted || vote->is_trial) return;
+  const port::HardState hard = from.journal.durable(shard).hard;
+  if (hard.term < message.term || (hard.term == message.term && hard.vote != message.peer))
+    violated("a vote is given that a restart would forget");
+}
+
+/// It goes to who leads its term, and what that one has there is on the disk; or a later term is.
+void RaftCluster::look_at_acknowledgement(const Machine& from, const port::PeerMessage& message) {
+  const auto* result = std::get_if<port::AppendResult>(&message.body);
+  if (result == nullptr || result->rejected > LogIndex(0)) return;
+  // A state holds only what is decided, in any term: its sender is told, though it may lead no more.
+  if (result->last == from.journal.durable(shard).snapshot.index) return;
+  const auto leader = led_.find(message.term);
+  if (leader == led_.end() || leader->second != message.peer)
+    return violated("an acknowledgement goes to one that never led its term");
+  const Machine& to = *machines_[message.peer.value - 1];
+  if (!leads(to.number) || to.replicator->term() != message.term) return;
+  const auto entry = to.terms.find(result->last);
+  if (entry == to.terms.end() || from.journal.durable(shard).hard.term > message.term) return;
+  if (!is_held(from, entry->first, entry->second))
+    violated("acknowledged, and not durable there: " + std::to_string(result->last.value));
+}
+
+/// The engine has members of its own in mind. Whom it asks for votes shows whether they are the log's.
+void RaftCluster::look_at_campaign(const Machine& from, const std::vector<port::PeerMessage>& messages) {
+  std::set<std::size_t> asked{from.number};
+  for (const port::PeerMessage& message : messages) {
+    if (std::holds_alternative<port::RequestVote>(message.body)) asked.insert(message.peer.value - 1);
+  }
+  if (asked.size() > 1 && from.reading == 0 && asked != voters_among(from.replicator->members()))
+    violated("peer " + std::to_string(from.id.value) + " asks others for votes than its log names");
 }
 
 void RaftCluster::look_at(Machine& machine) {
@@ -325,7 +402,8 @@ void RaftCluster::look_at(Machine& machine) {
   const auto [leader, is_new] = led_.try_emplace(replicator.term(), machine.id);
   if (leader->second != machine.id)
     violated("two leaders of term " + std::to_string(replicator.term().value));
-  if (!is_new) return;
+  // Late votes can make a leader of a term that is over; it commits nothing.
+  if (!is_new || replicator.term() < led_.rbegin()->first) return;
   const LogIndex covered = machine.log.state(shard).value().snapshot.index;
   for (const auto& [index, term] : committed_) {
     const auto own = machine.terms.find(index);
@@ -365,14 +443,8 @@ void RaftCluster::look_at_commits(Machine& machine, LogIndex committed) {
 /// Seen for the first time, anywhere.
 void RaftCluster::look_at_commit(LogIndex index, Term term) {
   const auto has_majority = [&](const std::vector<port::Server>& servers) {
-    std::size_t voters = 0;
-    std::size_t holders = 0;
-    for (const auto& server : servers) {
-      if (server.role != port::ServerRole::voter) continue;
-      ++voters;
-      holders += is_held(*machines_[server.id.value - 1], index, term) ? 1 : 0;
-    }
-    return holders > voters / 2;
+    return holds_for_most(servers,
+                          [&](std::size_t voter) { return is_held(*machines_[voter], index, term); });
   };
   if (index > LogIndex(1) && !has_majority(members_) && !has_majority(members_before_))
     violated("committed without a majority: " + std::to_string(index.value));

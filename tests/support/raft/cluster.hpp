@@ -61,6 +61,8 @@ class RaftCluster {
   void crash(std::size_t machine);
   void restart(std::size_t machine);
   bool runs(std::size_t machine) const;
+  /// Whether those that run are a majority without it, whoever's members count in the end.
+  bool can_spare(std::size_t machine) const;
   /// Nothing from one gets to the other, until `heal`.
   void cut(std::size_t from, std::size_t to) { cuts_.insert({from, to}); }
   void heal() { cuts_.clear(); }
@@ -71,11 +73,14 @@ class RaftCluster {
   void propose_every(std::chrono::nanoseconds gap, int times);
   void transfer();
   /// These machines are to be the voters; whoever leads sees to it.
-  void want(std::vector<std::size_t> voters) { wanted_ = std::move(voters); }
+  void want(std::vector<std::size_t> voters);
   /// The members are as wanted, for whoever leads.
   bool has_wanted() const noexcept { return has_wanted_; }
   /// How many vote, by the newest members that a leader knew of.
   std::size_t voters() const;
+  /// How often other members were proposed, and somebody was elected.
+  std::size_t changes() const noexcept { return configurations_.size(); }
+  std::size_t elections() const noexcept { return led_.size(); }
   /// Forgets a part of what this machine has applied.
   void trim(std::size_t machine);
   std::size_t leaders() const;
@@ -84,6 +89,7 @@ class RaftCluster {
   std::uint64_t acknowledged() const noexcept { return acknowledged_; }
   /// The longest that an entry took from its proposal until then.
   std::chrono::nanoseconds slowest() const noexcept { return slowest_; }
+  void forget_slowest() noexcept { slowest_ = {}; }
 
   /// Every running peer has applied the same, all of it, and somebody leads.
   bool agrees() const;
@@ -108,7 +114,10 @@ class RaftCluster {
   void look_at(Machine& machine);
   void look_at_commits(Machine& machine, LogIndex committed);
   void look_at_commit(LogIndex index, Term term);
-  void note(const port::LogRecord& record);
+  void look_at_vote(const Machine& from, const port::PeerMessage& message);
+  void look_at_acknowledgement(const Machine& from, const port::PeerMessage& message);
+  void look_at_campaign(const Machine& from, const std::vector<port::PeerMessage>& messages);
+  void note(const Machine& machine, const port::LogRecord& record);
   void violated(std::string what);
 
   RaftClusterOptions options_;
@@ -122,6 +131,9 @@ class RaftCluster {
   /// The newest voters that a leader knew, and those before them.
   std::vector<port::Server> members_;
   std::vector<port::Server> members_before_;
+
+  /// All members that were ever proposed.
+  std::map<std::pair<LogIndex, Term>, std::vector<port::Server>> configurations_;
 
   std::map<Term, PeerId> led_;
   std::map<std::pair<LogIndex, Term>, std::string> contents_;

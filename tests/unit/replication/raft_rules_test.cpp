@@ -417,3 +417,52 @@ TEST_CASE("raft rule 20: the members change when the term has committed somethin
   REQUIRE(peer.receive(second, peer.replicator().term().value, has_all));
   CHECK(peer.pursue(wanted).value() == replication::MemberStep::removing);
 }
+
+TEST_CASE("who only listens gets the first entry of a term when the voters have committed it") {
+  constexpr PeerId listener{4};
+  Peer peer;
+  LogRecord added = change(2, 1, ServerRole::voter);
+  added.body = replication::encode_configuration(
+      {{self, "a"}, {second, "b"}, {third, "c"}, {listener, "d", ServerRole::standby}});
+  REQUIRE(peer.receive(second, 1, append(1, 1, {added, command(3, 1)}, 2)));
+  peer.sync_all();
+  peer.lead();
+  peer.pass(100ms);
+  const auto got_entries = [&](PeerId one) {
+    return std::ranges::any_of(peer.sent<AppendEntries>(), [&](const PeerMessage& message) {
+      return message.peer == one && !std::get<AppendEntries>(message.body).records.empty();
+    });
+  };
+  REQUIRE(got_entries(second));
+  CHECK_FALSE(got_entries(listener));
+  REQUIRE(peer.receive(second, peer.replicator().term().value, AppendResult{LogIndex(4), LogIndex(0)}));
+  CHECK(got_entries(listener));
+}
+
+TEST_CASE("the answer to a beat is not answered with another beat") {
+  Peer peer(3);
+  peer.lead();
+  const AppendResult has_all{peer.replicator().last(), LogIndex(0)};
+  for (int i = 0; i < 10; ++i) {
+    peer.pass(10ms);
+    peer.forget();
+    REQUIRE(peer.receive(second, peer.replicator().term().value, has_all));
+    CHECK(peer.sent<AppendEntries>().empty());
+  }
+}
+
+TEST_CASE("a removal waits while the majority that it would leave is not heard") {
+  Peer peer(3);
+  peer.lead();
+  const std::uint64_t term = peer.replicator().term().value;
+  const AppendResult has_all{peer.replicator().last(), LogIndex(0)};
+  REQUIRE(peer.receive(second, term, has_all));
+  for (int i = 0; i < 10; ++i) {
+    peer.pass(50ms);
+    REQUIRE(peer.receive(third, term, has_all));
+  }
+  const std::vector<port::Server> wanted{{self, "a"}, {second, "b"}};
+  CHECK(peer.pursue(wanted).value() == replication::MemberStep::settling);
+  REQUIRE(peer.receive(second, term, has_all));
+  CHECK(peer.pursue(wanted).value() == replication::MemberStep::removing);
+}

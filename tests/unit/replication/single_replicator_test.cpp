@@ -72,7 +72,9 @@ TEST_CASE("a checkpoint lets the log forget, and keeps the generation of the tab
   const auto replicator = replication::make_single_replicator(state, {.shard = data_shard});
   ReplicatorUpdate update;
   propose(*replicator, update);
-  replicator->trim(SteadyTime{}, {.index = LogIndex(6), .term = Term(2)}, update);
+  replicator->trim(SteadyTime{},
+                   {.index = LogIndex(6), .term = Term(2), .configuration_index = {}, .configuration = {}},
+                   update);
   REQUIRE(update.trim);
   CHECK(update.trim->snapshot->index == LogIndex(6));
   CHECK(update.trim->snapshot->generation == 3);
