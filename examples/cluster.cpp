@@ -72,7 +72,7 @@ void show() {
   for (auto& service : starting) services.push_back(service.get());
   for (int i = 0; i < 30; ++i) {
     services[static_cast<std::size_t>(i) % services.size()]->send(fmt::format("job {}", i));
-    if (i == 20) services.erase(services.begin());  // as if it had been killed
+    if (i == 20) services.erase(services.begin());  // one instance ends
   }
   while (done < 30) std::this_thread::sleep_for(10ms);
   fmt::print("30 jobs done, although one of three peers was lost\n");

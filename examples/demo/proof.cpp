@@ -66,7 +66,7 @@ void ask_queues(peerq::QueueService& queues, Proof& proof) {
   proof.left_in_queues = left_in(queue) + left_in(dead);
 }
 
-/// Each delivery of a message counts one more than the last one did, whoever hands it out.
+/// No count of a message comes twice, whoever hands it out. One may be missing: its receiver was killed.
 std::uint64_t count_wrong(const std::vector<Received>& deliveries) {
   std::set<std::pair<RecordNumber, std::uint32_t>> seen;
   return static_cast<std::uint64_t>(std::ranges::count_if(deliveries, [&](const Received& one) {

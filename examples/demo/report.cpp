@@ -103,7 +103,7 @@ void print_summary(const Act& act) {
        "times work was done twice: the kill came between the work and the delete. Delivery is at");
   fmt::print("            least once; handlers must bear that\n");
   line(proof.wrong_receive_counts,
-       "deliveries had a wrong receive count: each counts one more than the last");
+       "deliveries had a wrong receive count: one that came twice, or beyond the limit");
   line(proof.left_in_queues, "messages are left in the queues");
   if (act.plot == Plot::clustered) {
     line(static_cast<std::uint64_t>(act.run.longest_gap.count()),

@@ -67,7 +67,8 @@ PEERQ_API Result<BackupSummary> backup(const std::string& from, const std::strin
 ///
 /// The new directory is not the old one that went back in time (S58): it has a cluster id of its own, ids of
 /// messages skip at least 2^32, ids of new queues begin elsewhere, and receipts given before are
-/// `stale_receipt`. Messages that were in flight come back when their leases end.
+/// `stale_receipt`. Messages that were in flight come back when their leases end. That of a peer opens only
+/// after `recover_from_lost_majority`, as a new cluster: where the old one is still there, replace the peer.
 /// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is no complete backup, or
 /// `to` cannot hold a data directory; corrupt: the backup is damaged; storage_full, cancelled, node_failed.
 /// `to` is then as it was. **Durable** on return. **Thread** any; blocks on the disks.

@@ -161,6 +161,7 @@ class PEERQ_API QueueService {
   /// peers).
   Result<void> add_peer(std::string_view address, const AddPeerOptions& options = {});
   /// The vote of a peer that only follows counts, once it has what the others have.
+  /// **Errors** also no_quorum: too few of those who would vote then can be reached.
   Result<void> promote_peer(std::uint64_t peer);
   /// The peer leaves; who leads gives way first. Its directory never comes back to the cluster.
   /// **Errors** also no_quorum: of those who are left too few can be reached, the detail says how many.
@@ -169,6 +170,7 @@ class PEERQ_API QueueService {
   Result<void> remove_peer(std::string_view address);
   /// A new peer at this address, which may be that of the old one, takes the place of the old one: that one
   /// leaves when the new one has come and has everything. To say it again changes nothing.
+  /// **Errors** also no_quorum: the address is the old one's, and the others are no majority without it.
   Result<void> replace_peer(std::uint64_t peer, std::string_view address);
   /// Lets this peer lead, and returns when it does. **Errors** also timeout: it did not come to that.
   Result<void> transfer_leadership(std::uint64_t peer);

@@ -58,14 +58,13 @@ Result<void> begin_empty(port::Log& log) {
   return log.commit(writes);
 }
 
-port::LogWrite only_member(ShardId shard, const port::ShardLogState& log, PeerId peer,
-                           const std::string& address) {
+port::LogWrite only_member(ShardId shard, const port::ShardLogState& log, const port::Server& self) {
   const Term term = std::max({Term(1), log.hard.term, log.last_term, log.snapshot.term});
   port::LogWrite write;
   write.shard = shard;
-  write.records.push_back({next(log.last), term, port::EntryType::change,
-                           replication::encode_configuration({{peer, address, port::ServerRole::voter}})});
-  write.hard = port::HardState{term, peer};
+  write.records.push_back(
+      {next(log.last), term, port::EntryType::change, replication::encode_configuration({self})});
+  write.hard = port::HardState{term, self.id};
   return write;
 }
 
@@ -83,7 +82,7 @@ Result<void> begin_cluster(port::Store& store, const std::string& address) {
   for (const ShardId shard : {catalog_shard, data_shard}) {
     const auto state = store.log().state(shard);
     if (!state) return state.error();
-    writes.push_back(only_member(shard, *state, store.identity().peer, address));
+    writes.push_back(only_member(shard, *state, {store.identity().peer, address}));
   }
   return store.log().commit(writes);
 }

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "peerq/port/log.hpp"
+#include "peerq/port/membership.hpp"
 #include "peerq/port/store.hpp"
 
 namespace peerq::detail {
@@ -16,7 +17,6 @@ Result<void> begin_empty(port::Log& log);
 Result<void> begin_cluster(port::Store& store, const std::string& address);
 
 /// The entry behind the last one: only this peer is in the cluster.
-port::LogWrite only_member(ShardId shard, const port::ShardLogState& log, PeerId peer,
-                           const std::string& address);
+port::LogWrite only_member(ShardId shard, const port::ShardLogState& log, const port::Server& self);
 
 }  // namespace peerq::detail

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/first_peer.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::detail {
@@ -43,6 +44,31 @@ std::uint64_t next_number(std::uint64_t greatest) {
 
 NewLife::NewLife(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy)
     : found_(&found), log_(&log), entropy_(&entropy), codec_(wire::make_codec()) {}
+
+Result<std::vector<port::LogWrite>> NewLife::writes(const std::optional<port::Server>& self) {
+  std::vector<engine::PresentMember> present;
+  if (self) present.push_back({self->id, self->address, true});
+  const std::array only{
+      engine::Command{{}, engine::ChangeMembers{.verb = engine::MemberVerb::begin, .present = present}}};
+  std::vector<port::LogWrite> out;
+  for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
+    const bool has_members = self && shard != interval_shard;
+    auto body = has_members && shard == catalog_shard ? entry(shard, only) : entry(shard);
+    if (!body) return std::move(body).error();
+    port::ShardLogState log = found_->shard[shard.value].log;
+    port::LogWrite& write = out.emplace_back();
+    write.shard = shard;
+    if (has_members) {
+      // A term that nobody had: what a lost peer has at the same place is something else.
+      log.hard.term = Term(std::max(log.hard.term, log.last_term).value + 1);
+      write = only_member(shard, log, *self);
+      log.last = write.records.back().index;
+      log.last_term = write.records.back().term;
+    }
+    write.records.push_back({next(log.last), log.last_term, port::EntryType::command, std::move(*body)});
+  }
+  return out;
+}
 
 Result<SharedBytes> NewLife::entry(ShardId shard, std::span<const engine::Command> more) {
   auto end = read_end(shard);

@@ -4,13 +4,16 @@
 
 #include <array>
 #include <memory>
+#include <optional>
 #include <span>
+#include <vector>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/command.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/log.hpp"
+#include "peerq/port/membership.hpp"
 #include "storage/inspected_store.hpp"
 
 namespace peerq::detail {
@@ -21,13 +24,14 @@ class NewLife {
   /// All of them outlive the object.
   NewLife(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy);
 
-  /// The body of the entry behind the shard's last one: numbers go on where nobody can have been, and
-  /// receipts given before are stale. `more` follows in it.
+  /// What comes behind the last entry of each shard: numbers go on where nobody can have been, and receipts
+  /// given before are stale. `self` is the only member from then on; none: this node is alone.
   /// **Errors** corrupt; limit_exceeded: the numbers are used up.
-  Result<SharedBytes> entry(ShardId shard, std::span<const engine::Command> more = {});
+  Result<std::vector<port::LogWrite>> writes(const std::optional<port::Server>& self);
 
  private:
   struct ShardEnd;
+  Result<SharedBytes> entry(ShardId shard, std::span<const engine::Command> more = {});
   Result<ShardEnd> read_end(ShardId shard);
   std::uint64_t next_queue();
 

@@ -137,9 +137,10 @@ Result<void> PeerOpening::check_certificate(PeerId self) const {
     Error error = remote::check_certified_id(*shown, self);
     if (error.code == errc::ok) error = remote::check_certified_host(*shown, options_.address);
     if (error.code == errc::ok) continue;
-    return invalid(fmt::format(
-        "this directory is peer {}, but {}; it needs one for the host of its address, with the alternative name URI:{}",
-        self.value, error.detail, remote::uri_of(self)));
+    return invalid(
+        fmt::format("this directory is peer {}, but {}; it needs one for the host of its address, with the "
+                    "alternative name URI:{}",
+                    self.value, error.detail, remote::uri_of(self)));
   }
   return {};
 }
@@ -273,6 +274,14 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   if (auto certified = check_certificate(store.identity().peer); !certified) return certified;
   const auto members = members_of(store.log());
   if (!members) return members.error();
+  // A newcomer may have got just so far in the log of the peer that began the cluster.
+  if (members->peers.empty() || members->peers.front().id != store.identity().peer) return {};
+  if (members->are_restored()) {
+    return invalid(
+        "this directory was restored from a peer's backup, and cannot go back into its cluster. If that is "
+        "still there, replace the peer by an empty one; if it is lost, `peerq cluster recover` "
+        "(recover_from_lost_majority) begins a new one with this directory");
+  }
   if (!members->are_new() && !members->are_one()) return {};
   for (const Error& damage : {members->damage, store.catalog().damage(), store.queues(data_shard).damage()}) {
     if (damage.code != errc::ok) return damage;

@@ -28,6 +28,8 @@ struct LogMembers {
   /// A node without others.
   bool are_one() const { return peers.size() == 1 && peers.front().address == alone_address; }
   bool are_new() const { return peers.size() == 1 && peers.front().address == newcomer_address; }
+  /// Made of a peer's backup, and not recovered yet.
+  bool are_restored() const { return peers.size() == 1 && peers.front().role == port::ServerRole::spare; }
 };
 
 Result<LogMembers> members_of(port::Log& log);

@@ -2,13 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-#include <array>
 #include <utility>
-#include <vector>
 
 #include "api/cluster_text.hpp"
-#include "api/first_peer.hpp"
 #include "api/new_life.hpp"
 #include "api/peer.hpp"
 #include "peerq/cluster.hpp"
@@ -39,9 +35,10 @@ class LostMajority {
     }
     if (members->is_empty || members->are_one() || members->are_new())
       return Error(errc::invalid_argument, directory_.path() + ": holds nothing of a cluster");
-    if (Error error = engine::validate_peer_address(address); error.code != errc::ok) return error;
-    out.warning = warning();
-    const auto cluster = begin_anew(self, address);
+    if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
+      return Error(error.code, "name the address at which this peer is to go on: " + error.detail);
+    out.warning = warning(members->are_restored());
+    const auto cluster = begin_anew({self, address});
     if (!cluster) return cluster.error();
     out.cluster_id = detail::text_of(*cluster);
     return out;
@@ -64,48 +61,29 @@ class LostMajority {
     return {};
   }
 
-  std::string warning() const {
+  std::string warning(bool is_restored) const {
     const auto& data = store_.found.shard[data_shard.value].log;
+    // A restore has added entries and a term of its own.
+    const std::string end = is_restored
+                                ? "its backup"
+                                : fmt::format("entry {} of term {}", data.last.value, data.last_term.value);
     return fmt::format(
-        "This peer's log of the queues ends with entry {} of term {}. What only the lost peers had is gone: "
+        "This peer's log of the queues ends with {}. What only the lost peers had is gone: "
         "messages that were acknowledged, and deletes, so that messages may come again whose work was done. "
         "What had no majority yet may be there though its sender was not told so. Never start a lost peer's "
         "directory again.",
-        data.last.value, data.last_term.value);
+        end);
   }
 
   /// All in one commit: the directory is the old cluster's or the new one's.
-  Result<ClusterId> begin_anew(PeerId self, const std::string& address) {
+  Result<ClusterId> begin_anew(const port::Server& self) {
     const auto entropy = security::make_system_entropy();
-    detail::NewLife life(store_.found, *store_.log, *entropy);
-    const std::array present{engine::PresentMember{self, address, true}};
-    const std::array only{
-        engine::Command{{}, engine::ChangeMembers{.verb = engine::MemberVerb::begin, .present = present}}};
-    std::vector<port::LogWrite> writes;
-    for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
-      auto entry = shard == catalog_shard ? life.entry(shard, only) : life.entry(shard);
-      if (!entry) return std::move(entry).error();
-      port::ShardLogState log = store_.found.shard[shard.value].log;
-      port::LogWrite write;
-      write.shard = shard;
-      if (shard != interval_shard) {
-        // A term that nobody had: what a lost peer has at the same place is something else.
-        log.hard.term = next_term(log);
-        write = detail::only_member(shard, log, self, address);
-        log.last = write.records.back().index;
-        log.last_term = write.records.back().term;
-      }
-      write.records.push_back({next(log.last), log.last_term, port::EntryType::command, std::move(*entry)});
-      writes.push_back(std::move(write));
-    }
+    const auto writes = detail::NewLife(store_.found, *store_.log, *entropy).writes(self);
+    if (!writes) return writes.error();
     storage::DirectoryIdentity now = *store_.found.identity;
     entropy->fill(now.identity.cluster.bytes);
-    if (auto written = store_.log->create(now, writes); !written) return written.error();
+    if (auto written = store_.log->create(now, *writes); !written) return written.error();
     return now.identity.cluster;
-  }
-
-  static Term next_term(const port::ShardLogState& log) {
-    return Term(std::max(log.hard.term, log.last_term).value + 1);
   }
 
   storage::SystemFileSystem file_system_;

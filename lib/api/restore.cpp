@@ -1,10 +1,11 @@
 // Makes a data directory out of a backup, with an identity of its own (S58).
 
+#include <optional>
 #include <utility>
-#include <vector>
 
 #include "api/cluster_text.hpp"
 #include "api/new_life.hpp"
+#include "api/peer.hpp"
 #include "api/progress.hpp"
 #include "peerq/backup.hpp"
 #include "security/system_entropy.hpp"
@@ -15,22 +16,28 @@ namespace peerq {
 
 namespace {
 
+/// A peer's cluster may still be there, and must not get a twin by a restore: the peer has no vote until
+/// somebody says that the others are lost.
+std::optional<port::Server> restored_member(const detail::LogMembers& members, PeerId self) {
+  if (members.peers.empty() || members.are_one() || members.are_new()) return std::nullopt;
+  port::Server out{self, "unknown", port::ServerRole::spare};
+  for (const port::Server& member : members.peers) {
+    if (member.id == self) out.address = member.address;
+  }
+  return out;
+}
+
 /// The new cluster's id.
 Result<ClusterId> begin_anew(storage::RestoredDirectory& directory) {
   const auto entropy = security::make_system_entropy();
-  detail::NewLife life(directory.found(), directory.log(), *entropy);
   port::Identity identity = directory.found().identity->identity;
   entropy->fill(identity.cluster.bytes);
-  std::vector<port::LogWrite> writes;
-  for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
-    auto entry = life.entry(shard);
-    if (!entry) return std::move(entry).error();
-    const port::ShardLogState& log = directory.found().shard[shard.value].log;
-    auto& write = writes.emplace_back();
-    write.shard = shard;
-    write.records.push_back({next(log.last), log.last_term, port::EntryType::command, std::move(*entry)});
-  }
-  if (auto finished = directory.finish(identity, writes); !finished) return std::move(finished).error();
+  const auto members = detail::members_of(directory.log());
+  if (!members) return members.error();
+  const auto writes = detail::NewLife(directory.found(), directory.log(), *entropy)
+                          .writes(restored_member(*members, identity.peer));
+  if (!writes) return writes.error();
+  if (auto finished = directory.finish(identity, *writes); !finished) return std::move(finished).error();
   return identity.cluster;
 }
 

@@ -70,6 +70,33 @@ bool data_goes_first(const Shard& catalog, const Shard& data, const std::vector<
   return !std::all_of(in_data.begin(), in_data.end(), stays);
 }
 
+/// A newcomer votes only once it is there. But who is replaced at its own address has to stop before that.
+bool can_cost_majority(const MembersRequest& request) {
+  const port::Server* const peer = find(request.there, request.peer);
+  switch (request.verb) {
+    case engine::MemberVerb::remove: return true;
+    case engine::MemberVerb::promote: return peer != nullptr && !is_voter(*peer);
+    case engine::MemberVerb::replace:
+      return peer != nullptr && is_voter(*peer) && peer->address == request.address;
+    default: return false;
+  }
+}
+
+bool is_replaced_in_place(const port::Server& server, const std::vector<engine::MemberInfo>& members) {
+  return std::any_of(members.begin(), members.end(), [&](const engine::MemberInfo& member) {
+    return member.row.replaces == server.id && member.address == server.address;
+  });
+}
+
+/// Only who has no log of the catalog asks to be let in. Who had one has forgotten what it promised (S51).
+Error check_claim(const MembersRequest& request, const port::Consensus& catalog) {
+  const port::Server* const peer = find(request.there, request.peer);
+  if (peer == nullptr || (!is_voter(*peer) && catalog.match(peer->id) == LogIndex(0))) return {};
+  return {errc::peer_rejected, "peer " + std::to_string(request.peer.value) +
+                                   " has lost its log, and comes back as a new peer only: replace it, and "
+                                   "begin with an empty directory"};
+}
+
 }  // namespace
 
 // Changes.
@@ -99,7 +126,8 @@ void Core::admit_members(const std::shared_ptr<MembersRequest>& request) {
 /// old copy.
 Error Core::refusal_of(const MembersRequest& request) {
   if (request.verb == engine::MemberVerb::lead) return check_heir(request);
-  if (request.verb != engine::MemberVerb::remove) return {};
+  if (request.verb == engine::MemberVerb::claim) return check_claim(request, *shard(catalog_shard).group);
+  if (!can_cost_majority(request)) return {};
   const engine::ChangeMembers command{request.verb, request.peer, request.address, request.votes,
                                       request.present};
   auto after = members_;
@@ -129,27 +157,34 @@ bool Core::has_lost_shard(PeerId peer) const {
   });
 }
 
-/// Of those who vote now, whoever is left must have a majority that can be reached. Who has lost a shard does
-/// not vote in that one before it is rebuilt, for which it takes a majority of others.
+/// Those who vote after the change must have a majority that can be reached. Who has lost a shard does not
+/// vote in that one before it is rebuilt, for which it takes a majority of others.
 Error Core::check_majority(const MembersRequest& request, const std::vector<port::Server>& wanted) const {
   std::size_t left = 0;
   std::size_t able = 0;
-  std::string gone;
+  std::string change;
   for (const port::Server& server : request.there) {
-    if (!is_voter(server)) continue;
+    const std::string name = "peer " + std::to_string(server.id.value);
+    const bool is_promoted = server.id == request.peer && request.verb == engine::MemberVerb::promote;
+    const bool stops = server.id == request.peer && request.verb == engine::MemberVerb::replace;
+    if (!is_voter(server) && !is_promoted) continue;
     if (find(wanted, server.id) == nullptr) {
-      gone = "without peer " + std::to_string(server.id.value);
+      change = "without " + name;
       continue;
     }
+    if (is_promoted) change = "with " + name;
+    if (stops) change = "while " + name + " is replaced at its own address";
     ++left;
+    if (stops || is_replaced_in_place(server, members_)) continue;
     if (is_heard(server.id) && !has_lost_shard(server.id)) ++able;
   }
-  if (gone.empty() || able > left / 2) return {};
+  if (change.empty() || able > left / 2) return {};
   if (left == 0) return {errc::invalid_argument, "the last peer that votes cannot be removed; close it"};
-  return {errc::no_quorum, gone + " there would be " + std::to_string(left) + " that vote, of which " +
-                               std::to_string(able) +
-                               " can be reached and have all shards; bring back the others first, wait until "
-                               "damaged ones are rebuilt, or remove them"};
+  return {errc::no_quorum,
+          change + " there would be " + std::to_string(left) + " that vote, of which " +
+              std::to_string(able) +
+              " can be reached and have all shards; first bring back or remove those that are "
+              "away, wait until damaged ones are rebuilt, or add another one"};
 }
 
 /// Whether this peer does, as far as it knows.
@@ -208,20 +243,22 @@ bool Core::pursue(Shard& shard, const std::vector<port::Server>& wanted) {
   port::ReplicatorUpdate update;
   const auto step = shard.group->pursue(now_, wanted, update);
   carry_out(shard, std::move(update));
-  note_unsettled(shard, wanted, step && *step == port::MemberStep::settling);
+  note_unsettled(shard, wanted,
+                 step && (*step == port::MemberStep::settling || *step == port::MemberStep::catching_up));
   if (step) return *step == port::MemberStep::done;
   if (step.error().code != errc::no_quorum) report_members(step.error().text());
   return false;
 }
 
-/// Before the next change each voter that stays has to have the last one. Who waits for one that is away is
-/// told so, once.
+/// Before the next change each voter that stays has to have the last one, and who is to vote has to catch up.
+/// Who waits for one that is away is told so, once.
 void Core::note_unsettled(Shard& shard, const std::vector<port::Server>& wanted, bool is_unsettled) {
   if (!is_unsettled) shard.unsettled_at = SteadyTime::never();
   if (is_unsettled) shard.unsettled_at = std::min(shard.unsettled_at, now_);
   if (!is_unsettled || now_ - shard.unsettled_at < patience_with_members) return;
   for (const port::Server& server : shard.group->members()) {
-    if (!is_voter(server) || is_heard(server.id) || find(wanted, server.id) == nullptr) continue;
+    const port::Server* const stays = find(wanted, server.id);
+    if (stays == nullptr || !is_voter(*stays) || is_heard(server.id)) continue;
     return report_members("they wait for peer " + std::to_string(server.id.value) + " at " + server.address +
                           ", which is away: bring it back, or remove or replace it too");
   }

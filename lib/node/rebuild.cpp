@@ -102,7 +102,8 @@ void Core::hear_damaged(Shard& shard, PeerId from, port::PeerWord& word) {
   if (const auto* offer = std::get_if<port::StateOffer>(&word.what)) return take_offer(shard, from, *offer);
   if (!std::holds_alternative<port::Standing>(word.what) || now_ < shard.ask_at) return;
   shard.ask_at = now_ + ask_pause;
-  words_[from].push_back({shard.id, port::StateWanted{port::new_stream, shard.group->last().value}});
+  const port::PeerWord ask{shard.id, port::StateWanted{port::new_stream, shard.group->last().value}};
+  words_[from].push_back(ask);
 }
 
 /// The log names the state, and the machine is over it: as after a restart.

@@ -20,6 +20,8 @@ namespace {
 constexpr auto question_time = std::chrono::seconds(2);
 /// Between two rounds of questions.
 constexpr auto round_pause = std::chrono::milliseconds(100);
+/// Twice the longest pause between two calls of a peer that finds nobody listening (peer_link.cpp).
+constexpr auto lone_founder_pause = std::chrono::seconds(2);
 
 /// What the others said in one round.
 struct FounderAnswers {
@@ -242,6 +244,11 @@ class Search {
   std::string missing_;
 };
 
+void pause_until(const FoundingParts& parts, SteadyTime end) {
+  std::atomic<std::uint32_t> nothing{0};
+  while (parts.clock->steady() < end) parts.executor->wait(nothing, 0, end);
+}
+
 /// Rounds of questions until one of them is the last.
 template <class Round>
 Result<port::Founding> repeat(const FoundingParts& parts, SteadyTime deadline, Round round) {
@@ -249,15 +256,27 @@ Result<port::Founding> repeat(const FoundingParts& parts, SteadyTime deadline, R
     if (auto found = round()) return std::move(*found);
     const SteadyTime now = parts.clock->steady();
     if (now >= deadline) return errc::timeout;
-    std::atomic<std::uint32_t> nothing{0};
-    const SteadyTime next = std::min(deadline, now + round_pause);
-    while (parts.clock->steady() < next) parts.executor->wait(nothing, 0, next);
+    pause_until(parts, std::min(deadline, now + round_pause));
   }
+}
+
+/// Who begins a cluster alone has nobody to ask whether it has done so before, and lost its directory since.
+/// But the peers that were added then keep calling, if they run: a precaution, and no proof (D81).
+Error listen_for_former_peers(const FoundingParts& parts) {
+  pause_until(parts, parts.clock->steady() + lone_founder_pause);
+  if (!parts.founders->is_sought()) return {};
+  return {errc::peer_rejected,
+          "peers of a cluster call at this address, so no second one is begun here. If this directory was "
+          "lost: replace the peer there, and name the others in peers instead of this address; else stop "
+          "those peers, or give all founders the same list"};
 }
 
 }  // namespace
 
 Result<port::Founding> find_founding(const FoundingParts& parts, SteadyTime deadline) {
+  if (parts.founders->is_alone()) {
+    if (Error error = listen_for_former_peers(parts); error.code != errc::ok) return error;
+  }
   Search search(parts);
   auto found = repeat(parts, deadline, [&] { return search.round(); });
   if (found || found.error().code != errc::timeout) return found;

@@ -6,6 +6,7 @@
 // addresses makes the cluster when it has seen all others, and none that belongs to one already; the others
 // take it over from whoever has it. Its directory is the decision: nobody is told before that is durable.
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <utility>
@@ -33,10 +34,16 @@ class Founders {
   const PeerRules& rules() const noexcept { return authenticator_->rules(); }
   const PeerAuthenticator& authenticator() const noexcept { return *authenticator_; }
   const port::Founding& answer() const noexcept { return answer_; }
+  bool is_alone() const { return authenticator_->known().agreed().servers.size() == 1; }
+
+  /// A peer of some cluster has called at this founder's address: it takes it for one of its own.
+  void note_sought() const noexcept { is_sought_ = true; }
+  bool is_sought() const noexcept { return is_sought_; }
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
   const port::Founding answer_;
+  mutable std::atomic<bool> is_sought_{false};
 };
 
 struct FoundingParts {
@@ -50,7 +57,7 @@ struct FoundingParts {
 
 /// Asks the other founders until it is known how the cluster begins. Blocks.
 /// **Errors** timeout: the detail says who is missing; peer_rejected: the cluster was formed without this
-/// directory.
+/// directory, or this is the only founder and the peers of a cluster call at its address.
 Result<port::Founding> find_founding(const FoundingParts& parts, SteadyTime deadline);
 
 }  // namespace peerq::remote

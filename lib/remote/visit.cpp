@@ -71,7 +71,7 @@ void Server::Visit::take(const port::Hello& hello) {
   }
   guests_ = guests_of(hello);
   if (hello.cluster && !is_guest() && *hello.cluster != parts().cluster)
-    return refuse(Error(errc::peer_rejected, "this server belongs to another cluster"));
+    return turn_stranger_away(*hello.cluster);
   handshake_.hello = hello;
   port::Greeting& greeting = handshake_.greeting;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);

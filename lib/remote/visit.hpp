@@ -49,6 +49,7 @@ class Server::Visit final : public port::ConnectionHandler,
   void take(const port::Call& call);
   void take(const port::CancelCall& cancel);
   // visit_peer.cpp
+  void turn_stranger_away(ClusterId wanted);
   void take_peer(const port::Login& login);
   bool is_member();
   void take(port::PeerWords& said);

@@ -32,6 +32,15 @@ const PeerAuthenticator* Server::Visit::guests_of(const port::Hello& hello) cons
   return nullptr;
 }
 
+/// One that is about to begin a cluster alone only hangs up: who is refused calls ever more seldom, and would
+/// not be heard at its next start.
+void Server::Visit::turn_stranger_away(ClusterId wanted) {
+  const bool begins_alone = parts().peers == nullptr && parts().founders && parts().founders->is_alone();
+  if (!begins_alone) return refuse(Error(errc::peer_rejected, "this server belongs to another cluster"));
+  if (wanted != joining_cluster()) parts().founders->note_sought();
+  connection_->close();
+}
+
 void Server::Visit::take_peer(const port::Login& login) {
   const PeerAuthenticator* const peers = this->peers();
   if (peers == nullptr) return refuse(Error(errc::peer_rejected, "no peers are taken here"));

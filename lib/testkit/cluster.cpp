@@ -86,6 +86,7 @@ class SimCluster::Network final : public port::PeerNetwork {
       if (cluster_->ear_) cluster_->ear_(from_, word);
       if (alter) alter(to, word);
     }
+    if (scheduler.once_in(cluster_->options_.links.repeats)) repeat(to, *carried);
     const std::uint64_t life = cluster_->machines_.at(to)->life;
     const std::uint64_t chunk_bytes = cluster_->carry_chunks(*carried);
     scheduler.at(connection.last, [this, cluster = cluster_, chunk_bytes, alive = std::weak_ptr<int>(alive_),
@@ -103,6 +104,16 @@ class SimCluster::Network final : public port::PeerNetwork {
     std::uint64_t number = 0;
     SteadyTime last;
   };
+
+  void repeat(std::size_t to, std::vector<port::PeerWord> words) {
+    std::erase_if(words,
+                  [](const auto& word) { return !std::holds_alternative<port::PeerMessage>(word.what); });
+    SimScheduler& scheduler = cluster_->scheduler_;
+    scheduler.after(scheduler.draw(cluster_->options_.links.repeat_delay),
+                    [this, alive = std::weak_ptr<int>(alive_), to, words = std::move(words)]() mutable {
+                      if (!alive.expired()) deliver(to, cluster_->machines_.at(to)->life, std::move(words));
+                    });
+  }
 
   void deliver(std::size_t to, std::uint64_t life, std::vector<port::PeerWord>&& words) {
     const Machine& machine = *cluster_->machines_.at(to);

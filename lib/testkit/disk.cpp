@@ -275,10 +275,16 @@ port::Log& SimDisk::log() {
   return *state_->bare_log;
 }
 
-LogIndex SimDisk::synced(ShardId shard) const {
-  const auto& logs = state_->journal.durable();
-  const auto log = logs.find(shard);
-  return log == logs.end() ? LogIndex() : log->second.last();
+LogIndex SimDisk::synced(ShardId shard) const { return state_->journal.durable(shard).last(); }
+
+std::optional<Term> SimDisk::synced_term(ShardId shard, LogIndex index) const {
+  const auto& records = state_->journal.durable(shard).records;
+  const auto found = records.find(index);
+  return found == records.end() ? std::nullopt : std::optional(found->second.term);
+}
+
+port::HardState SimDisk::synced_hard_state(ShardId shard) const {
+  return state_->journal.durable(shard).hard;
 }
 
 const SimDiskFacts& SimDisk::facts() const noexcept { return state_->facts; }

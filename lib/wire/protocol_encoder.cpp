@@ -117,7 +117,8 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
   HeadBuilder head(frame.take(head_words));
   write_call(head.initRoot<schema::Call>(), call);
   PEERQ_ASSERT(head.fits() && head.words() == head_words);
-  write_structure({.version = call_entry_version}, commands, frame.take(entry.structure));
+  write_structure({.version = call_entry_version, .stamps = {}, .proposer = {}}, commands,
+                  frame.take(entry.structure));
   for_each_payload(commands, [&](const auto& item) { frame.add(item.payload, item.own); });
   return frame.finish();
 }

@@ -8,6 +8,7 @@
 
 #include "clustered.hpp"
 #include "eventually.hpp"
+#include "peerq/backup.hpp"
 
 namespace peerq::test {
 namespace {
@@ -155,6 +156,59 @@ TEST_CASE("a peer that lost its directory is replaced by a new one at the same a
   REQUIRE(settles(cluster, cluster.leader(), 3));
   CHECK(cluster.id_at(cluster.leader(), 1) != lost);
   CHECK(taken_from(cluster.node(1)) == "one");
+}
+
+TEST_CASE("a first peer that lost its directory begins no second cluster beside its own (S51)", "[cluster]") {
+  Clustered cluster(2, 1);
+  cluster.open();
+  REQUIRE(cluster.node(0).add_peer(cluster.address(1)));
+  REQUIRE(cluster.open(1));
+  REQUIRE(settles(cluster, 1, 2));
+  cluster.close(0);
+  std::filesystem::remove_all(cluster.directory_of(0));
+  const auto back = cluster.open(0);
+  REQUIRE_FALSE(back);
+  CHECK(back.error() == errc::peer_rejected);
+  CHECK(back.error().detail.find("no second one is begun") != std::string::npos);
+}
+
+TEST_CASE("learners are promoted to five voters, which go on without two and a drained leader", "[cluster]") {
+  Clustered cluster(5, 3);
+  cluster.open();
+  REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
+  for (const std::size_t peer : {3U, 4U}) {
+    REQUIRE(cluster.node(0).add_peer(cluster.address(peer), {.votes = false}));
+    REQUIRE(cluster.open(peer));
+    REQUIRE(cluster.node(0).promote_peer(peer_id_of(cluster.directory_of(peer)).value()));
+  }
+  for (std::size_t peer = 0; peer < 5; ++peer) REQUIRE(settles(cluster, peer, 5));
+  cluster.abandon(0);
+  cluster.abandon(1);
+  const std::size_t drained = cluster.leader();
+  REQUIRE(cluster.node(drained).drain_peer(cluster.id_at(drained, drained)));
+  CHECK(eventually([&] { return cluster.leader() != drained; }));
+  CHECK(taken_from(cluster.node(4)) == "one");
+}
+
+TEST_CASE("the backup of a peer becomes a cluster of its own only when that is asked for (S58)") {
+  Clustered cluster(4, 3);
+  cluster.open();
+  const std::size_t leader = cluster.leader();
+  REQUIRE(cluster.node(leader).create_queue("orders").value().send("one"));
+  for (std::size_t peer = 0; peer < 3; ++peer) cluster.close(peer);
+  const std::string copy = cluster.directory().inside("backup");
+  REQUIRE(backup(cluster.directory_of(leader), copy));
+  std::filesystem::remove_all(cluster.directory_of(leader));
+  REQUIRE(restore(copy, cluster.directory_of(leader)));
+  const auto as_before = cluster.open(leader);
+  REQUIRE_FALSE(as_before);
+  CHECK(as_before.error().detail.find("peerq cluster recover") != std::string::npos);
+  REQUIRE(recover_from_lost_majority(cluster.directory_of(leader)));
+  REQUIRE(cluster.open(leader));
+  REQUIRE(cluster.node(leader).add_peer(cluster.address(3)));
+  REQUIRE(cluster.open(3));
+  REQUIRE(settles(cluster, leader, 2));
+  CHECK(taken_from(cluster.node(3)) == "one");
 }
 
 TEST_CASE("another peer leads when any of them is asked for that", "[cluster]") {

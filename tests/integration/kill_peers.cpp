@@ -15,6 +15,8 @@ TEST_CASE("a cluster whose peers are killed again and again loses nothing acknow
   options.report = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
   const KillResult result = run_kill_peers(options, 3);
   CHECK(result.cycles == 5);
+  CHECK(result.pauses > 0);
+  CHECK(result.restarts_of_all > 0);
   CHECK(result.records > 0);
   CHECK(result.lost == 0);
   CHECK(result.violations == 0);

@@ -93,7 +93,7 @@ class Blunt {
   }
   void send(std::uint64_t number, QueueId queue, const SharedBytes& message) {
     const engine::SendItem item{.payload = message.bytes(), .own = &message};
-    port::Call call{.number = number, .shard = data_shard};
+    port::Call call{.number = number, .shard = data_shard, .proofs = {}, .body = {}};
     call.body = engine::Command{{}, engine::Send{.queue = queue, .items = {&item, 1}}};
     say(call);
   }

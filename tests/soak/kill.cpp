@@ -24,8 +24,10 @@ int run(int count, char** arguments) {
   options.progress = [&](std::uint64_t cycles) { program.progress(fmt::format("{} cycles", cycles)); };
   options.report = [&](const std::string& line) { program.say(line); };
   const KillResult result = peers == 1 ? run_kill(options) : run_kill_peers(options, peers);
+  const std::string of_peers =
+      peers == 1 ? "" : fmt::format(" pauses {} restarts_of_all {}", result.pauses, result.restarts_of_all);
   const std::string words =
-      fmt::format("cycles {} records {} duplicates {} recovery_p99_ms {} lost {}", result.cycles,
+      fmt::format("cycles {}{} records {} duplicates {} recovery_p99_ms {} lost {}", result.cycles, of_peers,
                   result.records, result.duplicates, result.recovery_p99_ms, result.lost);
   return program.finish(words, result.violations, result.cycles == options.cycles);
 }

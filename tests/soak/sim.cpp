@@ -89,6 +89,18 @@ bool has_met_all(const test::Met& met, const crash::SoakProgram& program) {
   return std::find(met.begin(), met.end(), 0U) == met.end();
 }
 
+/// Tells which checker could not decide more than a twentieth; whether there was none.
+bool has_decided_enough(const test::Tallies& tallies, const crash::SoakProgram& program) {
+  bool enough = true;
+  for (std::size_t i = 0; i < tallies.size(); ++i) {
+    if (tallies[i].undecided * 20 <= tallies[i].checked) continue;
+    program.say(
+        fmt::format("sim: I{}: {} of {} could not be decided", i, tallies[i].undecided, tallies[i].checked));
+    enough = false;
+  }
+  return enough;
+}
+
 int run(int count, char** arguments) {
   crash::SoakProgram program("sim", "Runs simulated lives of clusters and checks what they promise.");
   std::uint64_t seeds = 100;
@@ -127,7 +139,8 @@ int run(int count, char** arguments) {
       "node_hours_per_minute {:.1f}",
       seeds, sum.acknowledged, sum.deliveries, sum.crashes, sum.leaders, sum.checkpoints, sum.states,
       static_cast<double>(sum.node_seconds) / 3600 / took.count());
-  const bool is_complete = seeds < complete_seeds || has_met_all(sum.met, program);
+  const bool is_complete =
+      seeds < complete_seeds || (has_met_all(sum.met, program) && has_decided_enough(sum.tallies, program));
   return program.finish(words, sum.violations, sum.acknowledged > 0 && is_complete);
 }
 

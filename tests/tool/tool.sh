@@ -388,6 +388,47 @@ cluster_address() {
   stop TERM
 }
 
+# join NAME: starts a peer of the cluster of PEERQ_SERVER, at shm://$work/NAME.
+join() {
+  "$tool" serve --listen "shm://$work/$1" "$1.data" --peer "$PEERQ_SERVER" >/dev/null 2>"$1.log" &
+  other="$other $!"
+}
+
+# A lost peer is replaced at its own address; to say that again, at any time, harms nobody.
+replacing() {
+  options="--peer shm://$work/socket"
+  serve "shm://$work/socket"
+  for name in second third; do
+    join $name
+    expect 0 'add' "$tool" cluster add "shm://$work/$name" --wait 60s
+  done
+  third="shm://$work/third"
+  lost=$("$tool" cluster id third.data)
+  kill -9 $!
+  wait $! 2>/dev/null || true
+  other=${other% *}
+  rm -r third.data
+  expect 2 'there is no peer 7' "$tool" cluster replace 7 "$third"
+  expect 3 'not done yet' "$tool" cluster replace "$third" "$third" --wait 300ms
+  expect 0 'replace' "$tool" cluster replace "$third" "$third"
+  join third
+  expect 0 'replace' "$tool" cluster replace "$lost" "$third" --wait 60s
+  expect 0 'replace' "$tool" cluster replace "$lost" "$third" --wait 60s
+  expect 2 'may be the new one already' "$tool" cluster replace "$third" "$third"
+  expect 0 'transfer' "$tool" cluster transfer "$third"
+  expect 0 'drain' "$tool" --server "$third" cluster drain "$third"
+  expect 0 'drained' "$tool" --server "$third" cluster status
+  kill -9 $other
+  wait $other 2>/dev/null || true
+  stop KILL
+}
+
+# Who waits for other founders can be ended.
+forming() {
+  expect 124 'waiting for the other peers' timeout --kill-after 30 3 \
+    "$tool" serve data --listen "shm://$work/socket" --peer "shm://$work/socket,shm://$work/nobody"
+}
+
 # A peer is removed, and nobody but itself is asked: it says that it has left.
 leaving() {
   options="--peer shm://$work/socket"
@@ -395,14 +436,13 @@ leaving() {
   expect 0 'created orders' "$tool" queue create orders
   second="shm://$work/second"
   expect 0 'add' "$tool" cluster add "$second"
-  "$tool" serve --listen "$second" other --peer "$PEERQ_SERVER" >/dev/null 2>second.log &
-  other=$!
+  join second
   expect 0 'add' "$tool" cluster add "$second" --wait 60s
   expect 0 'remove' "$tool" --server "$second" cluster remove "$second" --wait 60s
   expect 4 'takes this one for a member' "$tool" --server "$second" cluster status
   expect 0 'sent 1' "$tool" send orders x
-  kill "$other"
-  wait "$other" || true
+  kill $other
+  wait $other || true
   other=
   stop TERM
 }

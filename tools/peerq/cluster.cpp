@@ -93,27 +93,75 @@ void show(const Common& common) {
     const auto own = asked_itself(common, status, peer);
     if (own) agree = digests.emplace(own->applied, own->digest).first->second == own->digest && agree;
     Json row = row_of(peer);
+    row["term"] = own ? Json(own->term) : Json();
     row["applied"] = own ? Json(own->applied) : Json();
     row["digest"] = own ? Json(common.json ? own->digest : own->digest.substr(0, 8)) : Json();
-    if (common.json) row["term"] = status.term;
     for (Json& value : row) {
       if (!common.json && value.is_null()) value = "-";
     }
     rows.push_back(std::move(row));
   }
-  if (!common.json) print(common, Json{{"term", status.term}});
-  say(common, "");
   print(common, rows);
   if (!agree) say(common, "\nPeers that have applied the same have different digests: one of them is wrong");
 }
 
 /// By its id or its address.
-PeerStatus peer_named(QueueService& service, const std::string& name) {
-  const ClusterStatus status = need(service.cluster_status());
+std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::string& name) {
   for (const PeerStatus& peer : status.peers) {
     if (peer.address == name || (peer.id != 0 && std::to_string(peer.id) == name)) return peer;
   }
+  return {};
+}
+
+PeerStatus peer_named(QueueService& service, const std::string& name) {
+  if (auto peer = find_peer(need(service.cluster_status()), name)) return *peer;
   throw Failure{{errc::invalid_argument, "there is no peer " + name}};
+}
+
+/// Whether a server is there, if only to turn this user away.
+bool answers_at(const std::string& address, Common common) {
+  common.servers = {address};
+  common.timeout = std::chrono::seconds(3);
+  try {
+    reach(common);
+    return true;
+  } catch (const Failure& failure) {
+    return failure.error.code != errc::unreachable && failure.error.code != errc::timeout;
+  }
+}
+
+/// Who cannot be reached from here may yet be heard by its peers. One that has just ended is not, by then.
+bool runs_at(QueueService& service, const std::string& address, const Common& common) {
+  if (answers_at(address, common)) return true;
+  const auto peer = find_peer(need(service.cluster_status()), address);
+  return peer && (peer->is_this || (peer->silent_for && *peer->silent_for < std::chrono::seconds(2)));
+}
+
+/// It may have been said before: then the old peer can be gone, and its address can be the new one's.
+void replace_peer(QueueService& service, PeerRequest& wanted, const Common& common) {
+  const ClusterStatus status = need(service.cluster_status());
+  const auto there = find_peer(status, wanted.address);
+  const bool is_coming = there && there->stage != PeerStage::member && there->stage != PeerStage::damaged &&
+                         there->stage != PeerStage::leaving;
+  if (!find_peer(status, wanted.peer) && there && (is_coming || runs_at(service, there->address, common))) {
+    return say(common,
+               fmt::format("nothing is changed: there is no peer {}, or not any more, and another one has {}",
+                           wanted.peer, wanted.address));
+  }
+  const PeerStatus old = peer_named(service, wanted.peer);
+  if (wanted.peer == wanted.address && old.stage != PeerStage::leaving) {
+    if (old.id == 0) return;
+    if (runs_at(service, old.address, common)) {
+      if (is_coming) return;
+      throw Failure{
+          {errc::invalid_argument,
+           fmt::format(
+               "peer {} runs at {}, and may be the new one already; to replace it, close it or name its id",
+               old.id, old.address)}};
+    }
+  }
+  wanted.leaver = old;
+  need(service.replace_peer(old.id, wanted.address));
 }
 
 /// Whether nobody is on the way in or out; and whether who says so has heard of the change, which may come to
@@ -221,13 +269,10 @@ void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<
                  });
   add_peer_option(*remove, wanted);
   add_wait(*remove, wanted);
-  auto* replace =
-      add_change(cluster, "replace",
-                 "Let a new peer take the place of one, which leaves when the new one has everything", common,
-                 wanted, [](QueueService& service, PeerRequest& of) {
-                   of.leaver = peer_named(service, of.peer);
-                   need(service.replace_peer(of.leaver->id, of.address));
-                 });
+  auto* replace = add_change(
+      cluster, "replace",
+      "Let a new peer take the place of one, which leaves when the new one has everything", common, wanted,
+      [&common](QueueService& service, PeerRequest& of) { replace_peer(service, of, common); });
   add_peer_option(*replace, wanted);
   replace->add_option("address", wanted->address, "Where the new one listens; may be the old one's")
       ->required();

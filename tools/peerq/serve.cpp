@@ -6,6 +6,9 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <future>
 #include <iostream>
 #include <map>
 #include <optional>
@@ -76,6 +79,18 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .forming_timeout = Milliseconds(wanted.forming_timeout_ms)};
 }
 
+/// A new peer may wait minutes for the others. Nobody is served yet, and a directory bears an end at any
+/// moment, so a signal ends the process at once.
+Node open_unless_ended(const NodeOptions& options, const sigset_t& ends, const Log& log) {
+  auto opening = std::async(std::launch::async, [&options] { return Node::open(options); });
+  while (opening.wait_for(std::chrono::milliseconds(50)) != std::future_status::ready) {
+    const timespec at_once{};
+    if (sigtimedwait(&ends, nullptr, &at_once) > 0)
+      std::_Exit(log.node_failed() ? EXIT_FAILURE : EXIT_SUCCESS);
+  }
+  return need(opening.get());
+}
+
 /// Signals are taken by this thread alone, so they must be blocked before there are others.
 void serve(const Serve& wanted, const Common& common) {
   sigset_t ends;
@@ -85,12 +100,13 @@ void serve(const Serve& wanted, const Common& common) {
   pthread_sigmask(SIG_BLOCK, &ends, nullptr);
 
   const auto log = std::make_shared<Log>();
-  Node node = need(Node::open({.data_dir = wanted.directory,
-                               .max_disk_bytes = wanted.max_disk_bytes,
-                               .memory_budget = wanted.memory_budget,
-                               .max_waiting_bytes = wanted.max_waiting_bytes,
-                               .observer = log,
-                               .cluster = cluster_of(wanted, common)}));
+  Node node = open_unless_ended({.data_dir = wanted.directory,
+                                 .max_disk_bytes = wanted.max_disk_bytes,
+                                 .memory_budget = wanted.memory_budget,
+                                 .max_waiting_bytes = wanted.max_waiting_bytes,
+                                 .observer = log,
+                                 .cluster = cluster_of(wanted, common)},
+                                ends, *log);
   std::vector<std::string> others = wanted.addresses;
   if (!wanted.peers.empty()) {
     say(common, "listening on " + others.front(), {{"listening", others.front()}});

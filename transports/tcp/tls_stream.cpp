@@ -102,10 +102,10 @@ class TlsStream final : public Stream {
     // OpenSSL reads on until there is data, whatever comes instead, or until it takes the stream for ended.
     SSL_set_msg_callback_arg(ssl_.get(), this);
     SSL_set_msg_callback(ssl_.get(),
-                         [](int is_sent, int, int type, const void*, std::size_t, SSL* ssl, void* self) {
+                         [](int is_sent, int, int type, const void*, std::size_t, SSL* own, void* self) {
                            if (is_sent != 0 || type != SSL3_RT_HANDSHAKE) return;
                            if (++static_cast<TlsStream*>(self)->messages_count_ > messages_max)
-                             SSL_set_shutdown(ssl, SSL_RECEIVED_SHUTDOWN);
+                             SSL_set_shutdown(own, SSL_RECEIVED_SHUTDOWN);
                          });
   }
 

@@ -31,6 +31,10 @@ struct SimLinks {
   Duration delay{Microseconds(50), Microseconds(1'000)};
   /// A connection breaks once in so many frames; 0 = never.
   std::uint64_t breaks = 0;
+  /// The messages of Raft in a frame come once more, `repeat_delay` later and so out of order, once in so
+  /// many frames; 0 = never. They come also when the frame itself was lost.
+  std::uint64_t repeats = 0;
+  Duration repeat_delay{Microseconds(100), Microseconds(2'000'000)};
   /// A byte of a state's chunk is changed on its way, once in so many chunks; 0 = never.
   std::uint64_t damages = 0;
   /// Changes what is said to a peer, on its way; empty = nothing.

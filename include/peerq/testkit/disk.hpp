@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/store.hpp"
@@ -72,6 +73,10 @@ class SimDisk {
   port::Log& log();
   /// The last entry of this shard's log that stays whatever happens to the machine; 0 = none.
   LogIndex synced(ShardId shard) const;
+  /// The term of such an entry; none: it is not among them, or the log has forgotten it.
+  std::optional<Term> synced_term(ShardId shard, LogIndex index) const;
+  /// The term and vote that stay.
+  port::HardState synced_hard_state(ShardId shard) const;
   const SimDiskFacts& facts() const noexcept;
 
   struct State;

@@ -30,6 +30,9 @@ struct KillResult {
   std::uint64_t duplicates = 0;
   /// Opening a directory after a kill, in 99 of 100 cases at most.
   std::uint64_t recovery_p99_ms = 0;
+  /// Of peers: how often one was stopped for a while, and how often all were killed at once.
+  std::uint64_t pauses = 0;
+  std::uint64_t restarts_of_all = 0;
   std::uint64_t violations = 0;
 };
 

@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <map>
 #include <sstream>
@@ -15,6 +16,7 @@
 #include "support/crash/random.hpp"
 #include "support/history/checkers.hpp"
 #include "support/history/history.hpp"
+#include "support/history/linearizable.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/storage/whole_file.hpp"
 
@@ -93,20 +95,22 @@ class KillPeersRun : AnyKillRun {
   }
 
   /// One of them dies, in one of ten cycles all; and in one of four another one stands still for a while,
-  /// which the others must take for dead, too.
+  /// which the others must take for dead, too. A run of three cycles has both.
   bool live_and_die() {
     const auto most = static_cast<std::uint64_t>(options_->life_max.count());
     std::this_thread::sleep_for(std::chrono::milliseconds(random_.below(2 * most)));
     if (!all_run()) return false;
     const std::size_t dies = random_.below(processes_.size());
-    if (random_.chance(1, 10)) {
+    if (result_.cycles % 10 == 2) {
+      ++result_.restarts_of_all;
       kill_all();
       for (std::size_t peer = 0; peer < processes_.size(); ++peer) start_peer(peer, true);
       return true;
     }
     kill_peer(dies);
     start_peer(dies, true);
-    if (random_.chance(1, 4)) {
+    if (result_.cycles % 4 == 1) {
+      ++result_.pauses;
       const pid_t paused = processes_[(dies + 1) % processes_.size()];
       ::kill(paused, SIGSTOP);
       std::this_thread::sleep_for(std::chrono::milliseconds(random_.below(2 * most)));
@@ -161,15 +165,23 @@ class KillPeersRun : AnyKillRun {
            std::ranges::all_of(last, [&](const auto& one) { return one.second == applied; });
   }
 
-  /// While another peer takes over, which takes some milliseconds when it was asked to, a call may be made
-  /// twice: the answer is that of the second time, and nobody was told what the first one did.
-  static void add_first_times(History& history) {
+  /// While another peer takes over, a call may be made twice: the answer is that of the second time, and
+  /// nobody was told what the first one did. Such a call took long, or somebody had just begun to lead.
+  void add_first_times(History& history) const {
     constexpr std::int64_t took_over_us = 100'000;
+    const std::vector<std::uint64_t> takeovers_us = numbers_in(inside("takeovers"));
+    const auto may_be_twice = [&](const history::Operation& o) {
+      return *o.end_us - o.start_us >= took_over_us ||
+             std::ranges::any_of(takeovers_us, [&](std::uint64_t at) {
+               return std::abs(static_cast<std::int64_t>(at) - o.start_us) <= took_over_us;
+             });
+    };
     std::vector<history::Operation> first_times;
     for (const auto& o : history.operations) {
       const bool receives = o.kind == history::Kind::receive;
-      if (!o.end_us || (receives && *o.end_us - o.start_us < took_over_us)) continue;
-      if (!receives && !(o.kind == history::Kind::erase && o.already_gone)) continue;
+      const bool came_late = o.already_gone || o.already_returned ||
+                             (o.kind == history::Kind::release && o.outcome == history::Outcome::fail);
+      if (!o.end_us || !(receives || came_late) || !may_be_twice(o)) continue;
       history::Operation first = o;
       first.end_us.reset();
       first.outcome = history::Outcome::info;
@@ -190,9 +202,10 @@ class KillPeersRun : AnyKillRun {
     rules.dead_letter = {{"orders", "orders.dead"}};
     count_records(history);
     result_.duplicates = history::count_duplicates(history);
-    for (const auto check : {history::check_no_loss, history::check_bodies, history::check_exclusive_leases,
-                             history::check_deleted_stays_deleted, history::check_stale_receipts,
-                             history::check_one_place, history::check_counts}) {
+    for (const auto check :
+         {history::check_no_loss, history::check_bodies, history::check_exclusive_leases,
+          history::check_deleted_stays_deleted, history::check_stale_receipts, history::check_one_place,
+          history::check_counts, history::check_linearizable_across_leaders}) {
       const history::Findings findings = check(history, rules);
       take(findings);
       // Each kill leaves some calls without a reply; a short run on a slow machine has little else.
@@ -201,6 +214,7 @@ class KillPeersRun : AnyKillRun {
     }
     const history::Findings groups = history::check_groups(history, "line");
     take(groups);
+    take(history::check_one_of_group(history, "line"));
     if (groups.checked == 0) violation("nothing came of the FIFO queue");
     if (result_.records < options_->cycles)
       violation(fmt::format("only {} sends were acknowledged", result_.records));

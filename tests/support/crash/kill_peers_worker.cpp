@@ -25,6 +25,26 @@ using namespace std::chrono_literals;
 
 constexpr Milliseconds peers_visibility = 500ms;
 
+/// Writes down when this peer begins to lead, in the time of histories.
+class TakeoverNotes final : public Observer {
+ public:
+  explicit TakeoverNotes(const std::string& directory) : file_(directory + "/takeovers") {}
+
+  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+    if (event == NodeEvent::leading)
+      std::ofstream(file_, std::ios::app) << fmt::format("{}\n", history::monotonic_us());
+  }
+
+ private:
+  const std::string file_;
+};
+
+Node open_noting_takeovers(const std::string& directory, std::size_t peer) {
+  NodeOptions options = test::LocalPeers(directory).options(peer);
+  options.observer = std::make_shared<TakeoverNotes>(directory);
+  return Node::open(options).value();
+}
+
 /// One life of a peer's process.
 class PeerLife {
  public:
@@ -33,7 +53,7 @@ class PeerLife {
         peer_(task.number("peer")),
         process_(static_cast<std::uint32_t>(task.number("process"))),
         seed_(task.number("seed")),
-        node_(Node::open(test::LocalPeers(directory_).options(peer_)).value()),
+        node_(open_noting_takeovers(directory_, peer_)),
         recorder_(fmt::format("{}/history{}", directory_, peer_), process_) {}
 
   /// Until it is killed.

@@ -187,7 +187,10 @@ class TransferRun {
   /// Until the new peer votes, as only who has everything does.
   void transfer(Client& client, test::FaultProxy& network, MeasuredProcess& giver, MeasuredProcess& getter) {
     auto asked = Clock::now();
+    // At a mebibyte a second it would be over: one that never goes on is to fail, not to hang.
+    const auto give_up = asked + 5min + std::chrono::seconds(options_->state_bytes / mebibyte);
     for (;; std::this_thread::sleep_for(5ms)) {
+      if (Clock::now() > give_up) throw std::runtime_error("the new peer does not get the state");
       giver.measure();
       getter.measure();
       const std::uint64_t passed = network.bytes_to_server();
@@ -211,8 +214,8 @@ class TransferRun {
     result_.giver_mib = giver.grown_mib();
     result_.getter_mib = getter.grown_mib();
     result_.longest_gap_ms = static_cast<std::uint64_t>(std::chrono::ceil<Milliseconds>(gap).count());
-    if (result_.giver_mib > transfer_memory_max_mib) violation("who gave the state took too much memory");
-    if (result_.getter_mib > transfer_memory_max_mib) violation("who got the state took too much memory");
+    if (result_.giver_mib >= transfer_memory_max_mib) violation("who gave the state took too much memory");
+    if (result_.getter_mib >= transfer_memory_max_mib) violation("who got the state took too much memory");
     if (gap > traffic_gap_max) violation("nobody was served for too long");
     if (passed > options_->state_bytes / 2 * 3)
       violation(fmt::format("{} MiB passed: it began anew after a cut", passed / mebibyte));

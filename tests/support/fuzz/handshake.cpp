@@ -66,7 +66,7 @@ class StrangersTransport final : public port::Transport {
 
  private:
   struct Here final : port::Listener {
-    explicit Here(std::string where) : where(std::move(where)) {}
+    explicit Here(std::string at) : where(std::move(at)) {}
     const std::string& address() const noexcept override { return where; }
     std::string where;
   };

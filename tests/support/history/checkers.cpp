@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <limits>
 #include <optional>
 #include <tuple>
@@ -64,6 +65,12 @@ bool erase_reply_lost(const History& history) {
   return std::any_of(history.operations.begin(), history.operations.end(), [](const Operation& o) {
     return o.kind == Kind::receive && o.erased && o.outcome == Outcome::info;
   });
+}
+
+/// Ids are counted: when a send is lost with the end of a log, the next one gets its id.
+bool has_other_body(const Operations& operations, const Operation& send) {
+  return std::ranges::any_of(
+      operations, [&](const Operation* o) { return send.body && o->body && o->body != send.body; });
 }
 
 struct EndState {
@@ -253,6 +260,8 @@ Findings check_no_loss(const History& history, const Rules& rules) {
     if (live > 1) violation(findings, Invariant::i1, message + " is there twice at the end");
     if (send == nullptr) continue;
     ++findings.checked;
+    if (has_other_body(operations, *send))
+      violation(findings, Invariant::i1, message + " was acknowledged, and another message has its id", true);
     if (gone + live > 0) continue;
     const bool excused = maybe_gone > 0 || any_erase_reply_lost || purged(history, *send) ||
                          rules.may_expire.contains(send->queue);
@@ -380,6 +389,36 @@ Findings check_groups(const History& history, std::string_view queue) {
                             later->body->number));
       break;  // the others of this group follow from it
     }
+  }
+  return findings;
+}
+
+Findings check_one_of_group(const History& history, std::string_view queue) {
+  /// When a message was first in somebody's hands, and from when on it can have been gone.
+  struct Span {
+    std::int64_t given_us = std::numeric_limits<std::int64_t>::max();
+    std::int64_t gone_us = std::numeric_limits<std::int64_t>::max();
+  };
+  std::map<BodyTag, Span> spans;
+  for (const auto& [message, operations] : by_message(history)) {
+    const Operations grants = grants_of(operations);
+    if (grants.empty() || grants[0]->queue != queue || !grants[0]->body) continue;
+    Span& span = spans[*grants[0]->body];
+    for (const auto* o : operations) {
+      if (is_grant(*o)) span.given_us = std::min(span.given_us, end_of(*o));
+      const bool erases = (o->kind == Kind::erase || o->erased) && o->outcome != Outcome::fail;
+      if (erases) span.gone_us = std::min(span.gone_us, o->start_us);
+    }
+  }
+  Findings findings;
+  for (auto earlier = spans.begin(); earlier != spans.end(); ++earlier) {
+    const auto later = std::next(earlier);
+    if (later == spans.end() || later->first.producer != earlier->first.producer) continue;
+    ++findings.checked;
+    if (later->second.given_us >= earlier->second.gone_us) continue;
+    violation(findings, Invariant::i6,
+              fmt::format("of producer {}, message {} was out while {} was there", later->first.producer,
+                          later->first.number, earlier->first.number));
   }
   return findings;
 }

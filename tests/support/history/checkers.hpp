@@ -59,6 +59,9 @@ Findings check_stale_receipts(const History& history, const Rules& rules);
 /// I6 of a FIFO queue in which each producer has a group, numbers its messages in the order of its sends, and
 /// nobody receives two at once: then whatever is given out of a group later was sent later.
 Findings check_groups(const History& history, std::string_view queue);
+/// I6 of such a queue, whose messages go by deletes alone: none is given out while the one before it is
+/// there.
+Findings check_one_of_group(const History& history, std::string_view queue);
 /// I8: in every state dump each message is in one place.
 Findings check_one_place(const History& history, const Rules& rules);
 /// I9: attempts rise by one per grant, receive counts too, but for releases.

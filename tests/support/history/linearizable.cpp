@@ -60,7 +60,8 @@ bool receive(Message& m, const Operation& o) {
   ++m.attempt;
   ++m.receive_count;
   m.state = o.erased ? Message::State::gone : Message::State::leased;
-  return o.outcome == Outcome::info || (o.attempt == m.attempt && o.receive_count == m.receive_count);
+  if (o.outcome == Outcome::info) return o.attempt == 0 || o.attempt == m.attempt;
+  return o.attempt == m.attempt && o.receive_count == m.receive_count;
 }
 
 /// A delete, extend, nack, release or reject whose message is where its receipt says, under the same attempt.
@@ -204,7 +205,52 @@ Operations touching(const History& history, const Operations& named) {
   return all;
 }
 
+/// A receive for each attempt that nobody saw, and its release, in each queue where that can have been.
+void add_unseen_attempts(History& part, const Rules& rules) {
+  std::set<std::string> queues;
+  std::set<std::uint32_t> seen{0};
+  for (const Operation& o : part.operations) {
+    queues.insert(o.queue);
+    if (is_grant(o)) seen.insert(o.attempt);
+  }
+  for (const auto& [source, target] : rules.dead_letter) {
+    if (queues.contains(target)) queues.insert(source);
+  }
+  Operation unseen;
+  unseen.message = part.operations.front().message;
+  for (unseen.attempt = 1; unseen.attempt < *seen.rbegin(); ++unseen.attempt) {
+    if (seen.contains(unseen.attempt)) continue;
+    for (const std::string& queue : queues) {
+      unseen.queue = queue;
+      for (const Kind kind : {Kind::receive, Kind::release}) {
+        unseen.kind = kind;
+        part.operations.push_back(unseen);
+      }
+    }
+  }
+}
+
 }  // namespace
+
+Findings check_linearizable_across_leaders(const History& history, const Rules& rules) {
+  Findings findings;
+  for (const auto& [message, named] : by_message(history)) {
+    History part;
+    for (const Operation* o : named) {
+      // When it was made is I2's question: the first try may lie long before the one that was answered.
+      if (o->kind == Kind::send) continue;
+      Operation& copy = part.operations.emplace_back(*o);
+      if (copy.outcome != Outcome::info) continue;
+      // What a later try was told says nothing of the first one.
+      copy.code = errc::ok;
+      copy.already_gone = copy.already_returned = false;
+    }
+    if (part.operations.empty()) continue;
+    add_unseen_attempts(part, rules);
+    findings.add(check_linearizable(part, rules));
+  }
+  return findings;
+}
 
 Findings check_linearizable(const History& history, const Rules& rules) {
   Findings findings;
@@ -221,7 +267,9 @@ Findings check_linearizable(const History& history, const Rules& rules) {
     if (!sent) {
       send.queue = named.front()->queue;
       for (const auto& [source, target] : rules.dead_letter) {
-        if (target == send.queue && !named.front()->source.empty()) send.queue = source;
+        const bool was_moved =
+            std::ranges::any_of(named, [](const Operation* o) { return !o->source.empty(); });
+        if (target == send.queue && was_moved) send.queue = source;
       }
       operations.push_back(&send);
     }

@@ -13,5 +13,9 @@ inline constexpr std::size_t search_operations_max = 60;
 
 /// I10.
 Findings check_linearizable(const History& history, const Rules& rules);
+/// I10 of a cluster's history, which has too many receives without an answer to try each on each message.
+/// Instead an attempt that nobody saw may have been given out, and released, at any time; whether there was a
+/// receive for it is I9's question.
+Findings check_linearizable_across_leaders(const History& history, const Rules& rules);
 
 }  // namespace peerq::history

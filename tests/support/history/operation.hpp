@@ -45,20 +45,20 @@ struct Operation {
   Outcome outcome = Outcome::info;
   std::int64_t start_us = 0;
   /// None = not ended when the record was made.
-  std::optional<std::int64_t> end_us;
+  std::optional<std::int64_t> end_us = {};
 
   std::string queue = "q";
   /// Empty = unknown or none.
-  std::string message;
+  std::string message = {};
   std::uint32_t attempt = 0;
   std::uint32_t receive_count = 0;
   std::int64_t lease_ms = 0;
   std::int64_t delay_ms = 0;
   std::uint64_t log_index = 0;
-  std::optional<BodyTag> body;
+  std::optional<BodyTag> body = {};
   bool body_bad = false;
   errc code = errc::ok;
-  std::string source;
+  std::string source = {};
   std::uint32_t dump = 0;
   bool already_gone = false;
   bool already_returned = false;

@@ -5,20 +5,30 @@
 #include <algorithm>
 
 #include "support/history/checkers.hpp"
+#include "support/history/linearizable.hpp"
 #include "support/sim/cluster_watch.hpp"
 
 namespace peerq::test {
 
+using history::Invariant;
+
 void check_messages(ClusterTown& town, std::int64_t drift_thousandths) {
   const history::Rules rules{
       .may_expire = {}, .dead_letter = {{"work", "dead"}}, .clock_error_thousandths = drift_thousandths};
-  for (const auto check :
-       {history::check_no_loss, history::check_bodies, history::check_exclusive_leases,
-        history::check_deleted_stays_deleted, history::check_stale_receipts, history::check_counts})
-    town.report(check(town.history(), rules));
+  const history::History& all = town.history();
+  town.report(Invariant::i1, history::check_no_loss(all, rules));
+  town.report(Invariant::i2, history::check_bodies(all, rules));
+  town.report(Invariant::i3, history::check_exclusive_leases(all, rules));
+  town.report(Invariant::i4, history::check_deleted_stays_deleted(all, rules));
+  town.report(Invariant::i5, history::check_stale_receipts(all, rules));
+  town.report(Invariant::i9, history::check_counts(all, rules));
+  town.report(Invariant::i10, history::check_linearizable_across_leaders(all, rules));
 }
 
-void check_groups(ClusterTown& town) { town.report(history::check_groups(town.history(), "line")); }
+void check_groups(ClusterTown& town) {
+  town.report(Invariant::i6, history::check_groups(town.history(), "line"));
+  town.report(Invariant::i6, history::check_one_of_group(town.history(), "line"));
+}
 
 void check_states(ClusterTown& town, const std::vector<std::size_t>& peers) {
   testkit::SimCluster& cluster = town.cluster();

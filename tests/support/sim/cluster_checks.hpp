@@ -10,8 +10,8 @@
 
 namespace peerq::test {
 
-/// I1-I5 and I9. I3 holds whatever became of leaders and calendars (I14); a lease is as long as the monotonic
-/// clocks say, which are up to `drift_thousandths` too fast.
+/// I1-I5, I9, and I10 by search. I3 holds whatever became of leaders and calendars (I14); a lease is as long
+/// as the monotonic clocks say, which are up to `drift_thousandths` too fast.
 void check_messages(ClusterTown& town, std::int64_t drift_thousandths);
 /// I6: of a group one message is out at a time, so whatever is given out later was sent later.
 void check_groups(ClusterTown& town);

@@ -37,7 +37,10 @@ std::optional<Queue> ClusterTown::queue(std::size_t peer, const std::string& nam
   return detail::Access::queue(std::move(handle));
 }
 
-void ClusterTown::report(const history::Findings& findings) {
+void ClusterTown::report(history::Invariant invariant, const history::Findings& findings) {
+  Tally& tally = tallies_.at(static_cast<std::size_t>(invariant));
+  tally.checked += findings.checked;
+  tally.undecided += findings.undecided;
   for (const auto& one : findings.violations) violation(name_of(one.invariant) + ": " + one.what);
 }
 

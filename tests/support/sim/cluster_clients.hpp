@@ -3,6 +3,7 @@
 // not happen there is tried at the next one, and so is what may have happened, where a repetition does no
 // harm. What came of it all is a history for the checkers of tests/support/history.
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -15,17 +16,22 @@
 #include "api/node_state.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "support/history/history.hpp"
+#include "support/history/checkers.hpp"
 #include "support/sim/sometimes.hpp"
-
-namespace peerq::history {
-struct Findings;
-}
 
 namespace peerq::test {
 
 /// Visibility timeout of all queues.
 inline constexpr Milliseconds cluster_lease{3'000};
+
+/// How much a checker has looked at, and how much of that it could not decide.
+struct Tally {
+  std::uint64_t checked = 0;
+  std::uint64_t undecided = 0;
+  friend bool operator==(const Tally&, const Tally&) = default;
+};
+/// By the number of the invariant.
+using Tallies = std::array<Tally, static_cast<std::size_t>(history::Invariant::i15) + 1>;
 
 /// What the clients of a cluster share. **Thread** one.
 class ClusterTown {
@@ -45,7 +51,8 @@ class ClusterTown {
   void record(history::Operation operation) { history_.operations.push_back(std::move(operation)); }
   void violation(std::string what) { violations_.push_back(std::move(what)); }
   /// Takes up what a checker found.
-  void report(const history::Findings& findings);
+  void report(history::Invariant invariant, const history::Findings& findings);
+  const Tallies& tallies() const noexcept { return tallies_; }
   const history::History& history() const noexcept { return history_; }
   const std::vector<std::string>& violations() const noexcept { return violations_; }
 
@@ -64,6 +71,7 @@ class ClusterTown {
   history::History history_;
   std::vector<std::string> violations_;
   Met met_{};
+  Tallies tallies_{};
   bool ending_ = false;
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <random>
 
 namespace peerq::test {
@@ -43,10 +44,6 @@ Swarm::Swarm(std::uint64_t seed) {
 bool Swarm::has(Fault fault) const { return std::find(faults.begin(), faults.end(), fault) != faults.end(); }
 
 Milliseconds Swarm::calendar_error() const { return has(Fault::calendar) ? calendar_jump : clock_error; }
-
-bool Swarm::changes_members() const {
-  return has(Fault::lost_disk) || has(Fault::new_peer) || has(Fault::removed_peer);
-}
 
 // ClusterFaults
 
@@ -107,7 +104,9 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
     case Fault::cut_off: return cut_off(peer, true);
     case Fault::cut_off_one_way: return cut_off(peer, false);
     case Fault::slow_disk: return cluster.disk(peer).set_log_sync({1ms, 100ms});
-    case Fault::bad_links: return cluster.set_links({.delay = {100us, 40ms}, .breaks = 50});
+    case Fault::bad_links: return cluster.set_links({.delay = {100us, 40ms}, .breaks = 50, .damages = 20});
+    case Fault::repeats: return cluster.set_links({.delay = {100us, 10ms}, .breaks = 100, .repeats = 10});
+    case Fault::partition: return partition();
     case Fault::full_disk: return fill_disk(peer);
     case Fault::pause: return pause(peer);
     case Fault::calendar: return set_calendar(peer);
@@ -189,6 +188,20 @@ void ClusterFaults::cut_off(std::size_t peer, bool both_ways) {
     if (i == peer) continue;
     if (both_ways || silent) cluster.cut(peer, i);
     if (both_ways || !silent) cluster.cut(i, peer);
+  }
+}
+
+/// Two sides that do not reach each other; some peers may be a bridge, and reach both.
+void ClusterFaults::partition() {
+  std::array<std::vector<std::size_t>, 2> sides;
+  for (const std::size_t peer : members_.here()) {
+    if (!town_.scheduler().once_in(5)) sides.at(town_.scheduler().below(2)).push_back(peer);
+  }
+  for (const std::size_t one : sides[0]) {
+    for (const std::size_t other : sides[1]) {
+      town_.cluster().cut(one, other);
+      town_.cluster().cut(other, one);
+    }
   }
 }
 
@@ -300,6 +313,13 @@ void ClusterFaults::heal() {
     cluster.disk(peer).set_log_sync(testkit::SimDiskOptions().log_sync);
     restart(peer);
   }
+}
+
+void ClusterFaults::heal_majority() {
+  heal();
+  const auto& here = members_.here();
+  const std::size_t first = town_.scheduler().below(here.size());
+  for (std::size_t i = 0; i < (here.size() - 1) / 2; ++i) die(here[(first + i) % here.size()], false);
 }
 
 }  // namespace peerq::test

@@ -32,6 +32,8 @@ enum class Fault : std::uint8_t {
   new_peer,
   removed_peer,
   damage,
+  partition,
+  repeats,
   count
 };
 
@@ -43,8 +45,6 @@ struct Swarm {
   bool has(Fault fault) const;
   /// How far a calendar may be off.
   Milliseconds calendar_error() const;
-  /// Whether others may come to vote than those who began.
-  bool changes_members() const;
 
   std::vector<Fault> faults;
   /// Between two faults, at most.
@@ -76,6 +76,8 @@ class ClusterFaults {
   void disturb();
   /// Everybody is there, and all is well but the calendars.
   void heal();
+  /// The same, but as many as can be spared are dead.
+  void heal_majority();
   /// From all others; or only what it says gets to nobody, or what it hears.
   void cut_off(std::size_t peer, bool both_ways);
 
@@ -91,6 +93,7 @@ class ClusterFaults {
   bool await_answer();
   void die(std::size_t peer, bool power);
   void close(std::size_t peer);
+  void partition();
   void fill_disk(std::size_t peer);
   void free_disk(std::size_t peer);
   void pause(std::size_t peer);

@@ -19,18 +19,13 @@ namespace {
 constexpr auto election_timeout = 300ms;
 /// Calendars jump by an hour, and repeated sends are to stay one message all the same.
 constexpr Milliseconds long_window = 24h;
-/// Of eight lives one is replayed: that takes longer than to live it.
-constexpr std::uint64_t replayed_lives = 8;
+/// Of seven lives one is replayed: that takes longer than to live it. A prime, since the seed also says how
+/// many peers there are.
+constexpr std::uint64_t replayed_lives = 7;
 /// Whose operations are those of the last drain.
 constexpr std::uint32_t drainer = 99;
 /// Machines for peers that come later.
 constexpr std::size_t newcomers = 3;
-
-/// What is decided on is on so many disks at least. Where members change, nobody here knows who had a vote
-/// then: it may have been three, whose majority is two.
-std::size_t majority_of(std::size_t founders, const Swarm& swarm) {
-  return swarm.changes_members() ? 2 : founders / 2 + 1;
-}
 
 }  // namespace
 
@@ -44,6 +39,10 @@ void ClusterFacts::add(const ClusterFacts& other) {
   states += other.states;
   node_seconds += other.node_seconds;
   for (std::size_t i = 0; i < met.size(); ++i) met[i] += other.met[i];
+  for (std::size_t i = 0; i < tallies.size(); ++i) {
+    tallies[i].checked += other.tallies[i].checked;
+    tallies[i].undecided += other.tallies[i].undecided;
+  }
 }
 
 testkit::SimClusterOptions ClusterLife::options_for(std::uint64_t seed, std::size_t peers,
@@ -67,7 +66,7 @@ ClusterLife::ClusterLife(std::uint64_t seed, std::size_t peers)
       swarm_(seed),
       cluster_(options_for(seed, peers, swarm_)),
       town_(cluster_),
-      watch_(town_, majority_of(peers, swarm_)),
+      watch_(town_, peers),
       members_(town_, watch_, peers),
       faults_(town_, watch_, members_, swarm_) {
   settle_in();
@@ -145,6 +144,7 @@ void ClusterLife::run(std::uint64_t steps) {
 
 void ClusterLife::prove() {
   if (!town_.violations().empty()) return;
+  if (!members_.is_changing() && cluster_.scheduler().once_in(2)) see_majority_serve();
   faults_.heal();
   see_first_commit();
   if (!members_.settle(60s))
@@ -157,6 +157,13 @@ void ClusterLife::prove() {
   }
   if (town_.violations().empty()) see_equal_logs();
   check();
+}
+
+/// I16 with nobody to spare: any majority has to do, whatever its peers have been through.
+void ClusterLife::see_majority_serve() {
+  faults_.heal_majority();
+  see_first_commit();
+  town_.meet(Sometimes::majority_alone_served);
 }
 
 /// I16
@@ -294,6 +301,7 @@ ClusterFacts ClusterLife::facts() const {
   }
   out.crashes = faults_.crashes();
   out.node_seconds = static_cast<std::uint64_t>(town_.now_us() / 1'000'000) * founders_;
+  out.tallies = town_.tallies();
   out.met = town_.met();
   out.met[static_cast<std::size_t>(Sometimes::state_received)] = out.states;
   return out;

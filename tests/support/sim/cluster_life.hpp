@@ -1,10 +1,10 @@
 #pragma once
 // A cluster that lives through what may happen to its peers, with clients that go on all the time; then
-// peace, in which everything has to end, and the proof that it kept all its promises (I1-I12, I14-I16).
+// peace, in which everything has to end, and the proof that it kept all its promises (I1-I16).
 //
 // cluster_clients who uses it; cluster_repeater who sends the same again; cluster_operator who does all else
-// that its API has; cluster_faults what happens to it; cluster_members who belongs to it; cluster_watch and
-// cluster_log what it does inside; cluster_checks what must be true in the end.
+// that its API has; cluster_faults what happens to it; cluster_members who belongs to it; cluster_watch,
+// cluster_consensus and cluster_log what it does inside; cluster_checks what must be true in the end.
 
 #include <cstdint>
 #include <memory>
@@ -37,6 +37,7 @@ struct ClusterFacts {
   /// Virtual, of all peers together.
   std::uint64_t node_seconds = 0;
   Met met{};
+  Tallies tallies{};
 
   /// Takes in another life.
   void add(const ClusterFacts& other);
@@ -67,6 +68,7 @@ class ClusterLife {
   void make_queues(Node& node);
 
   // The end.
+  void see_majority_serve();
   void see_first_commit();
   void see_work_end();
   void drain(const std::string& name);

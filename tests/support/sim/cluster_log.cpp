@@ -39,7 +39,7 @@ std::optional<Term> ClusterLog::term_of(LogIndex index) const {
 
 void ClusterLog::check() const {
   if (!is_whole_) return;
-  town_.report(history::check_log(town_.history(), records_));
+  town_.report(history::Invariant::i10, history::check_log(town_.history(), records_));
   town_.meet(Sometimes::log_replayed);
 }
 

@@ -65,7 +65,8 @@ void ClusterMembers::replace(std::size_t peer) {
 
 void ClusterMembers::begin(const Change& change) {
   change_ = change;
-  if (change.comes) here_.push_back(next_++);
+  if (change.verb == MemberVerb::remove) watch_.consensus().expect_voters(here_.size() - 1);
+  if (change.comes) ++next_;
   tend();
 }
 
@@ -106,11 +107,16 @@ bool ClusterMembers::is_told(std::size_t leader) {
   return change_->is_told;
 }
 
-/// Who is new says that it is there, as often as asked.
+/// Who is new says that it is there until it is let in. Only then its node starts, as a real one's does.
 bool ClusterMembers::has_come(std::size_t leader) {
   if (!change_->comes) return true;
-  if (!town_.cluster().runs(*change_->comes)) watch_.start(*change_->comes);
-  return ask(leader, MemberVerb::claim, peer_id(change_->comes), address_of(change_->comes)).code == errc::ok;
+  const std::size_t peer = *change_->comes;
+  if (std::find(here_.begin(), here_.end(), peer) == here_.end()) {
+    if (ask(leader, MemberVerb::claim, peer_id(peer), address_of(peer)).code != errc::ok) return false;
+    here_.push_back(peer);
+  }
+  if (!town_.cluster().runs(peer)) watch_.start(peer);
+  return true;
 }
 
 /// Not at once: it is to follow for a while.

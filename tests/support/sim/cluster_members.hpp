@@ -21,6 +21,8 @@ class ClusterMembers {
   /// The machines whose processes are to run: members, who is to become one, and who has yet to leave.
   const std::vector<std::size_t>& here() const noexcept { return here_; }
 
+  bool is_changing() const noexcept { return change_.has_value(); }
+
   // They do nothing while another change is under way, or when there is nobody for it.
 
   void add();

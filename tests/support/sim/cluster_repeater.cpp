@@ -56,7 +56,7 @@ void ClusterRepeater::check(std::size_t peer, const history::DeduplicationWindow
     }
     after = page->next;
   }
-  town_.report(history::check_deduplication(sends_, made, window));
+  town_.report(history::Invariant::i7, history::check_deduplication(sends_, made, window));
 }
 
 }  // namespace peerq::test

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <limits>
 #include <string_view>
 #include <utility>
 
@@ -54,8 +53,9 @@ history::Recovered recovered_of(port::Store& store, ShardId shard) {
 }  // namespace
 
 void ClusterWatch::begin() {
-  town_.cluster().overhear([this](std::size_t from, const port::PeerWord& word) { hear(from, word); });
-  town_.scheduler().look_after_steps([this] { look_at_logs(); });
+  town_.cluster().overhear(
+      [this](std::size_t from, const port::PeerWord& word) { consensus_.hear(from, word); });
+  town_.scheduler().look_after_steps([this] { consensus_.look(); });
   look_again();
 }
 
@@ -64,48 +64,6 @@ void ClusterWatch::look_again() {
     look();
     look_again();
   });
-}
-
-// After every event.
-
-/// Whoever sends entries leads, and in each term that is one.
-void ClusterWatch::hear(std::size_t from, const port::PeerWord& word) {
-  const auto* message = std::get_if<port::PeerMessage>(&word.what);
-  if (message == nullptr || !std::holds_alternative<port::AppendEntries>(message->body)) return;
-  const auto leader = leaders_.emplace(std::pair(word.shard, message->term), from).first;
-  if (leader->second == from) return;
-  town_.violation(fmt::format("I13: peers {} and {} lead shard {} in term {}",
-                              std::exchange(leader->second, from), from, word.shard.value,
-                              message->term.value));
-}
-
-void ClusterWatch::look_at_logs() {
-  testkit::SimCluster& cluster = town_.cluster();
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
-    port::Store* const store = cluster.store(peer);
-    if (store == nullptr) continue;
-    for (std::size_t i = 0; i < replicated_shards.size(); ++i) {
-      const port::StateMachine& machine = machine_of(*store, replicated_shards[i]);
-      LogIndex& before = applied_[peer][i];
-      if (machine.applied() == before || machine.damage().code != errc::ok) continue;
-      if (machine.applied() < before)
-        town_.violation(fmt::format("I13: peer {} has taken back what it had applied of shard {}", peer, i));
-      before = machine.applied();
-      if (before > decided_[i]) check_decided(i, before);
-    }
-  }
-}
-
-void ClusterWatch::check_decided(std::size_t place, LogIndex index) {
-  decided_[place] = index;
-  const testkit::SimCluster& cluster = town_.cluster();
-  std::size_t disks = 0;
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer)
-    disks += cluster.disk(peer).synced(replicated_shards[place]) >= index ? 1 : 0;
-  if (disks >= majority_) return;
-  decided_[place] = LogIndex(std::numeric_limits<std::uint64_t>::max());  // told once
-  town_.violation(
-      fmt::format("I13: entry {} of shard {} is applied, and {} disks have it", index.value, place, disks));
 }
 
 // Many times a second.
@@ -152,7 +110,7 @@ void ClusterWatch::note_leader() {
 void ClusterWatch::start(std::size_t peer) {
   testkit::SimCluster& cluster = town_.cluster();
   port::Log& log = cluster.disk(peer).log();
-  applied_[peer] = {};
+  consensus_.note_start(peer);
   const std::array found{journal_of(log, replicated_shards[0]), journal_of(log, replicated_shards[1])};
   if (auto started = cluster.start(peer); !started)
     return town_.violation(fmt::format("peer {} does not start: {}", peer, started.error().text()));
@@ -241,7 +199,9 @@ void ClusterWatch::note_places() {
   places_.operations.insert(places_.operations.end(), found.begin(), found.end());
 }
 
-void ClusterWatch::check_places() { town_.report(history::check_one_place(places_, {})); }
+void ClusterWatch::check_places() {
+  town_.report(history::Invariant::i8, history::check_one_place(places_, {}));
+}
 
 /// Whether a lease ended while nobody led, and its message was handed out again.
 void ClusterWatch::note_leases() {

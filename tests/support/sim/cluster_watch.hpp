@@ -13,18 +13,14 @@
 #include <vector>
 
 #include "support/sim/cluster_clients.hpp"
+#include "support/sim/cluster_consensus.hpp"
 #include "support/sim/cluster_log.hpp"
 
 namespace peerq::test {
 
-/// The shards that all peers have.
-inline constexpr std::array replicated_shards{catalog_shard, data_shard};
-
 class ClusterWatch {
  public:
-  /// What is decided on is on the disks of so many peers at least.
-  ClusterWatch(ClusterTown& town, std::size_t majority)
-      : town_(town), majority_(majority), log_(town), applied_(town.cluster().size()) {}
+  ClusterWatch(ClusterTown& town, std::size_t voters) : town_(town), consensus_(town, voters), log_(town) {}
   ClusterWatch(const ClusterWatch&) = delete;
   ClusterWatch& operator=(const ClusterWatch&) = delete;
 
@@ -43,6 +39,7 @@ class ClusterWatch {
   void check_places();
   void note_leases();
 
+  ClusterConsensus& consensus() noexcept { return consensus_; }
   const ClusterLog& log() const noexcept { return log_; }
 
  private:
@@ -59,9 +56,6 @@ class ClusterWatch {
   };
 
   void look_again();
-  void hear(std::size_t from, const port::PeerWord& word);
-  void look_at_logs();
-  void check_decided(std::size_t place, LogIndex index);
   void compare(std::size_t peer, port::Store& store);
   void note_leader();
   void follow_tails();
@@ -70,13 +64,8 @@ class ClusterWatch {
   bool has_open_entries(std::size_t peer) const;
 
   ClusterTown& town_;
-  const std::size_t majority_;
+  ClusterConsensus consensus_;
   ClusterLog log_;
-  /// By shard and term, who led.
-  std::map<std::pair<ShardId, Term>, std::size_t> leaders_;
-  /// Of each shard: what the process of a peer had applied last, and what anybody has.
-  std::vector<std::array<LogIndex, replicated_shards.size()>> applied_;
-  std::array<LogIndex, replicated_shards.size()> decided_;
   std::set<std::size_t> started_;
   /// By shard and what was applied; and who had it first.
   std::map<std::pair<ShardId, LogIndex>, std::pair<StateDigest, std::size_t>> digests_;

@@ -18,7 +18,7 @@ namespace peerq::test {
   X(leader_replaced_while_paused) X(calendar_of_leader_set) X(calendars_of_all_set) \
   X(power_cut_after_answer) \
   X(peer_added) X(peer_promoted) X(peer_removed) X(peer_replaced) X(peer_upgraded) X(log_replayed) \
-  X(shard_rebuilt) \
+  X(shard_rebuilt) X(majority_alone_served) \
   X(coins_paid) X(coins_rejected) X(coins_redriven) X(coins_kicked) X(coins_released) X(queue_purged) \
   X(message_cancelled) X(queue_updated) X(queue_replaced) X(request_answered) X(schedule_run) \
   X(queue_paused) X(users_changed) X(leadership_handed_over) X(counters_added_up) X(stale_state_read) \

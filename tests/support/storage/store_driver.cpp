@@ -1,6 +1,7 @@
 #include "support/storage/store_driver.hpp"
 
 #include "peerq/base/assert.hpp"
+#include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/open_store.hpp"
 #include "storage/system_file_system.hpp"
@@ -30,11 +31,12 @@ void StoreDriver::close() { store_.reset(); }
 Result<void> StoreDriver::open() {
   close();
   const auto entropy = security::make_system_entropy();
-  auto opened = storage::open_store({.directory = directory_,
-                                     .max_disk_bytes = max_disk_bytes_,
-                                     .memory_budget = memory_budget_,
-                                     .initial_configuration = SharedBytes::copy(as_bytes("configuration"))},
-                                    *file_system_, *entropy, silent);
+  auto opened = storage::open_store(
+      {.directory = directory_,
+       .max_disk_bytes = max_disk_bytes_,
+       .memory_budget = memory_budget_,
+       .initial_configuration = replication::encode_configuration({{PeerId(1), "local"}})},
+      *file_system_, *entropy, silent);
   if (!opened) return std::move(opened).error();
   store_ = std::move(*opened);
   auto replayed = replay(catalog_shard);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "support/history/checkers.hpp"
+#include "support/history/linearizable.hpp"
 #include "support/paths.hpp"
 
 namespace peerq::history {
@@ -165,6 +166,31 @@ TEST_CASE("of a group nothing is given out before what was sent earlier, but for
   CHECK(violations("3 5025-5050 receive ok q=line m=b n=1 c=1 v=1 body=1:2\n") == 0);  // which was first?
   CHECK(violations("3 5040-5050 receive ok q=line m=b n=1 c=1 v=1 body=2:1\n") == 0);  // another group
   CHECK(violations("3 5040-5050 receive ok q=line m=b n=1 c=1 v=1 body=1:2\n") == 1);
+}
+
+TEST_CASE("of a group nothing is given out while the message before it is there") {
+  const auto violations = [](const std::string& erase) {
+    const History history = read_history(
+        "2 0-10 receive ok q=line m=a n=1 c=1 v=1 body=1:1\n"
+        "3 20-30 receive ok q=line m=b n=1 c=1 v=1 body=1:2\n" +
+        erase);
+    return check_one_of_group(history, "line").violations.size();
+  };
+  CHECK(violations("2 25-50 erase ok q=line m=a n=1\n") == 0);
+  CHECK(violations("2 15-? erase info q=line m=a n=1\n") == 0);
+  CHECK(violations("2 15-16 erase fail q=line m=a n=1\n") == 1);
+  CHECK(violations("2 40-50 erase ok q=line m=a n=1\n") == 1);
+}
+
+TEST_CASE("across leaders an attempt may be unseen, but every answer needs an order that explains it") {
+  const auto violations = [](const std::string& rest) {
+    const History history = read_history("1 0-10 send ok m=a\n2 20-30 receive ok m=a n=1 c=1 v=1\n" + rest);
+    return check_linearizable_across_leaders(history, {}).violations.size();
+  };
+  CHECK(violations("3 5000-5010 receive ok m=a n=3 c=3 v=1\n") == 0);
+  CHECK(violations("3 5000-5010 receive ok m=a n=3 c=2 v=1\n") == 0);
+  CHECK(violations("3 5000-5010 receive ok m=a n=3 c=1 v=1\n") == 1);
+  CHECK(violations("2 40-50 erase ok m=a n=1 gone\n") == 1);
 }
 
 }  // namespace

@@ -47,7 +47,7 @@ struct Writer {
   }
   void trim(std::uint64_t index) {
     port::LogWrite write;
-    write.snapshot = port::SnapshotMeta{.index = LogIndex(index), .configuration = {}};
+    write.snapshot.emplace().index = LogIndex(index);
     writer.trim(std::move(write));
     writer.hurry();
   }

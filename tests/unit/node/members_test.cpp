@@ -35,6 +35,11 @@ struct Members {
     }
     return false;
   }
+  void take_in(std::size_t peer, const AddPeerOptions& options = {}) {
+    REQUIRE(leading().add_peer(SimCluster::address(peer), options));
+    REQUIRE(cluster.start(peer));
+    REQUIRE(cluster.admit(peer));
+  }
   /// Of the peer at an address.
   PeerStatus of(std::size_t peer) {
     for (const PeerStatus& one : status().peers) {
@@ -99,9 +104,7 @@ TEST_CASE(
   test::core_of(members.cluster, (leader + 1) % 3)->set_elsewhere(hearing);
   members.cluster.scheduler().run_for(1s);
   const std::size_t before = hearing->heard().size();
-  REQUIRE(members.leading().add_peer(SimCluster::address(3)));
-  REQUIRE(members.cluster.start(3));
-  REQUIRE(members.cluster.admit(3));
+  members.take_in(3);
   REQUIRE(members.settles(4));
   REQUIRE(members.cluster.leader() == leader);
   REQUIRE(hearing->heard().size() > before);
@@ -145,9 +148,7 @@ TEST_CASE("nobody is settled whom the queues' log has taken in, and the catalog'
     const bool is_lost = is_held_back && to == 3 && word.shard == catalog_shard;
     if (is_lost) word.what = port::Standing{.may_lead = true};
   }});
-  REQUIRE(members.leading().add_peer(SimCluster::address(3)));
-  REQUIRE(members.cluster.start(3));
-  REQUIRE(members.cluster.admit(3));
+  members.take_in(3);
   members.cluster.scheduler().run_for(10s);
   CHECK(members.of(3).lag == 0);
   CHECK(members.of(3).stage == PeerStage::catching_up);
@@ -170,9 +171,7 @@ TEST_CASE("who leads the catalog and has no part in the data yet gives it away")
         word.shard == data_shard ? to == 3 : only_newcomer_asks && asks_for_vote && from != 3;
     if (is_lost) word.what = port::Standing{.may_lead = true};
   }});
-  REQUIRE(members.leading().add_peer(SimCluster::address(3)));
-  REQUIRE(cluster.start(3));
-  REQUIRE(cluster.admit(3));
+  members.take_in(3);
   cluster.scheduler().run_for(5s);
   REQUIRE(members.names(3, catalog_shard, PeerId(4)));
   REQUIRE(cluster.progress(3, data_shard).last == LogIndex(0));
@@ -192,9 +191,7 @@ TEST_CASE("who leaves goes on leading until a peer that stays has the data") {
   cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
     if (is_held_back && to == 1 && word.shard == data_shard) word.what = port::Standing{.may_lead = true};
   }});
-  REQUIRE(members.leading().add_peer(SimCluster::address(1)));
-  REQUIRE(cluster.start(1));
-  REQUIRE(cluster.admit(1));
+  members.take_in(1);
   cluster.scheduler().run_for(5s);
   const Queue queue = members.leading().create_queue("orders").value();
   REQUIRE(members.leading().remove_peer(1));
@@ -215,9 +212,7 @@ TEST_CASE("a change of members that waits for a peer that is away says so") {
   const std::size_t leader = members.cluster.leader().value();
   const std::size_t away = (leader + 1) % 3;
   members.cluster.kill(away);
-  REQUIRE(members.leading().add_peer(SimCluster::address(3)));
-  REQUIRE(members.cluster.start(3));
-  REQUIRE(members.cluster.admit(3));
+  members.take_in(3);
   members.cluster.scheduler().run_for(20s);
   CHECK_FALSE(members.status().is_settled());
   const auto lines = members.cluster.observer(leader).lines(LogLevel::error);
@@ -229,9 +224,7 @@ TEST_CASE("a change of members that waits for a peer that is away says so") {
 
 TEST_CASE("a peer that only follows does not vote until it is promoted") {
   Members members(4, 3);
-  REQUIRE(members.leading().add_peer(SimCluster::address(3), {.votes = false}));
-  REQUIRE(members.cluster.start(3));
-  REQUIRE(members.cluster.admit(3));
+  members.take_in(3, {.votes = false});
   REQUIRE(members.settles(3));
   CHECK_FALSE(members.of(3).votes);
   REQUIRE(members.leading().promote_peer(4));
@@ -241,9 +234,7 @@ TEST_CASE("a peer that only follows does not vote until it is promoted") {
 TEST_CASE("what was decided on the members is carried through by the next leader") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     Members members(4, 3, seed);
-    REQUIRE(members.leading().add_peer(SimCluster::address(3)));
-    REQUIRE(members.cluster.start(3));
-    REQUIRE(members.cluster.admit(3));
+    members.take_in(3);
     const std::size_t first = members.cluster.leader().value();
     members.cluster.kill(first);
     REQUIRE(members.cluster.leader());
@@ -293,7 +284,7 @@ TEST_CASE("a removal that would cost the majority is refused, and says why") {
   CHECK(members.settles(2));
 }
 
-TEST_CASE("a lost peer is replaced at its own address, and never comes back as it was (S51)") {
+TEST_CASE("a lost peer is replaced by one at another address, and never comes back as it was (S51)") {
   Members members(4, 3);
   const std::size_t dead = (members.cluster.leader().value() + 1) % 3;
   members.cluster.kill(dead);
@@ -319,4 +310,115 @@ TEST_CASE("another peer leads when it is asked to, and a drained one does not") 
   CHECK(members.cluster.leader() != second);
   CHECK(members.of(second).drained);
   CHECK(members.leading().transfer_leadership(99).error() == errc::invalid_argument);
+}
+
+TEST_CASE("of two peers that are removed at once the dead one goes first") {
+  for (const std::size_t step : {1U, 2U}) {
+    Members members(3, 3);
+    const std::size_t leader = members.cluster.leader().value();
+    const std::size_t dead = (leader + step) % 3;
+    const std::size_t alive = (dead + step) % 3;
+    members.cluster.kill(dead);
+    members.cluster.scheduler().run_for(3s);
+    REQUIRE(members.leading().remove_peer(dead + 1));
+    REQUIRE(members.leading().remove_peer(alive + 1));
+    REQUIRE(members.settles(1));
+    CHECK(members.leading().create_queue("orders"));
+  }
+}
+
+TEST_CASE("a learner that is away gets no vote, although it lacks nothing") {
+  Members members(2, 1);
+  members.take_in(1, {.votes = false});
+  REQUIRE(members.settles(1));
+  members.cluster.scheduler().run_for(2s);
+  members.cluster.kill(1);
+  SECTION("for long: that is refused") {
+    members.cluster.scheduler().run_for(3s);
+    const auto refused = members.leading().promote_peer(2);
+    REQUIRE_FALSE(refused);
+    CHECK(refused.error() == errc::no_quorum);
+    CHECK(refused.error().detail.starts_with("with peer 2 there would be 2 that vote, of which 1"));
+  }
+  SECTION("since a moment: it is waited for") {
+    members.cluster.scheduler().run_for(500ms);
+    REQUIRE(members.leading().promote_peer(2));
+    members.cluster.scheduler().run_for(5s);
+    REQUIRE(members.cluster.leader());
+    CHECK(members.leading().create_queue("orders"));
+    REQUIRE(members.cluster.start(1));
+    CHECK(members.settles(2));
+  }
+}
+
+TEST_CASE("a newcomer that dies while it catches up is named, and holds up no other one") {
+  Members members(5, 3);
+  members.take_in(3);
+  members.cluster.kill(3);
+  members.take_in(4);
+  members.cluster.scheduler().run_for(20s);
+  CHECK(members.of(4).votes);
+  const auto lines = members.cluster.observer(members.cluster.leader().value()).lines(LogLevel::error);
+  REQUIRE(lines.size() == 1);
+  CHECK(lines[0].find("wait for peer 4") != std::string::npos);
+  REQUIRE(members.leading().remove_peer(4));
+  CHECK(members.settles(4));
+}
+
+TEST_CASE("a peer is not replaced at its own address when the others are no majority without it") {
+  Members members(3, 3);
+  const std::size_t dead = (members.cluster.leader().value() + 1) % 3;
+  const std::size_t alive = (dead + 1) % 3;
+  members.cluster.kill(dead);
+  members.cluster.scheduler().run_for(3s);
+  const auto refused = members.leading().replace_peer(alive + 1, SimCluster::address(alive));
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error() == errc::no_quorum);
+  CHECK(refused.error().detail.find("own address there would be 3 that vote, of which 1") !=
+        std::string::npos);
+  CHECK(members.leading().replace_peer(dead + 1, SimCluster::address(dead)));
+}
+
+TEST_CASE("a peer that is being replaced at its own address is not counted on for the next change") {
+  Members members(3, 3);
+  const std::size_t first = (members.cluster.leader().value() + 1) % 3;
+  const std::size_t second = (first + 1) % 3;
+  members.cluster.scheduler().run_for(1s);
+  REQUIRE(members.leading().replace_peer(first + 1, SimCluster::address(first)));
+  REQUIRE_FALSE(members.leading().remove_peer(second + 1));
+  CHECK(members.leading().replace_peer(second + 1, SimCluster::address(second)).error() == errc::no_quorum);
+}
+
+TEST_CASE("a learner leaves while a newcomer is away") {
+  Members members(5, 3);
+  members.take_in(3, {.votes = false});
+  REQUIRE(members.settles(3));
+  members.take_in(4);
+  members.cluster.kill(4);
+  REQUIRE(members.leading().remove_peer(4));
+  members.cluster.scheduler().run_for(5s);
+  CHECK_FALSE(members.names(members.cluster.leader().value(), catalog_shard, PeerId(4)));
+}
+
+TEST_CASE("who has had a log is not let in once more, as if it were new (S51)") {
+  for (const bool votes : {true, false}) {
+    Members members(4, 3);
+    members.take_in(3, {.votes = votes});
+    members.cluster.scheduler().run_for(3s);
+    const auto again = members.cluster.admit(3);
+    REQUIRE_FALSE(again);
+    CHECK(again.error() == errc::peer_rejected);
+  }
+}
+
+TEST_CASE("all peers apply a change of the catalog without waiting for a beat") {
+  Members members(3, 3);
+  SimCluster& cluster = members.cluster;
+  for (int i = 0; i < 10; ++i) {
+    cluster.scheduler().run_for(107ms);
+    REQUIRE(members.leading().promote_peer(1));  // one entry, and none behind it
+    const LogIndex made = cluster.progress(cluster.leader().value(), catalog_shard).applied;
+    cluster.scheduler().run_for(15ms);
+    for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.progress(peer, catalog_shard).applied >= made);
+  }
 }

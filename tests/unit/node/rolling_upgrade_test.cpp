@@ -39,6 +39,9 @@ TEST_CASE("S53 a cluster writes what its oldest peer reads, and goes on when the
   REQUIRE(cluster.node(cluster.leader().value()).create_queue("orders"));
   for (const std::size_t upgraded : {0U, 1U, 2U}) {
     restart(cluster, upgraded, newer);
+    // Only one that leads could write what the others do not read.
+    REQUIRE(cluster.node(cluster.leader().value()).transfer_leadership(upgraded + 1));
+    cluster.scheduler().run_for(1s);
     send(cluster);
     for (std::size_t i = 0; i < cluster.size(); ++i)
       CHECK(cluster.observer(i).times(NodeEvent::shard_stopped) == 0);

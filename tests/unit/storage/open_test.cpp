@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <map>
 
+#include "replication/configuration.hpp"
 #include "storage/system_file_system.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
@@ -68,7 +69,8 @@ TEST_CASE("a new directory holds a configuration entry of term 1 in each durable
                       [](const port::LogRecord& record) -> Result<void> {
                         CHECK(record.type == port::EntryType::change);
                         CHECK(record.term == Term(1));
-                        CHECK(as_text(record.body.bytes()) == "configuration");
+                        CHECK(replication::decode_configuration(record.body.bytes()).value().at(0).address ==
+                              "local");
                         return {};
                       })
                 .has_value());
