@@ -25,7 +25,8 @@ constexpr auto silence_max = std::chrono::seconds(1);
 /// A state that nobody asks for keeps pages of the disk from being used again, and the log long. But who
 /// comes back sooner goes on with it.
 constexpr auto idle_max = std::chrono::seconds(60);
-constexpr auto retry_pause = std::chrono::seconds(5);
+/// After a state has failed. Short, since the others may have no majority without this peer (I16).
+constexpr auto retry_pause = std::chrono::seconds(1);
 /// The number of an empty chunk that says: this state cannot be gone on with.
 constexpr std::uint64_t given_up = std::numeric_limits<std::uint64_t>::max();
 

@@ -11,7 +11,8 @@ TEST_CASE("a process that is killed again and again loses nothing acknowledged (
   KillOptions options;
   options.cycles = 10;
   options.seed = 20;
-  options.life_max = std::chrono::milliseconds(500);
+  // One killed receive leaves 50 counts in doubt: so much has to be under 5 % also on a slow machine.
+  options.life_max = std::chrono::milliseconds(2'000);
   options.report = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
   const KillResult result = run_kill(options);
   CHECK(result.cycles == 10);
