@@ -55,8 +55,9 @@ Operation granted(Operation asked, const Delivery& delivery) {
   return asked;
 }
 
-bool is_of_failover(errc code) noexcept {
-  switch (code) {
+bool is_of_failover(const Error& error) noexcept {
+  switch (error.code) {
+    case errc::corrupt: return error.detail == simulated_damage;
     case errc::no_quorum:
     case errc::closed:
     case errc::timeout:
@@ -156,10 +157,10 @@ void ClusterProducer::answered(Result<std::vector<Result<Sent>>> sent) {
     const bool unknown = error.happened() != Happened::no;
     may_have_happened_ = may_have_happened_ || unknown;
     if (unknown) lost_at_ = peer();
-    if (!is_of_failover(error.code)) town_.violation(doing() + ": " + error.text());
+    if (!is_of_failover(error)) town_.violation(doing() + ": " + error.text());
     // Who gives up has been told that nothing happened (I15).
     const bool gives_up = !may_have_happened_ && town_.scheduler().once_in(10);
-    if (is_of_failover(error.code) && (!unknown || is_safe_) && !gives_up) return try_elsewhere();
+    if (is_of_failover(error) && (!unknown || is_safe_) && !gives_up) return try_elsewhere();
     if (gives_up) town_.meet(Sometimes::send_given_up);
     for (auto& one : operations_) record(std::move(one), may_have_happened_ ? Outcome::info : Outcome::fail);
     return rest();
@@ -215,7 +216,7 @@ void ClusterConsumer::receive() {
 void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
   if (!got) {
     const errc code = got.error().code;
-    if (!is_of_failover(code)) town_.violation(doing() + ": " + got.error().text());
+    if (!is_of_failover(got.error())) town_.violation(doing() + ": " + got.error().text());
     // Whoever is gone with its process may have been given something.
     const bool happened = code != errc::no_quorum && code != errc::timeout;
     record(operation_, happened ? Outcome::info : Outcome::fail);
@@ -295,7 +296,7 @@ void ClusterConsumer::settle() {
 void ClusterConsumer::settled(const Settled& result) {
   const errc code = result.error.code;
   const Kind kind = operation_.kind;
-  if (is_of_failover(code)) {
+  if (is_of_failover(result.error)) {
     may_have_happened_ = may_have_happened_ || result.error.happened() != Happened::no;
     return try_elsewhere();
   }

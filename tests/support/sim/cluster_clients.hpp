@@ -79,7 +79,9 @@ class ClusterTown {
 history::Operation granted(history::Operation asked, const Delivery& delivery);
 
 /// Whether an error says that this peer cannot do it now, or cannot tell whether it did.
-bool is_of_failover(errc code) noexcept;
+bool is_of_failover(const Error& error) noexcept;
+/// The detail of damage that a life has made up: calls that meet it are told (S55). Any other is a violation.
+inline constexpr const char* simulated_damage = "simulated";
 
 class ClusterClient {
  public:

@@ -272,8 +272,8 @@ void ClusterFaults::exile(std::size_t peer) {
   mend_links();
 }
 
-/// Something that was read of a shard is damaged, at a peer that follows: others have callers, who would be
-/// told. The others give it back before anything else happens: a second one that is lost meanwhile can be one
+/// Something that was read of a shard is damaged, at a peer that does not serve.
+/// The others give it back before anything else happens: a second one that is lost meanwhile can be one
 /// too many.
 void ClusterFaults::damage(std::size_t peer) {
   testkit::SimCluster& cluster = town_.cluster();
@@ -284,7 +284,8 @@ void ClusterFaults::damage(std::size_t peer) {
   const std::uint64_t before = times();
   detail::Access::state(cluster.node(peer))
       ->core()
-      .report_damage(scheduler.once_in(2) ? catalog_shard : data_shard, Error(errc::corrupt, "simulated"));
+      .report_damage(scheduler.once_in(2) ? catalog_shard : data_shard,
+                     Error(errc::corrupt, simulated_damage));
   if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
     return town_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
   town_.meet(Sometimes::shard_rebuilt);

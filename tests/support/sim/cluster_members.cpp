@@ -94,7 +94,7 @@ Error ClusterMembers::ask(std::size_t leader, MemberVerb verb, PeerId peer, cons
   state->call(request, patience);
   const errc code = request->error.code;
   // A peer that is to go may be gone: that it was removed was said before, and the answer was lost.
-  const bool is_known = code == errc::ok || is_of_failover(code) ||
+  const bool is_known = code == errc::ok || is_of_failover(request->error) ||
                         (verb == MemberVerb::remove && code == errc::invalid_argument);
   if (!is_known) town_.violation("the members do not change: " + request->error.text());
   return request->error;

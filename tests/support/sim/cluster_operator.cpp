@@ -18,8 +18,9 @@ constexpr std::uint64_t coins = 8;
 constexpr std::uint32_t mint = 31;
 
 /// What may be answered although all is well: leases end, queues are full, redrives take their time.
-bool is_usual(errc code) noexcept {
-  return is_of_failover(code) || code == errc::lease_expired || code == errc::stale_receipt ||
+bool is_usual(const Error& error) noexcept {
+  const errc code = error.code;
+  return is_of_failover(error) || code == errc::lease_expired || code == errc::stale_receipt ||
          code == errc::message_not_found || code == errc::queue_full || code == errc::in_use;
 }
 
@@ -80,7 +81,7 @@ void ClusterOperator::act() {
     resume(node);
     if ((this->*duty.perform)(node)) town_.meet(duty.situation);
   });
-  if (error.code != errc::ok && !is_usual(error.code))
+  if (error.code != errc::ok && !is_usual(error))
     town_.violation(fmt::format("operator, {}: {}", name_of(duty.situation), error.text()));
 }
 

@@ -31,7 +31,7 @@ void ClusterRepeater::retry() {
 void ClusterRepeater::answered(const Result<Sent>& sent) {
   if (!sent) {
     const Error& error = sent.error();
-    if (!is_of_failover(error.code)) town_.violation(doing() + ": " + error.text());
+    if (!is_of_failover(error)) town_.violation(doing() + ": " + error.text());
     return try_elsewhere();
   }
   history::KeyedSend& send = sends_.back();

@@ -28,8 +28,9 @@ QueueOptions closed_now() {
 }
 
 /// Queues are full, and sessions short.
-bool is_expected(errc code) noexcept {
-  return is_of_failover(code) || code == errc::queue_full || code == errc::session_expired;
+bool is_expected(const Error& error) noexcept {
+  const errc code = error.code;
+  return is_of_failover(error) || code == errc::queue_full || code == errc::session_expired;
 }
 
 bool has(const Explanation& explanation, HoldKind kind) {
@@ -81,7 +82,7 @@ void ClusterSteward::begin(Node& node) {
 }
 
 void ClusterSteward::judge(std::string_view doing, const Error& error) {
-  if (error.code != errc::ok && !is_expected(error.code))
+  if (error.code != errc::ok && !is_expected(error))
     town_.violation(fmt::format("steward, {}: {}", doing, error.text()));
 }
 
