@@ -111,7 +111,9 @@ class SimCluster::Network final : public port::PeerNetwork {
     SimScheduler& scheduler = cluster_->scheduler_;
     scheduler.after(scheduler.draw(cluster_->options_.links.repeat_delay),
                     [this, alive = std::weak_ptr<int>(alive_), to, words = std::move(words)]() mutable {
-                      if (!alive.expired()) deliver(to, cluster_->machines_.at(to)->life, std::move(words));
+                      // Links that are mended repeat nothing: late beats of a dead leader put off elections.
+                      if (alive.expired() || cluster_->options_.links.repeats == 0) return;
+                      deliver(to, cluster_->machines_.at(to)->life, std::move(words));
                     });
   }
 
