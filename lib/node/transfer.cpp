@@ -22,6 +22,9 @@ constexpr auto unsent_pause = std::chrono::milliseconds(10);
 constexpr auto pace_slack = std::chrono::milliseconds(10);
 /// When nothing moved for so long, something was lost.
 constexpr auto silence_max = std::chrono::seconds(1);
+/// Between offers that are not taken up. The peer may have had no use for one just then, while the others
+/// have no majority without it (I16).
+constexpr auto offer_pause = std::chrono::milliseconds(100);
 /// A state that nobody asks for keeps pages of the disk from being used again, and the log long. But who
 /// comes back sooner goes on with it.
 constexpr auto idle_max = std::chrono::seconds(60);
@@ -129,8 +132,9 @@ bool Core::tend_source(const Shard& shard, PeerId peer, StateSource& source) {
   }
   send_chunks(shard, peer, source);
   read_chunk(shard, peer, source);
-  const SteadyTime last = std::max(source.moved_at, source.offered_at);
-  if (!source.is_reading && now_ - last >= silence_max) offer_state(shard, peer, source);
+  const bool stands_still =
+      source.wanted_end == 0 || (!source.is_reading && now_ - source.moved_at >= silence_max);
+  if (stands_still && now_ - source.offered_at >= offer_pause) offer_state(shard, peer, source);
   return now_ - source.moved_at < idle_max;
 }
 

@@ -4,7 +4,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "node/transfer.hpp"
 #include "peerq/base/limits.hpp"
@@ -86,11 +88,14 @@ struct PeerAway {
     }
   }
 
+  bool comes_true(const std::function<bool()>& condition, std::chrono::milliseconds within) {
+    return cluster.scheduler().run_until(condition, cluster.scheduler().now() + within);
+  }
+
   /// It is back, and has got a part of the state.
   void begin_transfer() {
     REQUIRE(cluster.start(away));
-    const auto has_begun = [this] { return cluster.states().chunks >= 5; };
-    REQUIRE(cluster.scheduler().run_until(has_begun, cluster.scheduler().now() + 10s));
+    REQUIRE(comes_true([this] { return cluster.states().chunks >= 5; }, 10s));
     CHECK(states_received() == 0);
   }
 
@@ -155,8 +160,7 @@ TEST_CASE("a peer gets the state from the next leader when the first one dies in
   // Neither can decide anything without the other, and one of them lacks the log's beginning.
   REQUIRE(stage.cluster.leader(60s));
   // Its log goes on behind the state a moment before that takes the place of the old one.
-  const auto has_state = [&] { return stage.states_received() >= 1; };
-  CHECK(stage.cluster.scheduler().run_until(has_state, stage.cluster.scheduler().now() + 10s));
+  CHECK(stage.comes_true([&] { return stage.states_received() >= 1; }, 10s));
   REQUIRE(stage.cluster.start(stage.leader));
   must_agree(stage.cluster);
 }
@@ -234,6 +238,39 @@ TEST_CASE("a state that was damaged on its way is given up, and another one come
   stage.cluster.set_links({});
   must_agree(stage.cluster);
   CHECK(stage.states_received() >= 1);
+}
+
+TEST_CASE("an offer of a state that is not taken up comes again within an election timeout (I16)") {
+  PeerAway stage;
+  stage.leave();
+  bool is_lost = false;
+  stage.cluster.set_links({.alter = [&is_lost](std::size_t, port::PeerWord& word) {
+    if (std::holds_alternative<port::StateOffer>(word.what) && !std::exchange(is_lost, true))
+      word.what = port::Standing{.may_lead = true};
+  }});
+  REQUIRE(stage.cluster.start(stage.away));
+  CHECK(stage.comes_true([&] { return is_lost; }, 10s));
+  CHECK(stage.comes_true([&] { return stage.cluster.states().chunks > 0; }, 300ms));
+  stage.cluster.set_links({});
+}
+
+TEST_CASE("a state that has failed is begun again after a second, and not much later (I16)") {
+  PeerAway stage(GENERATE(1U, 2U, 3U));
+  stage.leave();
+  stage.cluster.set_links({.delay = {20ms, 60ms}, .damages = 1});
+  REQUIRE(stage.cluster.start(stage.away));
+  const auto has_failed = [&] {
+    return !stage.cluster.observer(stage.away).lines(LogLevel::warning).empty();
+  };
+  REQUIRE(stage.comes_true(has_failed, 10s));
+  stage.cluster.set_links({});
+  bool has_asked = false;
+  stage.cluster.overhear([&has_asked](std::size_t, const port::PeerWord& word) {
+    has_asked = has_asked || std::holds_alternative<port::StateWanted>(word.what);
+  });
+  CHECK_FALSE(stage.comes_true([&] { return has_asked; }, 900ms));
+  CHECK(stage.comes_true([&] { return has_asked; }, 400ms));
+  stage.cluster.overhear({});
 }
 
 TEST_CASE("bodies, leases and groups are in a state as they were (S2, S42)") {
