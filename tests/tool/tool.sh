@@ -413,7 +413,8 @@ replacing() {
   expect 0 'replace' "$tool" cluster replace "$third" "$third"
   join third
   expect 0 'replace' "$tool" cluster replace "$lost" "$third" --wait 60s
-  expect 0 'replace' "$tool" cluster replace "$lost" "$third" --wait 60s
+  expect 0 'replace: nothing is changed' "$tool" cluster replace "$lost" "$third" --wait 60s
+  expect 0 '"notice":"nothing is changed' "$tool" --json cluster replace 7 "$third"
   expect 2 'may be the new one already' "$tool" cluster replace "$third" "$third"
   expect 0 'transfer' "$tool" cluster transfer "$third"
   expect 0 'drain' "$tool" --server "$third" cluster drain "$third"

@@ -26,6 +26,8 @@ struct PeerRequest {
   /// Who is to leave, and who is to vote, as the peer that is asked knew them before.
   std::optional<PeerStatus> leaver;
   std::uint64_t promoted = 0;
+  /// Why nothing was changed, though that is no failure.
+  std::string notice;
 };
 
 std::string stage_text(const PeerStatus& peer) {
@@ -144,9 +146,10 @@ void replace_peer(QueueService& service, PeerRequest& wanted, const Common& comm
   const bool is_coming = there && there->stage != PeerStage::member && there->stage != PeerStage::damaged &&
                          there->stage != PeerStage::leaving;
   if (!find_peer(status, wanted.peer) && there && (is_coming || runs_at(service, there->address, common))) {
-    return say(common,
-               fmt::format("nothing is changed: there is no peer {}, or not any more, and another one has {}",
-                           wanted.peer, wanted.address));
+    wanted.notice =
+        fmt::format("nothing is changed: there is no peer {}, or not any more, and another one has {}",
+                    wanted.peer, wanted.address);
+    return;
   }
   const PeerStatus old = peer_named(service, wanted.peer);
   if (wanted.peer == wanted.address && old.stage != PeerStage::leaving) {
@@ -231,7 +234,8 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
     change(service, *wanted);
     wait_until_done(service, *wanted);
     const std::string& whom = wanted->peer.empty() ? wanted->address : wanted->peer;
-    say(common, fmt::format("{}: {}", name, whom), {{name, whom}});
+    if (wanted->notice.empty()) return say(common, fmt::format("{}: {}", name, whom), {{name, whom}});
+    say(common, fmt::format("{}: {}", name, wanted->notice), {{name, whom}, {"notice", wanted->notice}});
   });
   return command;
 }
