@@ -116,6 +116,8 @@ constexpr auto last_of(port::ServerRole) { return port::ServerRole::spare; }
 /// Not the last any more: golden frames are made of it.
 constexpr auto last_of(errc) { return errc::shm_corrupt; }
 
+}  // namespace
+
 /// Fills structs: with seed 0 every field, each with another number; else at random.
 class Filler {
  public:
@@ -219,6 +221,8 @@ class Filler {
   std::uint64_t last_ = 0;
   std::deque<std::string> texts_;
 };
+
+namespace {
 
 template <class T>
 bool same_value(const T& a, const T& b);
