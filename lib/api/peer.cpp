@@ -313,11 +313,9 @@ Result<void> PeerOpening::join(OpenParts& parts) {
     if (member.id == joined.identity.peer && member.address != options_.address)
       return invalid("this directory is the peer's at " + member.address + ", not at " + options_.address);
   }
-  port::Founding answer{.peer = joined.identity.peer};
-  if (!members->founders.empty()) {
-    answer.identity = joined.identity;
-    answer.members = std::move(members->founders);
-  }
+  // Also when the log has forgotten who began it: founders who hear of no cluster make a second one.
+  port::Founding answer{
+      .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->founders)};
   if (!joins()) joined.founders = founders(std::move(answer));
   auto newcomers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::Joining>(remote::Joining{

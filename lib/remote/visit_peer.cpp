@@ -35,8 +35,14 @@ const PeerAuthenticator* Server::Visit::guests_of(const port::Hello& hello) cons
 /// One that is about to begin a cluster alone only hangs up: who is refused calls ever more seldom, and would
 /// not be heard at its next start.
 void Server::Visit::turn_stranger_away(ClusterId wanted) {
-  const bool begins_alone = parts().peers == nullptr && parts().founders && parts().founders->is_alone();
-  if (!begins_alone) return refuse(Error(errc::peer_rejected, "this server belongs to another cluster"));
+  const bool is_forming = parts().peers == nullptr && parts().founders;
+  if (!is_forming) return refuse(Error(errc::peer_rejected, "this server belongs to another cluster"));
+  if (!parts().founders->is_alone()) {
+    return refuse(
+        Error(errc::peer_rejected,
+              "this peer has no cluster yet, which is usual for a moment while one is formed; if it "
+              "lasts, compare the lists of peers"));
+  }
   if (wanted != joining_cluster()) parts().founders->note_sought();
   connection_->close();
 }
