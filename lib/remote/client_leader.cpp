@@ -64,9 +64,19 @@ std::string Client::way_to(const std::string& address) const {
 
 /// Whether to log in there. An address may lead to another peer, or in another network to another cluster.
 bool Client::is_expected(std::uint64_t link, const port::Greeting& greeting) {
-  const std::lock_guard lock(mutex_);
-  if (link == link_) cluster_ = greeting.cluster;
-  return link != way_.link || (greeting.cluster == cluster_ && greeting.peer == way_.leader);
+  std::unique_lock lock(mutex_);
+  if (link == way_.link) return greeting.cluster == cluster_ && greeting.peer == way_.leader;
+  if (link != link_ || greeting.cluster == ClusterId()) return true;  // a founder has none yet
+  const ClusterId before = std::exchange(cluster_, greeting.cluster);
+  const std::string place = place_;
+  lock.unlock();
+  // No refusal: a cluster that was restored or recovered has a new id, and the clients of the old one (S58).
+  if (before != ClusterId() && before != greeting.cluster) {
+    observer().log(LogLevel::warning, place +
+                                          " belongs to another cluster than the last server did: unless "
+                                          "that was restored or recovered, check the addresses");
+  }
+  return true;
 }
 
 /// False: it is no way's. Who is somebody else there has other rights, and does not go.

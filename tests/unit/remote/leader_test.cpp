@@ -187,6 +187,22 @@ TEST_CASE("leader: whoever is not found where he should be leaves the client whe
   CHECK(bodies_of(queue).size() == 30);
 }
 
+TEST_CASE("a client says when its next address belongs to another cluster") {
+  LedScene scene({first_address, second_address, "inproc://stranger"});
+  TestPeerOptions stranger = scene.peer(2, "inproc://stranger");
+  stranger.cluster = {{std::byte{8}}};
+  const TestPeer of_another_cluster(scene.node, stranger);
+  const auto warnings = [&] { return scene.simulation.observer()->lines(LogLevel::warning); };
+  scene.first.server->abandon();
+  scene.run_for(5s);
+  REQUIRE(scene.clients() == Clients{0, 1});
+  CHECK(warnings().empty());
+  scene.second.server->abandon();
+  scene.run_for(5s);
+  REQUIRE(warnings().size() == 1);
+  CHECK(warnings().front().starts_with("inproc://stranger belongs to another cluster"));
+}
+
 TEST_CASE("leader: a client finds who serves at an address of its own") {
   LedScene scene({first_address, "inproc://nobody", second_address});
   scene.at_first->serving = port::Server{PeerId(2), "inproc://behind-a-wall"};
