@@ -16,7 +16,7 @@ namespace peerq {
 /// stopped, and after damage is rebuilt from the others.
 using port::PeerStage;
 
-/// What is known of a peer.
+/// What is known of a peer. Who leads hears from all, and tells the others: theirs is up to a second older.
 struct PeerStatus {
   /// 0: it has yet to come.
   std::uint64_t id = 0;
@@ -29,14 +29,17 @@ struct PeerStatus {
   bool serves = false;
   /// It leads only when nobody else can: see `QueueService::drain_peer`.
   bool drained = false;
-  /// How many entries of the queues' log it lacks. Where this peer does not serve, it knows it of itself
-  /// only.
+  /// How many entries of the queues' log it lacks. None: nobody leads, or who does has yet to tell.
   std::optional<std::uint64_t> lag = {};
   /// The bytes of these entries. A peer that lacks more than the log still has gets the whole state before:
   /// then also what is left of that, roughly.
   std::optional<std::uint64_t> lag_bytes = {};
-  /// How long ago it was last heard; none: never, or it is this one. Who does not serve hears from who does.
+  /// How long ago it was last heard; none: never, or it is this one.
   std::optional<Milliseconds> silent_for = {};
+  /// As in `ClusterStatus`, by the last word of that peer; none: nothing was heard.
+  std::optional<std::uint64_t> term = {};
+  std::optional<std::uint64_t> applied = {};
+  std::optional<std::string> digest = {};
 };
 
 /// As one peer sees it.

@@ -157,8 +157,8 @@ class PEERQ_API QueueService {
   // no such peer; no_quorum, timeout, outcome_unknown. **Durable** on return.
 
   /// Adds a peer that is opened at this address, now or later, with `ClusterOptions::peers` that name others.
-  /// It first gets all that they have. To say it again changes nothing. **Errors** also limit_exceeded (64
-  /// peers).
+  /// It first gets all that they have. To say it again changes nothing.
+  /// **Errors** also limit_exceeded (64 peers); invalid_argument: the peers have no way to such an address.
   Result<void> add_peer(std::string_view address, const AddPeerOptions& options = {});
   /// The vote of a peer that only follows counts, once it has what the others have.
   /// **Errors** also no_quorum: too few of those who would vote then can be reached.
@@ -170,11 +170,15 @@ class PEERQ_API QueueService {
   Result<void> remove_peer(std::string_view address);
   /// A new peer at this address, which may be that of the old one, takes the place of the old one: that one
   /// leaves when the new one has come and has everything. To say it again changes nothing.
-  /// **Errors** also no_quorum: the address is the old one's, and the others are no majority without it.
+  /// **Errors** also no_quorum: the address is the old one's, and the others are no majority without it;
+  /// invalid_argument: another one is awaited in its place.
   Result<void> replace_peer(std::uint64_t peer, std::string_view address);
-  /// Lets this peer lead, and returns when it does. **Errors** also timeout: it did not come to that.
+  /// Lets this peer lead, and returns when it does.
+  /// **Errors** also invalid_argument: it does not vote, is drained or damaged; timeout: it did not come to
+  /// that, after 5 s if it is away.
   Result<void> transfer_leadership(std::uint64_t peer);
   /// Before work on its machine: the peer leads only when nobody else can, until it is said otherwise.
+  /// **Errors** also no_quorum: those who can be reached and are not drained are no majority without it.
   Result<void> drain_peer(std::uint64_t peer, bool drained = true);
 
   /// Stops consumers (their handlers get three quarters of `deadline`), releases what they did not finish,

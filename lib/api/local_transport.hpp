@@ -33,8 +33,7 @@ class LocalTransport final : public port::Transport {
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
                                          std::shared_ptr<port::ConnectionHandler> handler) override {
-    const auto local = local_addresses_.find(address);
-    const std::string& to = local == local_addresses_.end() ? address : local->second;
+    const std::string& to = way_to(address);
     return remote::transport_for(transports_, to)->dial(to, options, std::move(handler));
   }
 
@@ -42,7 +41,17 @@ class LocalTransport final : public port::Transport {
     return remote::transport_for(transports_, address)->own_identity(address);
   }
 
+  Result<void> check_peer_address(const std::string& address) const override {
+    const std::string& to = way_to(address);
+    return remote::transport_for(transports_, to)->check_peer_address(to);
+  }
+
  private:
+  const std::string& way_to(const std::string& address) const {
+    const auto local = local_addresses_.find(address);
+    return local == local_addresses_.end() ? address : local->second;
+  }
+
   std::vector<std::shared_ptr<port::Transport>> transports_;
   std::map<std::string, std::string> local_addresses_;
 };

@@ -36,6 +36,10 @@ Result<void> ask(detail::NodeState& node, const std::shared_ptr<node::MembersReq
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
 
+std::string hex_of(const StateDigest& digest) {
+  return fmt::format("{:016x}{:016x}", digest.high, digest.low);
+}
+
 PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
   PeerStatus out{.id = peer.server.id.value,
                  .address = std::move(peer.server.address),
@@ -49,6 +53,11 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
     out.lag_bytes = peer.lacks_bytes;
   }
   out.silent_for = peer.silent_for;
+  if (peer.progress) {
+    out.term = peer.progress->term.value;
+    out.applied = peer.progress->applied.value;
+    out.digest = hex_of(peer.progress->digest);
+  }
   return out;
 }
 
@@ -59,9 +68,8 @@ Result<ClusterStatus> QueueService::cluster_status() {
   state_->call(request, state_->call_timeout());
   if (request->error.code != errc::ok) return request->error;
   port::ClusterView& cluster = request->view;
-  ClusterStatus out{.term = cluster.term.value,
-                    .applied = cluster.applied.value,
-                    .digest = fmt::format("{:016x}{:016x}", cluster.digest.high, cluster.digest.low)};
+  const auto& [term, applied, digest] = cluster.progress;
+  ClusterStatus out{.term = term.value, .applied = applied.value, .digest = hex_of(digest)};
   for (auto& peer : cluster.peers) out.peers.push_back(shown(std::move(peer), cluster));
   return out;
 }

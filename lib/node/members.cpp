@@ -2,6 +2,7 @@
 // the logs there a step at each beat, so that it goes on under another leader.
 
 #include <algorithm>
+#include <span>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -29,6 +30,16 @@ const port::Server* find(const std::vector<port::Server>& servers, PeerId peer) 
 }
 
 bool is_voter(const port::Server& server) noexcept { return server.role == port::ServerRole::voter; }
+
+/// Who does not declines to lead (`Core::stands`), and a shard takes nothing while it gives way in vain.
+bool votes_on_all(std::span<const Shard> shards, PeerId peer) {
+  return std::all_of(shards.begin(), shards.end(), [peer](const Shard& shard) {
+    if (shard.group == nullptr || shard.is_stopped()) return true;
+    const auto members = shard.group->members();
+    const port::Server* const found = find(members, peer);
+    return found != nullptr && is_voter(*found);
+  });
+}
 
 /// Whom the logs are to name. Who has yet to come is not among them; whom it replaces still is.
 std::vector<port::Server> wanted_of(const std::vector<engine::MemberInfo>& members) {
@@ -70,12 +81,14 @@ bool data_goes_first(const Shard& catalog, const Shard& data, const std::vector<
   return !std::all_of(in_data.begin(), in_data.end(), stays);
 }
 
-/// A newcomer votes only once it is there. But who is replaced at its own address has to stop before that.
+/// A newcomer votes only once it is there. But who is replaced at its own address has to stop before that,
+/// and who is drained is about to.
 bool can_cost_majority(const MembersRequest& request) {
   const port::Server* const peer = find(request.there, request.peer);
   switch (request.verb) {
     case engine::MemberVerb::remove: return true;
     case engine::MemberVerb::promote: return peer != nullptr && !is_voter(*peer);
+    case engine::MemberVerb::drain: return peer != nullptr && is_voter(*peer);
     case engine::MemberVerb::replace:
       return peer != nullptr && is_voter(*peer) && peer->address == request.address;
     default: return false;
@@ -95,6 +108,37 @@ Error check_claim(const MembersRequest& request, const port::Consensus& catalog)
   return {errc::peer_rejected, "peer " + std::to_string(request.peer.value) +
                                    " has lost its log, and comes back as a new peer only: replace it, and "
                                    "begin with an empty directory"};
+}
+
+/// What only who leads knows of another peer.
+void describe_follower(const Shard& data, port::PeerView& peer) {
+  const PeerId id = peer.server.id;
+  peer.has = data.group->match(id);
+  peer.lacks_bytes = data.group->bytes_behind(*peer.has);
+  const auto source = data.transfer.sources.find(id);
+  const bool gets_state = source != data.transfer.sources.end() && *peer.has < source->second.index;
+  if (gets_state) peer.lacks_bytes += source->second.bytes_to_send();
+  const auto standing = data.standings.find(id);
+  if (standing != data.standings.end() && standing->second.said.view)
+    peer.progress = standing->second.said.view->progress;
+}
+
+/// Who follows hears from who leads only. Who the members are, its own logs say.
+void add_leaders_view(const port::ClusterView& leaders, port::ClusterView& view) {
+  view.last = leaders.last;
+  for (port::PeerView& peer : view.peers) {
+    const PeerId id = peer.server.id;
+    const auto told = std::find_if(leaders.peers.begin(), leaders.peers.end(),
+                                   [id](const port::PeerView& one) { return one.server.id == id; });
+    if (told == leaders.peers.end()) continue;
+    peer.has = told->has;
+    peer.lacks_bytes = told->lacks_bytes;
+    if (id == view.self) continue;
+    peer.progress = told->progress;
+    if (id != leaders.self) peer.silent_for = told->silent_for;
+    if (peer.stage == port::PeerStage::member && told->stage == port::PeerStage::damaged)
+      peer.stage = told->stage;
+  }
 }
 
 }  // namespace
@@ -117,16 +161,21 @@ void Core::admit_members(const std::shared_ptr<MembersRequest>& request) {
     request->present.push_back({server.id, server.address, is_voter(server)});
   if (Error error = refusal_of(*request); error.code != errc::ok) return finish(request, std::move(error));
   if (request->verb != engine::MemberVerb::lead) return push_pending(catalog, request, 8 * 1024);
+  // It may just be coming back; but other changes wait meanwhile.
+  if (!is_heard(request->peer)) request->deadline = std::min(request->deadline, now_ + patience_with_members);
   handovers_.push_back(request);
   hand_over_to(request->peer);
 }
 
-/// What is not the catalog's to say: whether the heir can lead, and whether a majority is left of those who
-/// vote now. The rest is refused by the catalog's log: who leads no more, and does not know it yet, has an
-/// old copy.
+/// What is not the catalog's to say: whether the heir can lead, an address can be dialled, and a majority is
+/// left of those who vote now. The rest is refused by the catalog's log: who leads no more, and does not know
+/// it yet, has an old copy.
 Error Core::refusal_of(const MembersRequest& request) {
   if (request.verb == engine::MemberVerb::lead) return check_heir(request);
   if (request.verb == engine::MemberVerb::claim) return check_claim(request, *shard(catalog_shard).group);
+  if (request.verb == engine::MemberVerb::add || request.verb == engine::MemberVerb::replace) {
+    if (Error error = parts_.network->check(request.address); error.code != errc::ok) return error;
+  }
   if (!can_cost_majority(request)) return {};
   const engine::ChangeMembers command{request.verb, request.peer, request.address, request.votes,
                                       request.present};
@@ -138,12 +187,9 @@ Error Core::refusal_of(const MembersRequest& request) {
 /// Whether the peer can be asked to lead.
 Error Core::check_heir(const MembersRequest& request) const {
   const std::string name = "peer " + std::to_string(request.peer.value);
-  const auto votes = [&](const std::vector<port::Server>& members) {
-    const port::Server* const heir = find(members, request.peer);
-    return heir != nullptr && is_voter(*heir);
-  };
-  if (!votes(request.there) || !votes(shards_[data_shard.value].group->members()))
+  if (!votes_on_all(shards_, request.peer))
     return {errc::invalid_argument, name + " does not vote, or not on all yet"};
+  if (is_drained(request.peer)) return {errc::invalid_argument, name + " is drained; end that first"};
   if (!has_lost_shard(request.peer)) return {};
   return {errc::invalid_argument, name + " has lost a shard and cannot lead before that is rebuilt"};
 }
@@ -160,6 +206,7 @@ bool Core::has_lost_shard(PeerId peer) const {
 /// Those who vote after the change must have a majority that can be reached. Who has lost a shard does not
 /// vote in that one before it is rebuilt, for which it takes a majority of others.
 Error Core::check_majority(const MembersRequest& request, const std::vector<port::Server>& wanted) const {
+  const bool drains = request.verb == engine::MemberVerb::drain;
   std::size_t left = 0;
   std::size_t able = 0;
   std::string change;
@@ -174,8 +221,11 @@ Error Core::check_majority(const MembersRequest& request, const std::vector<port
     }
     if (is_promoted) change = "with " + name;
     if (stops) change = "while " + name + " is replaced at its own address";
+    if (drains && server.id == request.peer)
+      change = "while " + name + " and all that are drained are closed";
     ++left;
     if (stops || is_replaced_in_place(server, members_)) continue;
+    if (drains && (server.id == request.peer || is_drained(server.id))) continue;
     if (is_heard(server.id) && !has_lost_shard(server.id)) ++able;
   }
   if (change.empty() || able > left / 2) return {};
@@ -223,7 +273,7 @@ void Core::pursue_members() {
   if (!serves || closing_.load(std::memory_order_relaxed)) return;
   if (!handovers_.empty()) return hand_over_to(handovers_.front()->peer);
   if (!members_settled_) {
-    const auto wanted = wanted_of(members_);
+    auto wanted = wanted_of(members_);
     const PeerId self = parts_.store->identity().peer;
     const bool leaves = find(wanted, self) == nullptr;
     const PeerId heir = leaves ? find_heir(Heirs::wanted) : PeerId();
@@ -231,6 +281,10 @@ void Core::pursue_members() {
     Shard& catalog = shard(catalog_shard);
     Shard& data = shard(data_shard);
     const bool catalog_done = !data_goes_first(catalog, data, wanted, self) && pursue(catalog, wanted);
+    // The data's log alone would give way to anybody who votes there.
+    const auto can_follow = [this](const port::Server& one) { return votes_on_all(shards_, one.id); };
+    if (leaves && std::none_of(wanted.begin(), wanted.end(), can_follow))
+      wanted.push_back({self, {}, port::ServerRole::voter});
     members_settled_ = pursue(data, wanted) && catalog_done;
     if (members_settled_) members_trouble_.clear();
   }
@@ -300,14 +354,15 @@ bool Core::can_take_over(const Shard& shard, PeerId peer) const {
 }
 
 /// Who is to lead both shards next: of those who can, who has most of the data; 0 = nobody is known. Who is
-/// drained or about to leave is not wanted, and comes into question only where there is nobody else.
+/// drained, or on the way in or out, is not wanted, and comes into question only where there is nobody else.
 PeerId Core::find_heir(Heirs among) const {
   const Shard& data = shards_[data_shard.value];
   const Shard& shard = takes_part(data) && data.group->leading() ? data : shards_[catalog_shard.value];
   std::tuple<bool, bool, bool, LogIndex, PeerId> best;
   for (const port::Server& server : shard.group->members()) {
     if (!is_voter(server) || !may_lead(shard, server.id)) continue;
-    const bool is_wanted = !is_drained(server.id) && stage_of(server) != port::PeerStage::leaving;
+    const bool is_wanted = !is_drained(server.id) && votes_on_all(shards_, server.id) &&
+                           stage_of(server) != port::PeerStage::leaving;
     const bool has_room = !shard.standings.at(server.id).said.is_full;
     if (among == Heirs::with_room && !has_room) continue;
     if (!is_wanted && among != Heirs::any) continue;
@@ -356,8 +411,11 @@ void Core::settle_handovers() {
   for (const auto& request : std::exchange(handovers_, {})) {
     if (leads && leader == request->peer) {
       finish(request);
-    } else if (request->cancelled || request->deadline <= now_) {
-      finish(request, Error(request->cancelled ? errc::cancelled : errc::timeout));
+    } else if (request->cancelled) {
+      finish(request, Error(errc::cancelled));
+    } else if (request->deadline <= now_) {
+      const char* const why = is_heard(request->peer) ? " has not taken over; see its lag" : " is away";
+      finish(request, Error(errc::timeout, "peer " + std::to_string(request->peer.value) + why));
     } else {
       next_deadline_ = std::min(next_deadline_, request->deadline);
       handovers_.push_back(request);
@@ -376,7 +434,10 @@ void Core::describe_cluster(const std::shared_ptr<ClusterRequest>& request) {
     return finish(request,
                   Error(errc::permission_denied, "the peers of the cluster, for administrators only"));
   const Shard& data = shard(data_shard);
-  if (data.group != nullptr && data.machine != nullptr) describe_members(request->view);
+  if (data.group == nullptr || data.machine == nullptr) return finish(request);
+  describe_members(request->view);
+  const bool was_told = data.leaders_view.self == data.group->leader() && is_recent(data.view_told_at);
+  if (was_told && !data.group->leading()) add_leaders_view(data.leaders_view, request->view);
   finish(request);
 }
 
@@ -384,10 +445,8 @@ void Core::describe_members(port::ClusterView& view) {
   const Shard& data = shard(data_shard);
   view.self = parts_.store->identity().peer;
   view.serving = serving_peer_;
-  view.term = data.group->term();
   view.last = data.group->last();
-  view.applied = data.machine->applied();
-  view.digest = data.machine->digest();
+  view.progress = data.progress();
   const auto there = data.group->members();
   for (const port::Server& server : there) {
     port::PeerView& peer = view.peers.emplace_back();
@@ -398,13 +457,10 @@ void Core::describe_members(port::ClusterView& view) {
     if (peer.stage == port::PeerStage::member && has_lost_shard(id)) peer.stage = port::PeerStage::damaged;
     peer.drained = is_drained(id);
     if (id == view.self) {
-      peer.has = view.last;
+      peer.progress = view.progress;
+      if (data.group->leading()) peer.has = view.last;
     } else if (data.group->leading()) {
-      peer.has = data.group->match(id);
-      peer.lacks_bytes = data.group->bytes_behind(*peer.has);
-      const auto source = data.transfer.sources.find(id);
-      const bool gets_state = source != data.transfer.sources.end() && *peer.has < source->second.index;
-      if (gets_state) peer.lacks_bytes += source->second.bytes_to_send();
+      describe_follower(data, peer);
     }
     if (const auto heard = heard_at_.find(id); heard != heard_at_.end())
       peer.silent_for = std::chrono::duration_cast<Milliseconds>(now_ - heard->second);

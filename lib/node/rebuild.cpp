@@ -136,6 +136,7 @@ void Core::help_rebuild(Shard& shard, PeerId from, LogIndex has) {
   PeerStanding& standing = shard.standings[from];
   standing.said.may_lead = false;
   standing.said.wall = {};
+  standing.said.view.reset();
   standing.at = now_;
   const bool is_others_turn = helped_ != from && now_ < helped_until_;
   if (is_others_turn || !shard.group->leading()) return;

@@ -142,6 +142,9 @@ struct Shard {
   StateTransfer transfer;
   /// Of the peers that answer this one, or that it answers.
   std::map<PeerId, PeerStanding> standings;
+  /// All peers as who leads last told of them; and when that was told, also by this peer.
+  port::ClusterView leaders_view;
+  SteadyTime view_told_at;
   Comparison comparison;
   /// Of the entries that are made for all peers. Only rises.
   std::uint16_t entry_version = 0;
@@ -210,6 +213,8 @@ struct Shard {
   std::vector<std::pair<QueueId, Supply>> arriving;
 
   bool is_stopped() const noexcept { return stopped.code != errc::ok; }
+  /// Of a shard that all peers have.
+  port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
 };
 
 }  // namespace peerq::node

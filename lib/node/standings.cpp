@@ -19,6 +19,10 @@ namespace {
 
 /// So long who leads asks for the digest as of one entry: others may have yet to apply it.
 constexpr auto comparison_time = std::chrono::seconds(1);
+/// So often who leads tells all how it is with all, for the status: at each beat that would be much.
+constexpr auto view_interval = std::chrono::milliseconds(250);
+/// Of a peer that has been silent for longer, there is nothing new in such a view.
+constexpr auto hearsay_max = std::chrono::seconds(1);
 /// A commit that takes so many election timeouts says that the disk stands still.
 constexpr int disk_timeouts = 5;
 
@@ -62,12 +66,14 @@ bool Core::is_disk_full() const {
 
 port::Standing Core::own_standing(const Shard& shard) const {
   const auto& digest = shard.comparison.digest;
-  return {.may_lead = can_lead(),
-          .entry_version = parts_.entry_versions.newest,
-          .compared_at = digest ? shard.comparison.index : LogIndex(),
-          .digest = digest.value_or(StateDigest()),
-          .is_full = is_disk_full(),
-          .wall = parts_.clock->wall()};
+  port::Standing own{.may_lead = can_lead(),
+                     .entry_version = parts_.entry_versions.newest,
+                     .compared_at = digest ? shard.comparison.index : LogIndex(),
+                     .digest = digest.value_or(StateDigest()),
+                     .is_full = is_disk_full(),
+                     .wall = parts_.clock->wall()};
+  if (shard.id == data_shard) own.view.emplace().progress = shard.progress();
+  return own;
 }
 
 /// Who leads does not go by its calendar alone. What the others said of theirs was on its way for up to a
@@ -97,6 +103,11 @@ void Core::say_standing(Shard& shard) {
   if (agreed && *agreed != *comparison.digest) return stop_shard(shard, differs(comparison));
   port::Standing own = own_standing(shard);
   own.is_agreed = agreed.has_value();
+  if (own.view && now_ >= shard.view_told_at + view_interval) {
+    describe_members(*own.view);
+    shard.leaders_view = *own.view;
+    shard.view_told_at = now_;
+  }
   std::uint16_t lowest = parts_.entry_versions.newest;
   for (const port::Server& server : shard.group->members()) {
     if (server.id == self) continue;
@@ -111,6 +122,17 @@ void Core::say_standing(Shard& shard) {
 void Core::take_standing(Shard& shard, PeerId from, const port::Standing& said) {
   shard.standings[from] = {said, now_};
   if (from != shard.group->leader()) return;
+  if (said.view && !said.view->peers.empty()) {
+    shard.leaders_view = *said.view;
+    shard.view_told_at = now_;
+    // If this peer leads next, it knows from its first moment who can be counted on.
+    for (const port::PeerView& peer : said.view->peers) {
+      const bool is_other = peer.server.id != parts_.store->identity().peer;
+      if (!is_other || !peer.silent_for || *peer.silent_for > hearsay_max) continue;
+      SteadyTime& heard = heard_at_[peer.server.id];
+      heard = std::max(heard, now_ + (-*peer.silent_for));
+    }
+  }
   Comparison& comparison = shard.comparison;
   if (comparison.index != said.compared_at) {
     comparison = {.index = said.compared_at};

@@ -44,6 +44,11 @@ bool changes(const Request& request) {
   }
 }
 
+/// That is the last word of who serves, with its reason. Who does not serve gives none.
+bool would_cost_majority(const Request& request, const Error& error) {
+  return request.kind == Kind::change_members && error.code == errc::no_quorum && !error.detail.empty();
+}
+
 bool is_lost_delivery(const Request& request) {
   return request.kind == Kind::receive && static_cast<const node::ReceiveRequest&>(request).erase;
 }
@@ -250,7 +255,7 @@ bool Client::goes_again(std::uint64_t number, Open& open, Error& error) {
     open.is_recalled = open.sent = false;
     return enqueue(number, open), true;
   }
-  if (rests(number, open, error.code)) return true;
+  if (!would_cost_majority(*open.request, error) && rests(number, open, error.code)) return true;
   if (open.sent_before) error = told_of_both_tries(*open.request, std::move(error));
   const bool was_not_made = error.code == errc::cancelled || error.code == errc::no_quorum;
   if (was_not_made && open.ends_with != errc::ok) error = open.ends_with;

@@ -19,6 +19,16 @@ void PeerLinks::connect(const port::Membership& members, const std::vector<port:
   arm(parts_.link.clock->steady());
 }
 
+Error PeerLinks::check(const std::string& address) const {
+  const std::lock_guard lock(mutex_);
+  const auto transport = transport_for(parts_.transports, address);
+  if (transport == nullptr) return {errc::invalid_argument, "no transport for the address " + address};
+  if (auto usable = transport->check_peer_address(address); !usable) return std::move(usable).error();
+  const PeerRules& rules = parts_.link.authenticator->rules();
+  if (scheme_of(address) != "tcp" || rules.key != nullptr || rules.insecure) return {};
+  return {errc::invalid_argument, address + ": for tcp:// all peers need the cluster's key_file first"};
+}
+
 void PeerLinks::expect(const std::vector<std::string>& addresses) {
   if (parts_.newcomers != nullptr) parts_.newcomers->agree(places_of(addresses));
 }

@@ -31,6 +31,7 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   explicit PeerLinks(PeerLinksParts parts) noexcept : parts_(std::move(parts)) {}
 
   void connect(const port::Membership& members, const std::vector<port::Server>& coming) override;
+  Error check(const std::string& address) const override;
   void expect(const std::vector<std::string>& addresses) override;
   void send(PeerId peer, std::vector<port::PeerWord>&& words) override;
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;

@@ -3,6 +3,7 @@
 @0xd2b1f5a4c07e9386;
 
 using Cxx = import "/capnp/c++.capnp";
+using Protocol = import "protocol.capnp";
 $Cxx.namespace("peerq::wire::schema");
 
 # Login and Welcome with more behind them. Who has nothing to say there sends the short ones, so that their
@@ -140,5 +141,7 @@ struct Word {
     full @6 :Bool;
     # Its calendar; 0: not said.
     wallMs @7 :Int64;
+    # Of the data shard; with peers only from who leads.
+    view @8 :Protocol.Cluster;
   }
 }

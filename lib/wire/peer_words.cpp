@@ -6,6 +6,7 @@
 #include "peerq/base/assert.hpp"
 #include "peerq/base/limits.hpp"
 #include "wire/payload_reader.hpp"
+#include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/segment.hpp"
 
@@ -103,6 +104,7 @@ struct WordWriter {
     out.setAgreed(standing.is_agreed);
     out.setFull(standing.is_full);
     out.setWallMs(standing.wall.ms);
+    if (standing.view) write_cluster(out.initView(), *standing.view);
   }
 };
 
@@ -137,14 +139,16 @@ port::StateOffer read_offer(Word::Offer::Reader from, Term term) {
           .bytes = from.getBytes()};
 }
 
-port::Standing read_standing(Word::Standing::Reader from) {
-  return {.may_lead = from.getMayLead(),
-          .entry_version = from.getEntryVersion(),
-          .compared_at = LogIndex(from.getComparedAt()),
-          .digest = {from.getDigestHigh(), from.getDigestLow()},
-          .is_agreed = from.getAgreed(),
-          .is_full = from.getFull(),
-          .wall = {from.getWallMs()}};
+port::Standing read_standing(Word::Standing::Reader from, std::size_t words) {
+  port::Standing standing{.may_lead = from.getMayLead(),
+                          .entry_version = from.getEntryVersion(),
+                          .compared_at = LogIndex(from.getComparedAt()),
+                          .digest = {from.getDigestHigh(), from.getDigestLow()},
+                          .is_agreed = from.getAgreed(),
+                          .is_full = from.getFull(),
+                          .wall = {from.getWallMs()}};
+  if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
+  return standing;
 }
 
 void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, port::PeerWord& word) {
@@ -172,7 +176,7 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
     case Word::WANTED:
       word.what = port::StateWanted{from.getWanted().getStream(), from.getWanted().getChunk()};
       return;
-    case Word::STANDING: word.what = read_standing(from.getStanding()); return;
+    case Word::STANDING: word.what = read_standing(from.getStanding(), words); return;
     case Word::CHUNK: {
       const auto chunk = from.getChunk();
       word.what = port::StateChunk{chunk.getStream(), chunk.getChunk(), payloads.take(chunk.getBytes())};
@@ -190,6 +194,8 @@ std::size_t guess_words(const port::PeerWords& said) noexcept {
   for (const port::PeerWord& word : said.words) {
     if (const auto* offer = std::get_if<port::StateOffer>(&word.what))
       words += words_of(offer->meta.configuration.size());
+    const auto* standing = std::get_if<port::Standing>(&word.what);
+    if (standing != nullptr && standing->view) words += guess_words(*standing->view);
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     const auto* append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
     if (append != nullptr) words += append->records.size() * capnp::sizeInWords<Word::Record>();
@@ -212,7 +218,12 @@ void read_peer_words(schema::PeerWords::Reader from, std::size_t words, const Sh
   const auto list = from.getWords();
   require(fits<Word>(list.size(), words), "more words than fit");
   said.words.resize(list.size());
-  for (unsigned i = 0; i < list.size(); ++i) read_word(list[i], words, left, said.words[i]);
+  for (unsigned i = 0; i < list.size(); ++i) {
+    read_word(list[i], words, left, said.words[i]);
+    // All views together have to fit.
+    const auto* standing = std::get_if<port::Standing>(&said.words[i].what);
+    if (standing != nullptr && standing->view) words -= standing->view->peers.size() * peer_view_words_min;
+  }
   require(left.finished(), "more bytes than announced");
 }
 

@@ -312,5 +312,11 @@ struct Cluster {
     address @7 :Text;
     # Of the records behind `has`.
     lacksBytes @8 :UInt64;
+    # By its own word, if `hasProgress`.
+    hasProgress @9 :Bool;
+    term @10 :UInt64;
+    applied @11 :UInt64;
+    digestHigh @12 :UInt64;
+    digestLow @13 :UInt64;
   }
 }

@@ -33,8 +33,13 @@ void for_each_payload(const port::Answer& answer, Visit&& visit) {
 void read_answer(schema::Answer::Reader from, std::size_t words, const SharedBytes& payloads,
                  port::Answer& answer);
 
-/// An answer about the cluster, which has nothing else but its number.
-void write_cluster(schema::ClusterAnswer::Builder to, const port::Answer& answer);
+// A view of the cluster: all of an answer beside its number, or a part of a peer's standing.
+
+/// Of a peer in it, as the first version wrote one.
+inline constexpr std::size_t peer_view_words_min = 6;
+
+std::size_t guess_words(const port::ClusterView& cluster) noexcept;
+void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluster);
 /// **Errors** as `read_answer`.
 void read_cluster(schema::Cluster::Reader from, std::size_t words, port::ClusterView& cluster);
 

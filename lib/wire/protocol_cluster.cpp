@@ -1,4 +1,4 @@
-// What is said of the cluster, in an answer of its own.
+// What is said of the cluster, in an answer of its own or between peers.
 
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
@@ -6,17 +6,34 @@
 
 namespace peerq::wire {
 
-void write_cluster(schema::ClusterAnswer::Builder to, const port::Answer& answer) {
-  to.setNumber(answer.number);
-  const port::ClusterView& cluster = *answer.cluster;
-  auto out = to.initCluster();
+namespace {
+
+/// A cluster and each of its peers have the same fields for it.
+void write_progress(auto to, const port::PeerProgress& progress) {
+  to.setTerm(progress.term.value);
+  to.setApplied(progress.applied.value);
+  to.setDigestHigh(progress.digest.high);
+  to.setDigestLow(progress.digest.low);
+}
+
+port::PeerProgress read_progress(auto from) {
+  return {Term(from.getTerm()), LogIndex(from.getApplied()), {from.getDigestHigh(), from.getDigestLow()}};
+}
+
+}  // namespace
+
+std::size_t guess_words(const port::ClusterView& cluster) noexcept {
+  std::size_t words = capnp::sizeInWords<schema::Cluster>() + 1;
+  for (const port::PeerView& peer : cluster.peers)
+    words += capnp::sizeInWords<schema::Cluster::Peer>() + words_of(peer.server.address.size() + 1);
+  return words;
+}
+
+void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluster) {
   out.setSelf(cluster.self.value);
   out.setServing(cluster.serving.value);
-  out.setTerm(cluster.term.value);
   out.setLast(cluster.last.value);
-  out.setApplied(cluster.applied.value);
-  out.setDigestHigh(cluster.digest.high);
-  out.setDigestLow(cluster.digest.low);
+  write_progress(out, cluster.progress);
   auto peers = out.initPeers(static_cast<unsigned>(cluster.peers.size()));
   for (unsigned i = 0; i < peers.size(); ++i) {
     const port::PeerView& peer = cluster.peers[i];
@@ -28,6 +45,8 @@ void write_cluster(schema::ClusterAnswer::Builder to, const port::Answer& answer
     peers[i].setHas(peer.has.value_or(LogIndex()).value);
     peers[i].setLacksBytes(peer.lacks_bytes);
     peers[i].setSilentMs(peer.silent_for.value_or(Milliseconds(-1)).count());
+    peers[i].setHasProgress(peer.progress.has_value());
+    if (peer.progress) write_progress(peers[i], *peer.progress);
     if (!peer.server.address.empty()) peers[i].setAddress(to_text(peer.server.address));
   }
 }
@@ -35,12 +54,10 @@ void write_cluster(schema::ClusterAnswer::Builder to, const port::Answer& answer
 void read_cluster(schema::Cluster::Reader from, std::size_t words, port::ClusterView& cluster) {
   cluster.self = PeerId(from.getSelf());
   cluster.serving = PeerId(from.getServing());
-  cluster.term = Term(from.getTerm());
   cluster.last = LogIndex(from.getLast());
-  cluster.applied = LogIndex(from.getApplied());
-  cluster.digest = {from.getDigestHigh(), from.getDigestLow()};
+  cluster.progress = read_progress(from);
   const auto peers = from.getPeers();
-  require(fits<schema::Cluster::Peer>(peers.size(), words), "more peers than fit");
+  require(peers.size() <= words / peer_view_words_min, "more peers than fit");
   cluster.peers.reserve(peers.size());
   for (const auto peer : peers) {
     port::PeerView& out = cluster.peers.emplace_back();
@@ -50,6 +67,7 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
     out.drained = peer.getDrained();
     if (peer.getIsKnown()) out.has = LogIndex(peer.getHas());
     out.lacks_bytes = peer.getLacksBytes();
+    if (peer.getHasProgress()) out.progress = read_progress(peer);
     if (peer.getSilentMs() >= 0) out.silent_for = Milliseconds(peer.getSilentMs());
   }
 }

@@ -243,11 +243,11 @@ struct Encoder {
   }
   std::vector<SharedBytes> operator()(const port::Answer& answer) const {
     if (answer.cluster) {
-      std::size_t blobs = word_size * capnp::sizeInWords<schema::Cluster>();
-      for (const auto& peer : answer.cluster->peers)
-        blobs += peer.server.address.size() + word_size * (1 + capnp::sizeInWords<schema::Cluster::Peer>());
-      return head_only<schema::ClusterAnswer>(FrameKind::answer, blobs,
-                                              [&](auto to) { write_cluster(to, answer); });
+      const std::size_t blobs = guess_words(*answer.cluster) * word_size;
+      return head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, [&](auto to) {
+        to.setNumber(answer.number);
+        write_cluster(to.initCluster(), *answer.cluster);
+      });
     }
     PayloadPlan plan;
     for_each_payload(answer, [&](const SharedBytes& payload) { plan.add(payload.bytes(), &payload); });

@@ -1,5 +1,6 @@
 // Three applications that name each other are one queue service, over each way that connects them.
 
+#include <algorithm>
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -35,6 +36,11 @@ TEST_CASE("a queue made at one peer is sent to at another and received from at t
     CHECK(peer.lag_bytes.has_value());
     CHECK(peer.silent_for.has_value() != peer.is_this);
   }
+  CHECK(eventually([&] {
+    const auto told = cluster.node(cluster.follower()).cluster_status().value();
+    const auto is_even = [&](const PeerStatus& peer) { return peer.lag == 0 && peer.digest == told.digest; };
+    return std::count_if(told.peers.begin(), told.peers.end(), is_even) == 3;
+  }));
 }
 
 TEST_CASE("a receiver waits on while the leader closes, and gets what is sent then (S22, S56)", "[cluster]") {

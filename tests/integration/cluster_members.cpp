@@ -172,7 +172,32 @@ TEST_CASE("a first peer that lost its directory begins no second cluster beside 
   CHECK(back.error().detail.find("no second one is begun") != std::string::npos);
 }
 
-TEST_CASE("learners are promoted to five voters, which go on without two and a drained leader", "[cluster]") {
+TEST_CASE("a founder that lost its directory is turned away when no log says any more who began (S51)",
+          "[cluster]") {
+  Clustered cluster(4, 3);
+  cluster.open();
+  REQUIRE(cluster.node(0).add_peer(cluster.address(3)));
+  REQUIRE(cluster.open(3));
+  for (std::size_t peer = 0; peer < 4; ++peer) REQUIRE(settles(cluster, peer, 4));
+  // A log forgets at a checkpoint what it has not in memory: all that was before a restart.
+  for (const char* name : {"orders", "jobs"}) {
+    REQUIRE(cluster.node(0).create_queue(name));
+    for (std::size_t peer = 0; peer < 3; ++peer) {
+      cluster.close(peer);
+      REQUIRE(cluster.open(peer));
+    }
+  }
+  constexpr std::size_t lost = 0;
+  cluster.close(lost);
+  REQUIRE(inspect(cluster.directory_of(lost)).value().shards.front().first_index > 1);
+  std::filesystem::remove_all(cluster.directory_of(lost));
+  const auto back = cluster.open(lost);
+  REQUIRE_FALSE(back);
+  CHECK(back.error().detail.find("formed without this directory") != std::string::npos);
+}
+
+TEST_CASE("learners are promoted to five voters, which go on without a drained leader and another one",
+          "[cluster]") {
   Clustered cluster(5, 3);
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
@@ -183,11 +208,13 @@ TEST_CASE("learners are promoted to five voters, which go on without two and a d
   }
   for (std::size_t peer = 0; peer < 5; ++peer) REQUIRE(settles(cluster, peer, 5));
   cluster.abandon(0);
-  cluster.abandon(1);
   const std::size_t drained = cluster.leader();
-  REQUIRE(cluster.node(drained).drain_peer(cluster.id_at(drained, drained)));
+  // A new leader may have yet to hear from all.
+  REQUIRE(eventually(
+      [&] { return cluster.node(drained).drain_peer(cluster.id_at(drained, drained)).has_value(); }));
   CHECK(eventually([&] { return cluster.leader() != drained; }));
-  CHECK(taken_from(cluster.node(4)) == "one");
+  cluster.abandon(drained);
+  CHECK(taken_from(cluster.node(cluster.leader())) == "one");
 }
 
 TEST_CASE("the backup of a peer becomes a cluster of its own only when that is asked for (S58)") {
@@ -209,6 +236,16 @@ TEST_CASE("the backup of a peer becomes a cluster of its own only when that is a
   REQUIRE(cluster.open(3));
   REQUIRE(settles(cluster, leader, 2));
   CHECK(taken_from(cluster.node(3)) == "one");
+}
+
+TEST_CASE("a peer that follows passes on why a change would cost the majority", "[cluster]") {
+  Clustered cluster(2);
+  cluster.open();
+  const std::size_t asked = cluster.follower();
+  const auto refused = cluster.node(asked).drain_peer(cluster.id_at(asked, asked));
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error() == errc::no_quorum);
+  CHECK(refused.error().detail.find("2 that vote, of which 1") != std::string::npos);
 }
 
 TEST_CASE("another peer leads when any of them is asked for that", "[cluster]") {

@@ -356,6 +356,11 @@ cluster() {
   expect 0 '"state":"awaited","lag_entries":null' "$tool" --json cluster status
   expect 3 'decided on, but not done yet' "$tool" cluster add "shm://$work/second" --wait 300ms
   expect 0 'remove' "$tool" cluster remove "shm://$work/second" --wait 10s
+  expect 2 'no transport for the address' "$tool" cluster add foo://bar
+  expect 2 'host:port' "$tool" cluster add tcp://b.example
+  expect 2 'port is not 0' "$tool" cluster add tcp://b.example:0
+  expect 2 "need the cluster's key" "$tool" cluster add tcp://b.example:7400
+  expect 2 'need certificates' "$tool" cluster add tls://b.example:7400
   expect 2 'there is no peer 99' "$tool" cluster promote 99
   expect 2 'the last peer that votes' "$tool" cluster remove "shm://$work/socket"
   expect 0 'sent 1' "$tool" send orders x
@@ -417,8 +422,8 @@ replacing() {
   expect 0 '"notice":"nothing is changed' "$tool" --json cluster replace 7 "$third"
   expect 2 'may be the new one already' "$tool" cluster replace "$third" "$third"
   expect 0 'transfer' "$tool" cluster transfer "$third"
-  expect 0 'drain' "$tool" --server "$third" cluster drain "$third"
-  expect 0 'drained' "$tool" --server "$third" cluster status
+  expect 0 'drain' "$tool" --server "$third" cluster drain "$third" --wait 60s
+  expect 0 'voter *drained' "$tool" --server "$third" cluster status
   kill -9 $other
   wait $other 2>/dev/null || true
   stop KILL
@@ -439,7 +444,10 @@ leaving() {
   expect 0 'add' "$tool" cluster add "$second"
   join second
   expect 0 'add' "$tool" cluster add "$second" --wait 60s
-  expect 0 'remove' "$tool" --server "$second" cluster remove "$second" --wait 60s
+  # Neither a peer that never comes nor a server that is away holds that up.
+  expect 0 'add' "$tool" cluster add "shm://$work/nobody"
+  expect 0 'add' "$tool" cluster add "$second" --wait 60s
+  expect 0 'remove' "$tool" --server "$second,shm://$work/nobody" cluster remove "$second" --wait 60s
   expect 4 'takes this one for a member' "$tool" --server "$second" cluster status
   expect 0 'sent 1' "$tool" send orders x
   kill $other

@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include "tool.hpp"
 
@@ -23,9 +25,10 @@ struct PeerRequest {
   std::int64_t wait_ms = 0;
   bool only_follows = false;
   bool ends = false;
-  /// Who is to leave, and who is to vote, as the peer that is asked knew them before.
+  /// Who is to leave, to vote, and to give way, as the peer that is asked knew them before.
   std::optional<PeerStatus> leaver;
   std::uint64_t promoted = 0;
+  std::uint64_t drained = 0;
   /// Why nothing was changed, though that is no failure.
   std::string notice;
 };
@@ -49,55 +52,28 @@ Json row_of(const PeerStatus& peer) {
                     : peer.votes ? "voter"
                                  : "learner"},
            {"state", stage_text(peer)}};
-  row["lag_entries"] = peer.lag ? Json(*peer.lag) : Json();
-  row["lag_bytes"] = peer.lag_bytes ? Json(*peer.lag_bytes) : Json();
+  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
+  row["lag_entries"] = or_null(peer.lag);
+  row["lag_bytes"] = or_null(peer.lag_bytes);
   row["silent_ms"] = peer.silent_for ? Json(peer.silent_for->count()) : Json();
+  row["term"] = or_null(peer.term);
+  row["applied"] = or_null(peer.applied);
+  row["digest"] = or_null(peer.digest);
   return row;
 }
 
-/// As the peer at this address sees it; none when it is out of reach from here.
-std::optional<ClusterStatus> status_at(const std::string& address, Common common) {
-  common.servers = {address};
-  try {
-    return need(reach(common).cluster_status());
-  } catch (const Failure&) {
-    return {};
-  }
-}
-
-/// Who serves knows most: how far the others are.
-ClusterStatus status_of(const Common& common) {
-  ClusterStatus status = need(reach(common).cluster_status());
-  const auto serving = std::find_if(status.peers.begin(), status.peers.end(),
-                                    [](const PeerStatus& peer) { return peer.serves && !peer.is_this; });
-  if (serving == status.peers.end() || !common.directory.empty()) return status;
-  return status_at(serving->address, common).value_or(status);
-}
-
-/// What a peer says of itself: only it knows its state. None when it is out of reach from here; who is silent
-/// is not asked, since that would only take time.
-std::optional<ClusterStatus> asked_itself(Common common, const ClusterStatus& status,
-                                          const PeerStatus& peer) {
-  constexpr std::chrono::seconds patience{1};
-  if (peer.is_this) return status;
-  if (peer.id == 0 || !common.directory.empty() || peer.silent_for.value_or(patience) >= patience) return {};
-  common.timeout = patience;
-  return status_at(peer.address, std::move(common));
-}
-
 void show(const Common& common) {
-  const ClusterStatus status = status_of(common);
+  const ClusterStatus status = need(reach(common).cluster_status());
   if (status.peers.empty()) return say(common, "this node is alone", {{"peers", 0}});
   std::vector<Json> rows;
   std::map<std::uint64_t, std::string> digests;
   bool agree = true;
   for (const PeerStatus& peer : status.peers) {
-    const auto own = asked_itself(common, status, peer);
-    if (own) agree = digests.emplace(own->applied, own->digest).first->second == own->digest && agree;
     Json row = row_of(peer);
-    row["term"] = own ? Json(own->term) : Json();
-    row["applied"] = own ? Json(own->applied) : Json();
-    row["digest"] = own ? Json(common.json ? own->digest : own->digest.substr(0, 8)) : Json();
+    if (peer.applied && peer.digest) {
+      agree = digests.emplace(*peer.applied, *peer.digest).first->second == *peer.digest && agree;
+      if (!common.json) row["digest"] = peer.digest->substr(0, 8);
+    }
     for (Json& value : row) {
       if (!common.json && value.is_null()) value = "-";
     }
@@ -180,7 +156,14 @@ bool is_done(const ClusterStatus& status, const PeerRequest& wanted) {
   const auto lacks_vote = [&](const PeerStatus& peer) {
     return peer.id != 0 && peer.id == wanted.promoted && !peer.votes;
   };
-  return status.is_settled() && !has(is_leaver) && !has(lacks_vote) &&
+  // One that is awaited elsewhere may never come, and holds nothing up.
+  const auto is_on_its_way = [&](const PeerStatus& peer) {
+    if (peer.stage == PeerStage::awaited) return peer.address == wanted.address;
+    return peer.stage != PeerStage::member && peer.stage != PeerStage::damaged;
+  };
+  if (wanted.drained != 0)
+    return has([&](const PeerStatus& peer) { return peer.serves && peer.id != wanted.drained; });
+  return !has(is_on_its_way) && !has(is_leaver) && !has(lacks_vote) &&
          (wanted.address.empty() || has(has_come));
 }
 
@@ -199,6 +182,8 @@ std::string text_of_changes(const ClusterStatus& status) {
       if (peer.lag) text += fmt::format(", {} entries to go", *peer.lag);
       if (peer.lag_bytes) text += fmt::format(" ({} MiB)", *peer.lag_bytes >> 20);
       parts.push_back(std::move(text));
+    } else if (peer.drained && peer.serves) {
+      parts.push_back(peer.address + ": still leads");
     } else if (peer.votes && peer.silent_for > long_silence) {
       parts.push_back(peer.address +
                       " is away, and others may have to wait for it: bring it back, or "
@@ -208,12 +193,50 @@ std::string text_of_changes(const ClusterStatus& status) {
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 
-void wait_until_done(QueueService& service, const PeerRequest& wanted) {
+/// Asks one of the servers for the status, and the others when that one fails, each for a short time. A
+/// client of all would wait long for one that is away, and not tell that another one has left.
+class StatusWatch {
+ public:
+  explicit StatusWatch(Common common) : common_(std::move(common)), servers_(common_.servers) {
+    if (!common_.timeout) common_.timeout = std::chrono::seconds(2);
+  }
+
+  Result<ClusterStatus> status() {
+    Error error(errc::unreachable);
+    for (std::size_t tried = 0; tried < servers_.size(); ++tried) {
+      try {
+        common_.servers = {servers_[at_]};
+        if (!server_) server_.emplace(common_);
+        return need(server_->service.cluster_status());
+      } catch (const Failure& failure) {
+        if (error.code != errc::peer_rejected) error = failure.error;
+      }
+      server_.reset();
+      at_ = (at_ + 1) % servers_.size();
+    }
+    return error;
+  }
+
+ private:
+  /// A `Reached` cannot be moved.
+  struct Connected {
+    explicit Connected(const Common& common) : service(reach(common)) {}
+    Reached service;
+  };
+
+  Common common_;
+  const std::vector<std::string> servers_;
+  std::size_t at_ = 0;
+  std::optional<Connected> server_;
+};
+
+void wait_until_done(const Common& common, const PeerRequest& wanted) {
+  StatusWatch watch(common);
   using std::chrono::steady_clock;
   const auto until = steady_clock::now() + Milliseconds(wanted.wait_ms);
   while (wanted.wait_ms > 0) {
     // While the leader changes there may be no answer.
-    const auto status = service.cluster_status();
+    const auto status = watch.status();
     if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) break;
     if (!status && status.error().code == errc::peer_rejected) throw Failure{status.error()};
     std::string text = "no answer";
@@ -232,7 +255,7 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
   command->callback([wanted, &common, change = std::move(change), name] {
     Reached service = reach(common);
     change(service, *wanted);
-    wait_until_done(service, *wanted);
+    wait_until_done(common, *wanted);
     const std::string& whom = wanted->peer.empty() ? wanted->address : wanted->peer;
     if (wanted->notice.empty()) return say(common, fmt::format("{}: {}", name, whom), {{name, whom}});
     say(common, fmt::format("{}: {}", name, wanted->notice), {{name, whom}, {"notice", wanted->notice}});
@@ -290,11 +313,14 @@ void add_leading(CLI::App& cluster, const Common& common, const std::shared_ptr<
                               });
   add_peer_option(*transfer, wanted);
   auto* drain = add_change(cluster, "drain", "Let a peer lead no more, before work on its machine", common,
-                           wanted, [](QueueService& service, const PeerRequest& of) {
-                             need(service.drain_peer(peer_named(service, of.peer).id, !of.ends));
+                           wanted, [](QueueService& service, PeerRequest& of) {
+                             const std::uint64_t peer = peer_named(service, of.peer).id;
+                             need(service.drain_peer(peer, !of.ends));
+                             if (!of.ends) of.drained = peer;
                            });
   add_peer_option(*drain, wanted);
   drain->add_flag("--end", wanted->ends, "It may lead again");
+  add_wait(*drain, wanted);
 }
 
 void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {

@@ -85,6 +85,15 @@ class TcpTransport final : public port::Transport {
     return tls_->own_identity();
   }
 
+  Result<void> check_peer_address(const std::string& address) const override {
+    const auto parsed = parse_address(address);
+    if (!parsed) return parsed.error();
+    if (parsed->port == 0) return Error(errc::invalid_argument, address + ": a peer's port is not 0");
+    if (parsed->is_tls && options_.tls.certificate_file.empty())
+      return Error(errc::invalid_argument, address + ": for tls:// all peers need certificates first");
+    return {};
+  }
+
  private:
   Result<void> check_listening(const Address& address, const boost::asio::ip::address& host) const {
     if (address.is_tls) return tls_->check_for_listening();

@@ -47,8 +47,8 @@ namespace peerq {
   X(no_quorum, no, "no majority of the peers is reachable; try again later")                                 \
   X(unreachable, no, "no peer could be reached; try again later")                                            \
   X(corrupt, no,                                                                                             \
-    "damaged data was found by its checksum; this shard stopped and nothing was deleted; check the disk, "   \
-    "restore a copy of the directory")                                                                       \
+    "damaged data was found by its checksum; this shard stopped and nothing was deleted; check the disk; "   \
+    "a node that is alone needs its backup, a peer is rebuilt from the others or replaced")                  \
   X(version_mismatch, no, "the data needs a newer version of the library; upgrade this process")             \
   X(node_failed, unknown,                                                                                    \
     "a write or sync of the disk failed and the node stopped; check the disk, restart")                      \

@@ -120,6 +120,10 @@ class MemberChange {
     const bool is_done = there != nullptr && (old == nullptr || there->row.replaces == command_.peer);
     if (is_done && command_.peer != PeerId(0)) return {};
     if (old == nullptr) return invalid("there is no peer " + text_of(command_.peer));
+    if (const MemberInfo* const awaited = in_place_of(command_.peer)) {
+      return invalid("a new peer is awaited at " + awaited->address + " in place of peer " +
+                     text_of(command_.peer) + "; remove that address first");
+    }
     const MemberRow row{.peer = {}, .votes = old->row.votes, .replaces = command_.peer};
     if (there == old) return old->row = row, Error();
     if (there != nullptr) return invalid("there is a peer at " + there->address);

@@ -49,18 +49,32 @@ enum class PeerStage : std::uint8_t {
   damaged = 5       ///< A shard has stopped there: if it was for damage, it is rebuilt from the others.
 };
 
-/// What one peer knows of another, or of itself.
+/// How far a peer is with the data shard, by its own word.
+struct PeerProgress {
+  Term term;
+  LogIndex applied;
+  /// Of its state at `applied`.
+  StateDigest digest;
+
+  friend bool operator==(const PeerProgress&, const PeerProgress&) = default;
+};
+
+/// What one peer knows of another, or of itself. Who does not lead has most of it from who does.
 struct PeerView {
   Server server;
   PeerStage stage = PeerStage::member;
   /// It leads only when nobody else can.
   bool drained = false;
-  /// The last entry of the data shard that it is known to have: of others, where this peer leads.
+  /// The last entry of the data shard that who leads knows it to have.
   std::optional<LogIndex> has;
   /// Of the records behind that one, as far as the log of who leads still has them.
   std::uint64_t lacks_bytes = 0;
   /// How long ago it last said something; none: never, or it is this one.
   std::optional<Milliseconds> silent_for;
+  /// The last that was heard.
+  std::optional<PeerProgress> progress = {};
+
+  friend bool operator==(const PeerView&, const PeerView&) = default;
 };
 
 /// The cluster as one peer sees it.
@@ -69,12 +83,12 @@ struct ClusterView {
   PeerId self;
   /// 0: nobody that is known here.
   PeerId serving;
-  /// Of the data shard.
-  Term term;
+  /// The last entry of the data shard, where `PeerView::has` was seen.
   LogIndex last;
-  LogIndex applied;
-  /// Of the state here at `applied`.
-  StateDigest digest;
+  /// Of `self`.
+  PeerProgress progress;
+
+  friend bool operator==(const ClusterView&, const ClusterView&) = default;
 };
 
 }  // namespace peerq::port

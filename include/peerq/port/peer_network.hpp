@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "peerq/base/bytes.hpp"
+#include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/port/log.hpp"
@@ -68,6 +69,8 @@ struct Standing {
   bool is_full = false;
   /// What its calendar shows; 0 = an older version, which does not say it.
   WallTime wall = {};
+  /// Of the data shard, for the status: how far it is. Who leads adds all peers now and then.
+  std::optional<ClusterView> view = {};
 };
 
 /// One thing that one peer tells another about a shard.
@@ -92,6 +95,9 @@ class PeerNetwork {
   /// Whom to keep connections to, and where they are. Who was among the `members` before and no longer is has
   /// left for good. `coming`: who is in the log's newest configuration, which may yet be taken back.
   virtual void connect(const Membership& members, const std::vector<Server>& coming) = 0;
+  /// Why this peer could never talk to one at this address. Does not block.
+  /// **Errors** invalid_argument.
+  virtual Error check(const std::string& /*address*/) const { return {}; }
   /// Who was added to the cluster at these addresses is let in when it comes.
   virtual void expect(const std::vector<std::string>& /*addresses*/) {}
   /// Says all of it in one frame. Dropped when that peer cannot be reached now.

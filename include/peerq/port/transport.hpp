@@ -176,6 +176,10 @@ class Transport {
   /// (`is_private` and the certificate's names). So a wrong certificate is told where it can be mended.
   /// Elsewhere nothing is set. Reads files. **Errors** as `listen`.
   virtual Result<PeerIdentity> own_identity(const std::string& /*address*/) { return PeerIdentity(); }
+
+  /// Why no peer of a cluster could ever be reached at this address, as far as its text and the options tell.
+  /// Does not block. **Errors** invalid_argument.
+  virtual Result<void> check_peer_address(const std::string& /*address*/) const { return {}; }
 };
 
 }  // namespace peerq::port

@@ -2,7 +2,9 @@
 // whoever leads by then carries it through.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <random>
 #include <string>
 
 #include "peerq/testkit/cluster.hpp"
@@ -184,21 +186,23 @@ TEST_CASE("who leads the catalog and has no part in the data yet gives it away")
   CHECK(cluster.leader(5s));
 }
 
-TEST_CASE("who leaves goes on leading until a peer that stays has the data") {
+TEST_CASE("who leaves goes on leading until a peer that stays has both logs") {
+  const ShardId late = GENERATE(data_shard, catalog_shard);
   bool is_held_back = true;
   Members members(2, 1);
   SimCluster& cluster = members.cluster;
   cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
-    if (is_held_back && to == 1 && word.shard == data_shard) word.what = port::Standing{.may_lead = true};
+    if (is_held_back && to == 1 && word.shard == late) word.what = port::Standing{.may_lead = true};
   }});
-  members.take_in(1);
-  cluster.scheduler().run_for(5s);
   const Queue queue = members.leading().create_queue("orders").value();
-  REQUIRE(members.leading().remove_peer(1));
+  REQUIRE(members.leading().replace_peer(1, SimCluster::address(1)));
+  REQUIRE(cluster.start(1));
+  REQUIRE(cluster.admit(1));
   const auto elected = cluster.observer(0).times(NodeEvent::leading);
   for (int i = 0; i < 100; ++i) {
     cluster.scheduler().run_for(100ms);
     CHECK(queue.within(50ms).pause());  // of the catalog
+    CHECK(queue.within(50ms).purge());
   }
   CHECK(cluster.serves(0));
   CHECK(cluster.observer(0).times(NodeEvent::leading) == elected);
@@ -420,5 +424,121 @@ TEST_CASE("all peers apply a change of the catalog without waiting for a beat") 
     const LogIndex made = cluster.progress(cluster.leader().value(), catalog_shard).applied;
     cluster.scheduler().run_for(15ms);
     for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.progress(peer, catalog_shard).applied >= made);
+  }
+}
+
+TEST_CASE("a peer that follows tells the status of all, for as long as it hears who leads") {
+  Members members(5, 5);
+  const Queue queue = members.leading().create_queue("orders").value();
+  const std::size_t leader = members.cluster.leader().value();
+  const std::size_t away = (leader + 1) % 5;
+  const std::size_t asked = (leader + 2) % 5;
+  members.cluster.scheduler().run_for(1s);
+  members.cluster.kill(away);
+  for (int i = 0; i < 20; ++i) REQUIRE(queue.send(std::string(1000, 'x')));
+  members.cluster.scheduler().run_for(3s);
+  const ClusterStatus leaders = members.status();
+  const ClusterStatus told = members.cluster.node(asked).cluster_status().value();
+  REQUIRE(told.peers.size() == 5);
+  for (const PeerStatus& peer : told.peers) {
+    const bool is_away = peer.id == away + 1;
+    CHECK(peer.term == leaders.term);
+    CHECK(peer.applied.value() + peer.lag.value() == leaders.applied);
+    CHECK((peer.lag_bytes.value() >= 20 * 1000) == is_away);
+    CHECK((peer.digest.value() != leaders.digest) == is_away);
+    CHECK((peer.silent_for > 2s) == is_away);
+  }
+  test::cut_off(members.cluster, asked);
+  members.cluster.scheduler().run_for(2s);
+  const ClusterStatus alone = members.cluster.node(asked).cluster_status().value();
+  for (const PeerStatus& peer : alone.peers) {
+    CHECK_FALSE(peer.lag);
+    CHECK(peer.applied.has_value() == peer.is_this);
+  }
+}
+
+TEST_CASE("a drain is refused when closing that peer would cost the majority") {
+  Members members(3, 3);
+  const std::size_t leader = members.cluster.leader().value();
+  const std::size_t first = (leader + 1) % 3;
+  const std::size_t second = (leader + 2) % 3;
+  members.cluster.scheduler().run_for(1s);
+  SECTION("another one is away") { members.cluster.kill(first); }
+  SECTION("another one is drained") { REQUIRE(members.leading().drain_peer(first + 1)); }
+  members.cluster.scheduler().run_for(3s);
+  const auto refused = members.leading().drain_peer(second + 1);
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error() == errc::no_quorum);
+  CHECK(refused.error().detail.find("3 that vote, of which 1") != std::string::npos);
+  CHECK(members.leading().drain_peer(first + 1));
+}
+
+TEST_CASE("who has just begun to lead counts on those whom the last leader had heard") {
+  Members members(3, 3);
+  const std::size_t first = members.cluster.leader().value();
+  const std::size_t second = (first + 1) % 3;
+  members.cluster.scheduler().run_for(3s);
+  members.cluster.cut((first + 2) % 3, second);  // its first word is late
+  REQUIRE(members.leading().transfer_leadership(second + 1));
+  CHECK(members.leading().drain_peer(first + 1));
+}
+
+TEST_CASE("who is away or drained is not made to lead, and the reason is told") {
+  Members members(3, 3);
+  const std::size_t heir = (members.cluster.leader().value() + 1) % 3;
+  members.cluster.scheduler().run_for(1s);
+  std::string reason = "is away";
+  SECTION("away") { members.cluster.kill(heir); }
+  SECTION("drained") {
+    REQUIRE(members.leading().drain_peer(heir + 1));
+    reason = "is drained";
+  }
+  members.cluster.scheduler().run_for(3s);
+  const SteadyTime asked_at = members.cluster.scheduler().now();
+  const auto refused = members.leading().transfer_leadership(heir + 1);
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().detail.find(reason) != std::string::npos);
+  CHECK(members.cluster.scheduler().now() - asked_at < 6s);
+}
+
+TEST_CASE("a replacement at a mistyped address is taken back before another one is made") {
+  Members members(4, 3);
+  const std::size_t dead = (members.cluster.leader().value() + 1) % 3;
+  members.cluster.kill(dead);
+  REQUIRE(members.leading().replace_peer(dead + 1, "sim://mistyped"));
+  const auto second = members.leading().replace_peer(dead + 1, SimCluster::address(3));
+  REQUIRE_FALSE(second);
+  CHECK(second.error().detail.find("awaited at sim://mistyped") != std::string::npos);
+  REQUIRE(members.leading().remove_peer("sim://mistyped"));
+  REQUIRE(members.leading().replace_peer(dead + 1, SimCluster::address(3)));
+  REQUIRE(members.cluster.start(3));
+  REQUIRE(members.cluster.admit(3));
+  CHECK(members.settles(3));
+}
+
+TEST_CASE("all peers are replaced at once, whoever is killed meanwhile") {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    INFO("seed " << seed);
+    std::mt19937_64 random(seed);
+    Members members(6, 3, seed);
+    SimCluster& cluster = members.cluster;
+    REQUIRE(members.leading().create_queue("orders").value().send("one"));
+    const auto disturb = [&](std::size_t running) {
+      cluster.scheduler().run_for(1ms * (random() % 300));
+      const std::size_t peer = random() % running;
+      cluster.kill(peer);
+      REQUIRE(cluster.start(peer));
+    };
+    for (std::size_t old = 0; old < 3; ++old)
+      REQUIRE(members.leading().replace_peer(old + 1, SimCluster::address(old + 3)));
+    for (const std::size_t peer : {3U, 4U, 5U}) {
+      REQUIRE(cluster.start(peer));
+      for (int tries = 0; !cluster.admit(peer); ++tries) REQUIRE(tries < 10);
+      disturb(peer + 1);
+    }
+    for (int i = 0; i < 5; ++i) disturb(6);
+    REQUIRE(members.settles(3));
+    for (std::size_t old = 0; old < 3; ++old) cluster.kill(old);
+    CHECK(members.leading().open_queue("orders").value().receive().value().size() == 1);
   }
 }

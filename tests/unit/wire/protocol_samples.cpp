@@ -60,7 +60,10 @@ PEERQ_FIELDS(port::StateOffer, a, b, c, d)
 PEERQ_FIELDS(port::StateWanted, a, b)
 PEERQ_FIELDS(port::StateChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g)
+PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g, h)
+PEERQ_FIELDS(port::PeerProgress, a, b, c)
+PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g)
+PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
 
 /// Without what only peers say: golden frames are older.
@@ -112,6 +115,7 @@ constexpr auto last_of(engine::HoldKind) { return engine::HoldKind::group_order;
 constexpr auto last_of(GroupState) { return GroupState::paused; }
 constexpr auto last_of(port::Question) { return port::Question::list_users; }
 constexpr auto last_of(port::LoginMethod) { return port::LoginMethod::key; }
+constexpr auto last_of(port::PeerStage) { return port::PeerStage::damaged; }
 constexpr auto last_of(port::ServerRole) { return port::ServerRole::spare; }
 /// Not the last any more: golden frames are made of it.
 constexpr auto last_of(errc) { return errc::shm_corrupt; }
@@ -176,6 +180,7 @@ class Filler {
     fill(id.value);
   }
   void fill(Sequence& value) { fill(value.value); }
+  void fill(Milliseconds& value) { value = Milliseconds(number() / 2); }
   void fill(WallTime& value) { fill(value.ms); }
   void fill(LeaseTime& value) { fill(value.us); }
   void fill(SteadyTime& value) { fill(value.ns); }

@@ -104,16 +104,15 @@ TEST_CASE("an answer about the cluster comes back as it was") {
   port::ClusterView& cluster = answer.cluster.emplace();
   cluster.self = PeerId(1);
   cluster.serving = PeerId(2);
-  cluster.term = Term(3);
   cluster.last = LogIndex(4);
-  cluster.applied = LogIndex(5);
-  cluster.digest = {6, 7};
+  cluster.progress = {Term(3), LogIndex(5), {6, 7}};
   cluster.peers.push_back({.server = {PeerId(2), "tls://b:1", port::ServerRole::voter},
                            .stage = port::PeerStage::leaving,
                            .drained = true,
                            .has = LogIndex(0),
                            .lacks_bytes = 8,
-                           .silent_for = Milliseconds(0)});
+                           .silent_for = Milliseconds(0),
+                           .progress = port::PeerProgress{Term(9), LogIndex(10), {11, 12}}});
   cluster.peers.push_back({.server = {PeerId(0), "tls://c:1", port::ServerRole::standby},
                            .stage = port::PeerStage::awaited,
                            .has = {},
@@ -124,23 +123,7 @@ TEST_CASE("an answer about the cluster comes back as it was") {
   REQUIRE(decoded);
   const auto& read = std::get<port::Answer>(*decoded->message);
   CHECK(read.number == 7);
-  REQUIRE(read.cluster);
-  CHECK(read.cluster->self == PeerId(1));
-  CHECK(read.cluster->serving == PeerId(2));
-  CHECK(read.cluster->term == Term(3));
-  CHECK(read.cluster->last == LogIndex(4));
-  CHECK(read.cluster->applied == LogIndex(5));
-  CHECK(read.cluster->digest == cluster.digest);
-  REQUIRE(read.cluster->peers.size() == 2);
-  for (std::size_t i = 0; i < 2; ++i) {
-    const port::PeerView& peer = read.cluster->peers[i];
-    CHECK(peer.server == cluster.peers[i].server);
-    CHECK(peer.stage == cluster.peers[i].stage);
-    CHECK(peer.drained == cluster.peers[i].drained);
-    CHECK(peer.has == cluster.peers[i].has);
-    CHECK(peer.lacks_bytes == cluster.peers[i].lacks_bytes);
-    CHECK(peer.silent_for == cluster.peers[i].silent_for);
-  }
+  CHECK(read.cluster == cluster);
 }
 
 TEST_CASE("random frames come back as they were, all through one decoder") {
@@ -353,7 +336,7 @@ TEST_CASE("frames are written as they were always written, and can be read") {
   CHECK(files == 20);
 }
 
-TEST_CASE("a peer of an older version does not say what its calendar shows") {
+TEST_CASE("a peer of an older version does not say what its calendar shows, nor how far it is") {
   const auto decoder = protocol_codec().make_decoder();
   const auto decoded = decoder->decode_from_peer(test::from_hex("protocol_1/standing_without_clock.hex"));
   REQUIRE(decoded);
@@ -362,6 +345,7 @@ TEST_CASE("a peer of an older version does not say what its calendar shows") {
   const auto& standing = std::get<port::Standing>(said.words[0].what);
   CHECK(standing.is_full);
   CHECK(standing.wall == WallTime());
+  CHECK_FALSE(standing.view);
 }
 
 TEST_CASE("errors have the numbers that the protocol's page says") {
