@@ -5,6 +5,7 @@
 #include <chrono>
 #include <filesystem>
 #include <string>
+#include <thread>
 
 #include "clustered.hpp"
 #include "eventually.hpp"
@@ -25,6 +26,23 @@ bool settles(Clustered& cluster, std::size_t asked, std::size_t peers) {
            std::all_of(status->peers.begin(), status->peers.end(),
                        [](const PeerStatus& peer) { return peer.votes; });
   });
+}
+
+/// All that it has now. A log forgets at a checkpoint, and only what is not in memory: so after a restart.
+void forget_catalogs_log(Clustered& cluster, std::size_t peer) {
+  const auto restart = [&] {
+    cluster.close(peer);
+    ShardInspection catalog = inspect(cluster.directory_of(peer)).value().shards.front();
+    REQUIRE(cluster.open(peer));
+    return catalog;
+  };
+  const std::uint64_t had = restart().last_index;
+  int queues = 0;
+  do {
+    REQUIRE(++queues < 20);
+    REQUIRE(cluster.node(peer).create_queue("q" + std::to_string(peer) + "-" + std::to_string(queues)));
+    std::this_thread::sleep_for(300ms);  // in which it is likely to have applied that
+  } while (restart().first_index <= had);
 }
 
 }  // namespace
@@ -179,19 +197,10 @@ TEST_CASE("a founder that lost its directory is turned away when no log says any
   REQUIRE(cluster.node(0).add_peer(cluster.address(3)));
   REQUIRE(cluster.open(3));
   for (std::size_t peer = 0; peer < 4; ++peer) REQUIRE(settles(cluster, peer, 4));
-  // A log forgets at a checkpoint what it has not in memory: all that was before a restart.
-  for (const char* name : {"orders", "jobs"}) {
-    REQUIRE(cluster.node(0).create_queue(name));
-    for (std::size_t peer = 0; peer < 3; ++peer) {
-      cluster.close(peer);
-      REQUIRE(cluster.open(peer));
-    }
-  }
-  constexpr std::size_t lost = 0;
-  cluster.close(lost);
-  REQUIRE(inspect(cluster.directory_of(lost)).value().shards.front().first_index > 1);
-  std::filesystem::remove_all(cluster.directory_of(lost));
-  const auto back = cluster.open(lost);
+  for (const std::size_t peer : {1U, 2U}) forget_catalogs_log(cluster, peer);
+  cluster.close(0);
+  std::filesystem::remove_all(cluster.directory_of(0));
+  const auto back = cluster.open(0);
   REQUIRE_FALSE(back);
   CHECK(back.error().detail.find("formed without this directory") != std::string::npos);
 }
