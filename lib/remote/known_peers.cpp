@@ -70,9 +70,19 @@ void KnownPeers::answered(PeerId peer, Answer answer) {
 }
 
 bool KnownPeers::is_outsider() const {
+  const auto peers = all();  // after a restart the log does not know yet that its last change is committed
   const std::lock_guard lock(mutex_);
   const auto refuses = [](const auto& answer) { return answer.second == Answer::refuses; };
-  return !answers_.empty() && std::all_of(answers_.begin(), answers_.end(), refuses);
+  if (std::all_of(answers_.begin(), answers_.end(), refuses)) return !answers_.empty();
+  std::size_t voters = 0;
+  std::size_t refusing = 0;
+  for (const port::Server& peer : peers) {
+    if (peer.role != port::ServerRole::voter) continue;
+    ++voters;
+    const auto answer = answers_.find(peer.id);
+    if (answer != answers_.end() && refuses(*answer)) ++refusing;
+  }
+  return refusing > 0 && 2 * refusing >= voters;
 }
 
 bool KnownPeers::was_member() const {

@@ -37,7 +37,7 @@ class KnownPeers {
   enum class Answer : std::uint8_t { none, lets_in, refuses };
   void answered(PeerId peer, Answer answer);
   /// Somebody turns this peer away, and nobody lets it in: it has left, whatever its own log says. That may
-  /// never hear of it.
+  /// never hear of it. Also when half of the voters do: others that have left would let it in.
   bool is_outsider() const;
   /// The log has named others beside this peer: that of a new one does not before it is taken in.
   bool was_member() const;

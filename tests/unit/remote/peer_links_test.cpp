@@ -241,6 +241,21 @@ TEST_CASE("peers: one that has left finds out, though nobody tells it") {
   CHECK_FALSE(one->authenticator->known().is_outsider());
 }
 
+TEST_CASE("peers: two that have left find out, though they let each other in") {
+  using Answer = remote::KnownPeers::Answer;
+  remote::KnownPeers known;
+  known.agree(PeerScene::servers({1, 2, 3}));
+  known.hear(PeerId(1), PeerScene::servers({1, 2, 3, 4, 5}));
+  known.answered(PeerId(2), Answer::lets_in);
+  known.answered(PeerId(3), Answer::refuses);
+  known.answered(PeerId(4), Answer::refuses);
+  CHECK_FALSE(known.is_outsider());
+  known.answered(PeerId(5), Answer::refuses);
+  CHECK(known.is_outsider());
+  known.hear(PeerId(2), PeerScene::servers({1, 2, 6, 7}));  // so the others may be those who have left
+  CHECK_FALSE(known.is_outsider());
+}
+
 TEST_CASE("peers: who has left is not let in on the word of one that was away (S51)") {
   PeerScene scene;
   const auto one = scene.open(1);
