@@ -361,6 +361,9 @@ cluster() {
   expect 2 'port is not 0' "$tool" cluster add tcp://b.example:0
   expect 2 "need the cluster's key" "$tool" cluster add tcp://b.example:7400
   expect 2 'need certificates' "$tool" cluster add tls://b.example:7400
+  echo "a long password" | "$tool" user add ann --administrator --new-password-file - >/dev/null
+  echo "a long password" | "$tool" --user ann --password-file - cluster promote "$PEERQ_SERVER" --wait 10s ||
+    fail "a password from a pipe, and --wait"
   expect 2 'there is no peer 99' "$tool" cluster promote 99
   expect 2 'the last peer that votes' "$tool" cluster remove "shm://$work/socket"
   expect 0 'sent 1' "$tool" send orders x

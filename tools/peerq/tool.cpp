@@ -87,7 +87,8 @@ Reached reach(const Common& common) {
   }
   if (common.servers.empty())
     throw Failure{{errc::invalid_argument, "name a server (--server, PEERQ_SERVER) or a directory (--dir)"}};
-  const std::string password = common.password_file.empty() ? "" : secret_of(common.password_file);
+  // Read once: a command may connect several times, and a pipe gives it only once.
+  static const std::string password = common.password_file.empty() ? "" : secret_of(common.password_file);
   ClientOptions options{.credentials = {.user = common.user,
                                         .password = password,
                                         .key_file = common.key_file,
