@@ -194,7 +194,9 @@ TEST_CASE("accepting pauses while descriptors are used up") {
   RecordingHost host(*listening, "tcp://127.0.0.1:0");
   const auto first = dial(*listening, host.address());
   REQUIRE(first.recorder->opens());
-  host.accepted(0);
+  // Once it reads, the transport's thread is past its next try to accept, which holds a descriptor meanwhile.
+  REQUIRE(send_text(*first.connection, "served"));
+  REQUIRE(host.accepted(0).recorder->frame(0) == "served");
 
   // One descriptor is left, for the side that dials.
   rlimit before{};
@@ -213,7 +215,7 @@ TEST_CASE("accepting pauses while descriptors are used up") {
   CHECK(accepted == 1);
   CHECK(processor_used < std::chrono::milliseconds(100));
   REQUIRE(send_text(*first.connection, "still served"));
-  CHECK(host.accepted(0).recorder->frame(0) == "still served");
+  CHECK(host.accepted(0).recorder->frame(1) == "still served");
   CHECK(host.accepted(1).recorder->opens());
 }
 

@@ -273,13 +273,14 @@ TEST_CASE("who gives way passes over those who have lost a shard") {
   for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
   const std::size_t first = cluster.leader().value();
   REQUIRE(cluster.node(first).create_queue("orders"));
-  const std::size_t without_data = (first + 1) % 7;
-  const std::size_t without_catalog = (first + 2) % 7;
+  // Of equals the one with the highest id is chosen.
+  const std::size_t without_catalog = first == 6 ? 5 : 6;
+  const std::size_t without_data = first >= 5 ? 4 : 5;
   leave_damaged(cluster);
   lose(cluster, without_data, data_shard);
   lose(cluster, without_catalog, catalog_shard);
   cluster.scheduler().run_for(1s);
-  CHECK(stage_of(cluster, (first + 3) % 7, without_data) == PeerStage::damaged);
+  CHECK(stage_of(cluster, first == 0 ? 1 : 0, without_data) == PeerStage::damaged);
   REQUIRE(cluster.node(first).drain_peer(first + 1));
   cluster.scheduler().run_for(3s);
   const auto second = cluster.leader();
