@@ -1,10 +1,12 @@
 // Frames between peers: whose bytes are copied, who may send them, what is refused. That every kind comes
 // back is in protocol_test.cpp.
 
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "support/joined.hpp"
@@ -119,6 +121,27 @@ TEST_CASE("a peer's frame whose bodies are not what was announced is frame_inval
   CHECK(refused(joined({parts[0], joined(protocol_codec().encode(port::Ping{1}))})));
   CHECK(refused(joined({parts[0], joined(parts)})));
   CHECK(refused(parts[0]));
+}
+
+TEST_CASE("the views in a peer's frame name no more peers together than its size allows") {
+  port::Standing standing;
+  standing.view.emplace().peers.resize(1);
+  port::PeerWords said;
+  said.words.assign(2, {data_shard, standing});
+  // The tag of a list of one peer, of nine words and a pointer, becomes that of seven which take no room.
+  const auto inflated = [](const SharedBytes& frame) {
+    const auto tag = as_bytes(std::string_view("\4\0\0\0\11\0\1\0", 8));
+    const auto found = std::search(frame.bytes().begin(), frame.bytes().end(), tag.begin(), tag.end());
+    const auto at = static_cast<std::size_t>(found - frame.bytes().begin());
+    REQUIRE(at < frame.size());
+    return with(with(with(frame, at, 7 << 2), at + 4, 0), at + 6, 0);
+  };
+  const auto decoder = protocol_codec().make_decoder();
+  const SharedBytes one = inflated(joined(protocol_codec().encode(said)));
+  CHECK(decoder->decode_from_peer(one).has_value());
+  const auto both = decoder->decode_from_peer(inflated(one));
+  REQUIRE_FALSE(both.has_value());
+  CHECK(both.error() == errc::frame_invalid);
 }
 
 }  // namespace peerq::test
