@@ -28,6 +28,18 @@ Result<void> called(NodeState& state, const std::shared_ptr<CatalogRequest>& req
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
 
+/// Which queue has this name now. 0: none that can be opened, and what is asked by name will be told why.
+Result<QueueId> id_of(NodeState& state, std::string_view name) {
+  const auto request = named(Kind::find_queue, name);
+  if (called(state, request)) return request->configs.front().id;
+  switch (request->error.code) {
+    case errc::timeout:
+    case errc::no_quorum:
+    case errc::unreachable: return request->error;
+    default: return QueueId();
+  }
+}
+
 Error check(const NodeState& state, std::string_view name, const QueueOptions& options) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (Error error = engine::validate(options); error.code != errc::ok) return error;
@@ -112,9 +124,15 @@ Result<void> QueueService::update_queue(std::string_view name, const QueueOption
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  // When the answer is lost the call is made again, and must not meet a new queue of this name.
+  const auto id = id_of(*state_, name);
+  if (!id) return id.error();
   auto request = named(Kind::delete_queue, name);
+  request->queue = *id;
   request->flag = options.force;
-  return called(*state_, request);
+  auto deleted = called(*state_, request);
+  if (!deleted && deleted.error() == errc::queue_deleted) return Error(errc::queue_not_found, request->name);
+  return deleted;
 }
 
 Result<NodeStatistics> QueueService::statistics() {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/homes.hpp"
+#include "node/retries.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::node {
@@ -262,6 +263,7 @@ void Core::finish(const std::shared_ptr<Request>& request, Error error) {
     auto& settle = static_cast<SettleRequest&>(*request);
     error = settle.parts.join(settle.items, settle.reply, std::move(error));
   }
+  if (request->may_have_happened) error = told_of_both_tries(*request, std::move(error));
   request->stage = Stage::finished;
   request->error = std::move(error);
   if (request->way != nullptr && request->error.code == errc::no_quorum) request->way->is_cut = true;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "node/order_gate.hpp"
+#include "node/retries.hpp"
 #include "remote/calls.hpp"
 
 namespace peerq::remote {
@@ -21,28 +22,6 @@ using node::Request;
 constexpr auto session_close_time = std::chrono::seconds(1);
 /// Of a peer, before it asks again who did not serve.
 constexpr auto rest_time = std::chrono::milliseconds(20);
-
-/// Whether a call that went out and has no answer may have changed something.
-bool changes(const Request& request) {
-  switch (request.kind) {
-    case Kind::find_queue:
-    case Kind::list_queues:
-    case Kind::facts:
-    case Kind::page:
-    case Kind::get:
-    case Kind::explain:
-    case Kind::groups:
-    case Kind::redrive_status:
-    case Kind::schedules:
-    case Kind::outcome:
-    case Kind::usage:
-    case Kind::cluster:
-    case Kind::list_users: return false;
-    // What it leased comes again.
-    case Kind::receive: return static_cast<const node::ReceiveRequest&>(request).erase;
-    default: return true;
-  }
-}
 
 /// That is the last word of who serves, with its reason. Who does not serve gives none.
 bool would_cost_majority(const Request& request, const Error& error) {
@@ -59,30 +38,6 @@ std::uint64_t waiting_bytes_of(const Request& request) {
   if (request.kind != Kind::send || request.holds_caller) return 0;
   const auto& send = static_cast<const node::SendRequest&>(request);
   return sizeof(send) + send.payload_bytes + sizeof(engine::SendItem) * send.items.size();
-}
-
-/// What the answer to a repeated call says of both tries: the first may have done what the second met.
-Error told_of_both_tries(const Request& request, Error error) {
-  const auto unknown = [&] {
-    return Error(
-        errc::outcome_unknown,
-        std::string(name_of(error.code)).append(" when the call was made again; the first may have done it"));
-  };
-  switch (error.code) {
-    case errc::session_expired:
-      return request.origin.session.value != 0 && changes(request) ? unknown() : error;
-    // Whoever said this has not looked for what became of the first.
-    case errc::timeout:
-    case errc::no_quorum: return changes(request) ? unknown() : error;
-    // It is gone, as it was asked for.
-    case errc::queue_not_found: return request.kind == Kind::delete_queue ? Error() : error;
-    case errc::user_not_found: return request.kind == Kind::remove_user ? Error() : error;
-    case errc::user_exists: return unknown();
-    // There is nothing left to be revoked, or the peer has left.
-    case errc::invalid_argument:
-      return request.kind == Kind::revoke_rights || request.kind == Kind::change_members ? unknown() : error;
-    default: return error;
-  }
 }
 
 }  // namespace
@@ -196,7 +151,7 @@ void Client::end(const std::shared_ptr<Request>& target, errc code, bool may_ask
 /// What a call without an answer ends with: `unsent` when it was certainly not made.
 Error Client::error_of(const Open& open, Error unsent) {
   const bool may_be_made = open.sent || open.sent_before;
-  if (!may_be_made || !changes(*open.request)) return unsent;
+  if (!may_be_made || !node::may_change(*open.request)) return unsent;
   return {errc::outcome_unknown,
           std::string(name_of(unsent.code)).append(" before the server's answer came")};
 }
@@ -256,7 +211,7 @@ bool Client::goes_again(std::uint64_t number, Open& open, Error& error) {
     return enqueue(number, open), true;
   }
   if (!would_cost_majority(*open.request, error) && rests(number, open, error.code)) return true;
-  if (open.sent_before) error = told_of_both_tries(*open.request, std::move(error));
+  if (open.sent_before) error = node::told_of_both_tries(*open.request, std::move(error));
   const bool was_not_made = error.code == errc::cancelled || error.code == errc::no_quorum;
   if (was_not_made && open.ends_with != errc::ok) error = open.ends_with;
   if (!open.numbered || error.code != errc::session_expired) return false;

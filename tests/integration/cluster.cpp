@@ -1,6 +1,7 @@
 // Three applications that name each other are one queue service, over each way that connects them.
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -88,6 +89,39 @@ TEST_CASE("what was acknowledged outlives the leader, and is sent once (S18, S48
   const Queue queue = cluster.node((first + 2) % 3).open_queue("orders").value();
   for (int i = 0; i < sent; ++i) REQUIRE(next_body(queue) == std::to_string(i));
   CHECK(next_body(queue, 0s) == "nothing");
+}
+
+TEST_CASE("a peer that takes over does not refuse its own calls for what they did before (S57)",
+          "[cluster]") {
+  Clustered cluster;
+  cluster.open();
+  Node& node = cluster.node(0);
+  std::atomic<bool> stop{false};
+  std::atomic<int> named{0};
+  std::atomic<int> made{0};
+  const auto make_and_delete = [&] {
+    std::set<std::string> errors;
+    // Who gives way between the catalog's entry and the data's cannot know more.
+    const auto is_done = [&errors](const auto& result) {
+      if (!result && result.error() != errc::outcome_unknown) errors.insert(result.error().text());
+      return result.has_value();
+    };
+    while (!stop) {
+      const std::string name = "queue" + std::to_string(named++);
+      if (is_done(node.create_queue(name)) && is_done(node.delete_queue(name))) ++made;
+    }
+    return errors;
+  };
+  const std::array heirs{cluster.id_at(0, 1), cluster.id_at(0, 0)};
+  std::array<std::future<std::set<std::string>>, 4> callers;
+  for (auto& caller : callers) caller = std::async(std::launch::async, make_and_delete);
+  for (std::size_t turn = 0; turn < 10; ++turn) {
+    const int before = made;
+    CHECK(eventually([&] { return made > before + 8; }));
+    CHECK(cluster.node(2).transfer_leadership(heirs[turn % 2]));
+  }
+  stop = true;
+  for (auto& caller : callers) CHECK(caller.get() == std::set<std::string>{});
 }
 
 TEST_CASE("with no majority a call ends with no_quorum, a long poll too (S48)", "[cluster]") {

@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "api/node_state.hpp"
+#include "node/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "served_node.hpp"
 #include "wire/protocol.hpp"
@@ -256,10 +258,27 @@ TEST_CASE("a call by name that is made again does not take its own work for anot
   CHECK(told(client.remove_user("ann")) == errc::ok);
   lose_answer();
   CHECK(told(client.add_user("ann")) == errc::outcome_unknown);
-  lose_answer();
-  CHECK(told(client.delete_queue("orders")) == errc::ok);
-  CHECK(told(client.delete_queue("orders")) == errc::queue_not_found);
   CHECK(client.list_users().value().size() == 1);
+}
+
+TEST_CASE("S7 a deletion that is made again succeeds, and leaves a new queue of that name alone") {
+  ServedNode served;
+  REQUIRE(served.client.create_queue("orders"));
+  const bool is_made_anew = GENERATE(false, true);
+  auto& scheduler = served.simulation.scheduler();
+  // A question is answered before the silence, what has to be written is not.
+  served.simulation.disk().set_log_sync({200ms, 200ms});
+  scheduler.after(100ms, [&] { served.wire->silent.insert(first_address); });
+  scheduler.after(1s, [&] {
+    const auto create = std::make_shared<node::CatalogRequest>(node::Kind::create_queue);
+    create->name = "orders";
+    if (is_made_anew) detail::Access::state(served.node)->service()->submit(create);
+  });
+  scheduler.after(3s, [&] { served.wire->cut(); });
+  CHECK(served.client.delete_queue("orders"));
+  CHECK(served.wire->dials() == 2);
+  const auto again = served.client.delete_queue("orders");
+  CHECK((again ? errc::ok : again.error().code) == (is_made_anew ? errc::ok : errc::queue_not_found));
 }
 
 TEST_CASE("S22 a receive that was stopped ends, although the server's answer is lost") {

@@ -172,6 +172,63 @@ TEST_CASE("passed on: who leads himself by now gets the open requests back") {
   CHECK(error == errc::no_quorum);
 }
 
+TEST_CASE("passed on: who leads himself by now does not refuse what the first try has done (S57)") {
+  PassingScene scene;
+  REQUIRE(scene.node.create_queue("jobs"));
+  scene.client->redirect({"inproc://1"});
+  REQUIRE(scene.create({}, "connected") == errc::ok);
+  const auto deletion = scene.of({}, std::make_shared<node::CatalogRequest>(Kind::delete_queue));
+  deletion->name = "jobs";
+  const auto addition = scene.of({}, std::make_shared<node::UserRequest>(Kind::put_user));
+  addition->name = "bob";
+  addition->create = true;
+  scene.wire->silent.insert("inproc://1");
+  scene.client->submit(deletion);
+  scene.client->submit(addition);
+  scene.simulation.run_for(500ms);
+  REQUIRE(scene.node.delete_queue("jobs").error() == errc::queue_not_found);
+
+  const auto back = scene.client->withdraw();
+  REQUIRE(back.size() == 2);
+  for (const auto& request : back) detail::Access::state(scene.node)->service()->call(request);
+  CHECK(deletion->error.code == errc::ok);
+  CHECK(addition->error.code == errc::outcome_unknown);
+}
+
+TEST_CASE("passed on: a second try that is not looked at says nothing of the first (S57)") {
+  PassingScene scene;
+  const Queue hers = scene.node.create_queue("hers").value();
+  const auto session = scene.of(scene.ann, std::make_shared<node::SessionRequest>());
+  session->session = SessionId(7);
+  session->shard = data_shard;
+  scene.client->redirect({"inproc://1"});
+  scene.client->call(session);
+  const auto send = scene.of(scene.ann, made_send(hers, "x"));
+  send->origin = {.session = session->session, .sequence = 1, .principal = scene.ann};
+  scene.wire->silent.insert("inproc://1");
+  scene.client->submit(send);
+  scene.simulation.run_for(500ms);
+  REQUIRE(hers.statistics().value().ready == 1);
+
+  std::string reason;
+  SECTION("the right is gone") {
+    reason = "permission_denied";
+    REQUIRE(scene.node.revoke("ann", "hers", Right::send));
+    scene.client->redirect({"inproc://3"});
+  }
+  SECTION("it is cancelled while it waits for an entry") {
+    reason = "cancelled";
+    scene.simulation.disk().set_log_sync({1s, 1s});
+    scene.simulation.scheduler().after(100ms, [&] { scene.client->redirect({"inproc://3"}); });
+    scene.simulation.scheduler().after(500ms, [&] { scene.client->cancel(send); });
+    REQUIRE(hers.send("in its way"));
+  }
+  scene.simulation.run_for(5s);
+  CHECK(send->error.code == errc::outcome_unknown);
+  INFO(send->error.detail);
+  CHECK(send->error.detail.starts_with(reason));
+}
+
 TEST_CASE("passed on: who has gone while he was given messages finds them when he asks again (S21)") {
   PassingScene scene;
   const Queue jobs = scene.node.create_queue("jobs").value();
