@@ -22,7 +22,7 @@ Error too_large(std::uint64_t size, std::uint64_t limit) {
 void Core::admit(const std::shared_ptr<Request>& request) {
   if (request->deadline < next_deadline_) next_deadline_ = request->deadline;
   if (request->stage == Stage::elsewhere) request->stage = Stage::fresh;
-  if (request->cancelled) return finish(request, not_made(*request, errc::cancelled));
+  if (request->cancelled) return finish(request, Error(errc::cancelled));
   switch (request->kind) {
     case Kind::cancel: return admit_cancel(request);
     case Kind::call_at: return admit_call(request);
@@ -38,7 +38,7 @@ void Core::admit(const std::shared_ptr<Request>& request) {
     case Kind::state_stored: take_stored(static_cast<StateStoredRequest&>(*request)); return finish(request);
     default: break;
   }
-  if (closing_.load(std::memory_order_relaxed)) return finish(request, not_made(*request, errc::closed));
+  if (closing_.load(std::memory_order_relaxed)) return finish(request, Error(errc::closed));
   if ((homes_ != nullptr && homes_->sees_to(request)) || waits_at_gate(request)) return;
   if (!is_served_here(*request)) return turn_away(request);
   if (is_for_node(request->kind)) return admit_to_node(request);
@@ -418,11 +418,11 @@ void Core::admit_cancel(const std::shared_ptr<Request>& request) {
   }
   if (target->stage == Stage::pending) {
     shard(target->shard).pending.remove(*target);
-    return finish(target, not_made(*target, errc::cancelled));
+    return finish(target, Error(errc::cancelled));
   }
   if (target->stage == Stage::held) {
     gate_of(*target).remove(*target);
-    return finish(target, not_made(*target, errc::cancelled));
+    return finish(target, Error(errc::cancelled));
   }
   // Under way: what a receive is granted goes back; everything else keeps its outcome.
   target->keeps_leases = cancel.may_ask_again && !target->cancelled;

@@ -143,7 +143,7 @@ void Core::shut_down() {
     shard.queues = nullptr;
   }
   for (OrderGate* gate : gates()) {
-    for (const auto& request : gate->take_all()) finish(request, not_made(*request, errc::closed));
+    for (const auto& request : gate->take_all()) finish(request, Error(errc::closed));
   }
   end_handovers();
   calls_.clear();

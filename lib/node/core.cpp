@@ -253,6 +253,7 @@ void Core::drain_mailbox() {
 
 void Core::finish(const std::shared_ptr<Request>& request, Error error) {
   if (request == nullptr || request->stage == Stage::finished) return;
+  if (request->may_have_happened) error = told_of_both_tries(*request, std::move(error));
   if (request->kind == Kind::send) {
     auto& send = static_cast<SendRequest&>(*request);
     // One that is under way stays counted until its entry is applied.
@@ -263,7 +264,6 @@ void Core::finish(const std::shared_ptr<Request>& request, Error error) {
     auto& settle = static_cast<SettleRequest&>(*request);
     error = settle.parts.join(settle.items, settle.reply, std::move(error));
   }
-  if (request->may_have_happened) error = told_of_both_tries(*request, std::move(error));
   request->stage = Stage::finished;
   request->error = std::move(error);
   if (request->way != nullptr && request->error.code == errc::no_quorum) request->way->is_cut = true;

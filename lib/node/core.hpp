@@ -263,7 +263,6 @@ class Core final : public Service, public port::PeerListener, public std::enable
   void release_sends();
   std::size_t expire_held();
   void all_returned(const std::shared_ptr<Request>& leader);
-  static Error not_made(const Request& request, errc code);
   OrderGate& gate_of(const Request& request) noexcept;
   std::array<OrderGate*, 3> gates() noexcept { return {&own_sends_, &forwarded_sends_, &early_}; }
 

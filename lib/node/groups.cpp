@@ -78,7 +78,7 @@ bool Core::is_served_here(const Request& request) {
 
 void Core::turn_away(const std::shared_ptr<Request>& request) {
   if (request == nullptr || request->stage == Stage::finished) return;
-  if (request->cancelled) return finish(request, not_made(*request, errc::cancelled));
+  if (request->cancelled) return finish(request, Error(errc::cancelled));
   if (request->kind == Kind::copier)
     return finish(request, Error(errc::not_supported, "a backup is made at the peer that serves the queues"));
   if (elsewhere_.expired() || request->is_forwarded || is_internal(request->kind) || is_begun(*request))
@@ -99,7 +99,7 @@ void Core::hand_over(Elsewhere* elsewhere, std::shared_ptr<Request> request) {
   } else if (elsewhere != nullptr) {
     elsewhere->take(std::move(request));
   } else {
-    request->error = not_made(*request, errc::closed);
+    request->error = request->may_have_happened ? errc::outcome_unknown : errc::closed;
     Done done{std::move(request)};
     complete(*parts_.executor, done);
   }

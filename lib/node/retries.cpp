@@ -6,22 +6,13 @@ namespace peerq::node {
 
 bool may_change(const Request& request) {
   switch (request.kind) {
-    case Kind::find_queue:
-    case Kind::list_queues:
-    case Kind::facts:
-    case Kind::page:
-    case Kind::get:
-    case Kind::explain:
-    case Kind::groups:
-    case Kind::redrive_status:
-    case Kind::schedules:
     case Kind::outcome:
     case Kind::usage:
     case Kind::cluster:
     case Kind::list_users: return false;
     // What it leased comes again.
     case Kind::receive: return static_cast<const ReceiveRequest&>(request).erase;
-    default: return true;
+    default: return !is_answered_by_state(request.kind);
   }
 }
 

@@ -109,16 +109,10 @@ std::size_t Core::expire_held() {
   for (OrderGate* gate : gates()) {
     looks += gate->size();
     for (const auto& request : gate->take_late(now_, next_deadline_)) {
-      finish(request, not_made(*request, errc::no_quorum));
+      finish(request, Error(errc::no_quorum));
     }
   }
   return looks;
-}
-
-/// What a request is told that came to nothing here. It may have been made by another peer, whose answer was
-/// lost.
-Error Core::not_made(const Request& request, errc code) {
-  return request.may_have_happened ? errc::outcome_unknown : code;
 }
 
 }  // namespace peerq::node

@@ -59,7 +59,7 @@ std::size_t Core::expire_pending(Shard& shard) {
   }
   for (const auto& request : late) {
     shard.pending.remove(*request);
-    finish(request, not_made(*request, errc::timeout));
+    finish(request, Error(errc::timeout));
   }
   for (const auto& entry : shard.under_way) looks += expire_proposed(entry);
   for (const auto& [place, entry] : shard.lost) looks += expire_proposed(entry);
