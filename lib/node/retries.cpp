@@ -28,12 +28,14 @@ Error told_of_both_tries(const Request& request, Error error) {
     // Whoever said this may not have looked for what became of the first.
     case errc::cancelled:
     case errc::closed:
-    case errc::corrupt:
-    case errc::version_mismatch:
     case errc::limit_exceeded:
     case errc::permission_denied:
     case errc::timeout:
     case errc::no_quorum: return may_change(request) ? unknown() : error;
+    // Nor has a shard that has stopped. A session goes on without that one, and has to know.
+    case errc::corrupt:
+    case errc::version_mismatch:
+      return may_change(request) && request.kind != Kind::session ? unknown() : error;
     // It is gone, as it was asked for.
     case errc::queue_deleted:
     case errc::queue_not_found: return request.kind == Kind::delete_queue ? Error() : error;

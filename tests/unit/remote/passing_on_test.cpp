@@ -9,6 +9,7 @@
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
 #include "node/request.hpp"
+#include "node/retries.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "remote/client.hpp"
@@ -227,6 +228,13 @@ TEST_CASE("passed on: a second try that is not looked at says nothing of the fir
   CHECK(send->error.code == errc::outcome_unknown);
   INFO(send->error.detail);
   CHECK(send->error.detail.starts_with(reason));
+}
+
+TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unless it is about a session") {
+  for (const errc code : {errc::corrupt, errc::version_mismatch}) {
+    CHECK(node::told_of_both_tries(node::SendRequest(), code).code == errc::outcome_unknown);
+    CHECK(node::told_of_both_tries(node::SessionRequest(), code).code == code);
+  }
 }
 
 TEST_CASE("passed on: who has gone while he was given messages finds them when he asks again (S21)") {
