@@ -8,6 +8,7 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/errc.hpp"
+#include "peerq/base/export.hpp"
 
 namespace peerq {
 
@@ -21,9 +22,32 @@ class BadResult : public std::runtime_error {
   Error error_;
 };
 
-/// A `T`, or the `Error` that kept it from being made.
+namespace detail {
+
+/// Throws `BadResult` on behalf of code that is compiled with `-fno-exceptions`.
+[[noreturn]] PEERQ_API void throw_from_library(const Error& error);
+
+/// Both branches throw, so a program may mix code with and without exceptions, whichever copy it links.
+[[noreturn]] inline void throw_bad_result(const Error& error) {
+#ifdef __cpp_exceptions
+  throw BadResult(error);
+#else
+  throw_from_library(error);
+#endif
+}
+
+/// What `error()` returns after a success.
+inline const Error& no_error() noexcept {
+  static const Error none;
+  return none;
+}
+
+}  // namespace detail
+
+/// A `T`, or the `Error` that prevented it.
 ///
-/// **Errors** `value()` throws `BadResult`; `operator*` and `->` need `has_value()`.
+/// **Errors** `value()` throws `BadResult` if there is no value; a program without exceptions then ends and
+/// prints the error. `operator*` and `->` require `has_value()`. After a success, `error()` is `errc::ok`.
 /// **Thread** as a `T`.
 template <class T = void>
 class [[nodiscard]] Result {
@@ -48,8 +72,8 @@ class [[nodiscard]] Result {
   T* operator->() noexcept { return need(), std::get_if<0>(&state_); }
   const T* operator->() const noexcept { return need(), std::get_if<0>(&state_); }
 
-  const Error& error() const& noexcept { return PEERQ_ASSERT(!has_value()), *std::get_if<1>(&state_); }
-  Error error() && noexcept { return PEERQ_ASSERT(!has_value()), std::move(*std::get_if<1>(&state_)); }
+  const Error& error() const& noexcept { return has_value() ? detail::no_error() : *std::get_if<1>(&state_); }
+  Error error() && noexcept { return has_value() ? Error() : std::move(*std::get_if<1>(&state_)); }
 
   template <class U>
   T value_or(U&& other) const& {
@@ -58,7 +82,7 @@ class [[nodiscard]] Result {
 
  private:
   void check() const {
-    if (!has_value()) throw BadResult(*std::get_if<1>(&state_));
+    if (!has_value()) detail::throw_bad_result(*std::get_if<1>(&state_));
   }
   void need() const noexcept { PEERQ_ASSERT(has_value()); }
 
@@ -78,10 +102,10 @@ class [[nodiscard]] Result<void> {
   bool has_value() const noexcept { return error_.code == errc::ok; }
   explicit operator bool() const noexcept { return has_value(); }
   void value() const {
-    if (!has_value()) throw BadResult(error_);
+    if (!has_value()) detail::throw_bad_result(error_);
   }
-  const Error& error() const& noexcept { return PEERQ_ASSERT(!has_value()), error_; }
-  Error error() && noexcept { return PEERQ_ASSERT(!has_value()), std::move(error_); }
+  const Error& error() const& noexcept { return error_; }
+  Error error() && noexcept { return std::move(error_); }
 
  private:
   Error error_;
