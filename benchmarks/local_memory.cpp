@@ -44,12 +44,12 @@ class BoundedDeque {
 };
 
 constexpr std::size_t bound = 1'024;
-constexpr std::size_t body_bytes = 100;
+constexpr std::size_t memory_body_bytes = 100;
 
 /// One message after the other from one thread to another. Messages per second.
 double deque_rate(std::size_t messages) {
   BoundedDeque queue(bound);
-  const std::string body(body_bytes, 'b');
+  const std::string body(memory_body_bytes, 'b');
   const auto begin = Clock::now();
   std::size_t bytes = 0;
   std::thread consumer([&] {
@@ -58,7 +58,7 @@ double deque_rate(std::size_t messages) {
   for (std::size_t i = 0; i < messages; ++i) queue.push(body);
   consumer.join();
   const double seconds = seconds_since(begin);
-  if (bytes != messages * body_bytes) throw CannotMeasure("the deque lost something");
+  if (bytes != messages * memory_body_bytes) throw CannotMeasure("the deque lost something");
   return static_cast<double>(messages) / seconds;
 }
 
@@ -108,7 +108,7 @@ class QueueHandoff final : public Handoff {
 
  private:
   Queue queue_;
-  std::string body_ = std::string(body_bytes, 'b');
+  std::string body_ = std::string(memory_body_bytes, 'b');
   std::vector<Delivery> received_;
 };
 
@@ -146,7 +146,11 @@ void run_lifecycle_memory(Session& session) {
   if (!session.begins(of.name)) return;
   const auto& settings = session.settings();
   OpenQueue open({.parent = settings.data, .name = "local", .durability = Durability::memory});
-  Load load{.messages = 64'000, .body_bytes = body_bytes, .batch = 32, .outstanding = 1, .window = bound};
+  Load load{.messages = 64'000,
+            .memory_body_bytes = memory_body_bytes,
+            .batch = 32,
+            .outstanding = 1,
+            .window = bound};
   load.messages = settings.count_for(lifecycle_rate(open.queue(), load), load.batch, load.messages);
   const std::size_t deque_messages = settings.count_for(deque_rate(100'000), 1, 100'000);
   Rounds rounds(Kind::rate);

@@ -10,7 +10,7 @@ namespace {
 using detail::QueueHandle;
 using Made = Result<std::shared_ptr<node::SettleRequest>>;
 
-constexpr detail::SettleWhat what{engine::Verb::erase, -1, {}};
+constexpr detail::SettleWhat erase_verb{engine::Verb::erase, -1, {}};
 
 /// Adds the result's bytes to the delete of one lease.
 Made with_result(const QueueHandle& queue, std::shared_ptr<node::SettleRequest> request,
@@ -24,14 +24,14 @@ Made with_result(const QueueHandle& queue, std::shared_ptr<node::SettleRequest> 
 
 Made make_done(const Delivery& delivery, std::string_view result, const Attributes& attributes) {
   const auto& state = detail::Access::state(delivery);
-  auto request = detail::settle_request(*state->queue, what);
-  detail::add_lease(*request, what, state->lease, state->epoch, state->seal);
+  auto request = detail::settle_request(*state->queue, erase_verb);
+  detail::add_lease(*request, erase_verb, state->lease, state->epoch, state->seal);
   return with_result(*state->queue, std::move(request), result, attributes);
 }
 
 Made make_done(const QueueHandle& queue, std::string_view receipt, std::string_view result,
                const Attributes& attributes) {
-  auto request = detail::receipt_request(queue, receipt, what);
+  auto request = detail::receipt_request(queue, receipt, erase_verb);
   if (!request) return request;
   return with_result(queue, std::move(*request), result, attributes);
 }

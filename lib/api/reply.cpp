@@ -14,7 +14,7 @@ using detail::NodeState;
 using node::CatalogRequest;
 using node::Kind;
 
-Error called(NodeState& node, const std::shared_ptr<CatalogRequest>& request) {
+Error error_of_call(NodeState& node, const std::shared_ptr<CatalogRequest>& request) {
   node.call(request, node.call_timeout());
   return request->error;
 }
@@ -27,14 +27,14 @@ bool is_gone(const Error& error) { return error == errc::queue_not_found || erro
 Result<Queue> Session::reply_queue() const {
   auto create = std::make_shared<CatalogRequest>(Kind::create_queue);
   create->name = node::reply_queue_name(id_);
-  if (Error error = called(*node_, create); error.code != errc::ok) return error;
+  if (Error error = error_of_call(*node_, create); error.code != errc::ok) return error;
   const auto& config = create->configs.front();
   if (auto alive = keep_alive(); !alive) {
     auto remove = std::make_shared<CatalogRequest>(Kind::delete_queue);
     remove->name = create->name;
     remove->queue = config.id;
     remove->flag = true;
-    called(*node_, remove);
+    error_of_call(*node_, remove);
     return std::move(alive).error();
   }
   return detail::handle_of(node_, config);

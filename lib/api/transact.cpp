@@ -18,7 +18,7 @@ using HandlePointer = std::shared_ptr<const QueueHandle>;
 using Sents = std::vector<Sent>;
 
 /// The request, and whose answers its messages get.
-struct Made {
+struct BuiltTransaction {
   std::shared_ptr<TransactRequest> request;
   /// One for each part of the request.
   std::vector<HandlePointer> queues;
@@ -42,7 +42,7 @@ Error check_size(const Transaction& transaction) {
 }
 
 /// Every queue must be of this node, and all on one shard: an entry belongs to one log.
-Error check_queue(const NodeState& node, const QueueHandle& queue, const Made& made) {
+Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTransaction& made) {
   if (queue.node.get() != &node) {
     return {errc::invalid_argument, fmt::format("queue {} is of another node", queue.name)};
   }
@@ -54,7 +54,7 @@ Error check_queue(const NodeState& node, const QueueHandle& queue, const Made& m
 }
 
 /// The part of the request for this queue; parts are few.
-Result<std::size_t> part_of(const NodeState& node, const HandlePointer& queue, Made& made) {
+Result<std::size_t> part_of(const NodeState& node, const HandlePointer& queue, BuiltTransaction& made) {
   auto& parts = made.request->parts;
   for (std::size_t i = 0; i < parts.size(); ++i) {
     if (parts[i].queue == queue->id) return i;
@@ -67,7 +67,7 @@ Result<std::size_t> part_of(const NodeState& node, const HandlePointer& queue, M
   return parts.size() - 1;
 }
 
-Error add_erases(const NodeState& node, const Transaction& transaction, Made& made) {
+Error add_erases(const NodeState& node, const Transaction& transaction, BuiltTransaction& made) {
   for (const auto& [delivery, result] : Access::erases(transaction)) {
     const auto& state = *Access::state(delivery);
     const auto index = part_of(node, state.queue, made);
@@ -86,7 +86,7 @@ Error add_erases(const NodeState& node, const Transaction& transaction, Made& ma
 }
 
 /// Counts first: what the items point into must not move.
-Error add_sends(const NodeState& node, const Transaction& transaction, Made& made) {
+Error add_sends(const NodeState& node, const Transaction& transaction, BuiltTransaction& made) {
   const auto& sends = Access::sends(transaction);
   std::vector<std::size_t> part_of_send;
   for (std::size_t i = 0; i < sends.size(); ++i) {
@@ -109,7 +109,8 @@ Error add_sends(const NodeState& node, const Transaction& transaction, Made& mad
   return {};
 }
 
-Result<Made> make(const NodeState& node, const Transaction& transaction, const TransactOptions& options) {
+Result<BuiltTransaction> make(const NodeState& node, const Transaction& transaction,
+                              const TransactOptions& options) {
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
   if (Error error = check_size(transaction); error.code != errc::ok) return error;
   for (const auto& send : Access::sends(transaction)) {
@@ -117,7 +118,7 @@ Result<Made> make(const NodeState& node, const Transaction& transaction, const T
     return Error(errc::invalid_argument,
                  "a queue of a session's request in a transaction; give the request in its options");
   }
-  Made made{.request = std::make_shared<TransactRequest>(), .queues = {}};
+  BuiltTransaction made{.request = std::make_shared<TransactRequest>(), .queues = {}};
   if (Error error = add_erases(node, transaction, made); error.code != errc::ok) return error;
   if (Error error = add_sends(node, transaction, made); error.code != errc::ok) return error;
   made.request->queue = made.queues.front()->id;
@@ -127,7 +128,7 @@ Result<Made> make(const NodeState& node, const Transaction& transaction, const T
 }
 
 /// The reply has the deletes of all parts, then the sends of all parts.
-Result<Sents> result_of(const Made& made) {
+Result<Sents> result_of(const BuiltTransaction& made) {
   const TransactRequest& request = *made.request;
   std::size_t sends = 0;
   std::size_t next = 0;

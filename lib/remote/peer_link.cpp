@@ -20,7 +20,7 @@ constexpr milliseconds redial_max{1'000};
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
 /// Who stayed for so long was let in in earnest.
-constexpr milliseconds stay_min{1'000};
+constexpr milliseconds stable_link_time{1'000};
 constexpr milliseconds ask_interval{500};
 constexpr milliseconds peer_silence_max{2'000};
 /// Short, so that a network that comes back is noticed; every fourth try has time for a slow server of names.
@@ -219,7 +219,7 @@ void PeerLink::ended(std::uint64_t talk, const Error& why) {
     const std::lock_guard lock(mutex_);
     if (talk != talk_ || stage_ == Stage::closed) return;
     const SteadyTime now = parts_.clock->steady();
-    const bool has_stayed = stage_ == Stage::ready && welcomed_at_ + stay_min <= now;
+    const bool has_stayed = stage_ == Stage::ready && welcomed_at_ + stable_link_time <= now;
     failures_ = has_stayed ? 0 : failures_ + 1;
     const unsigned doublings = std::min(failures_ == 0 ? 0 : failures_ - 1, 6U);
     const bool is_refusal = why.code == errc::peer_rejected;

@@ -21,7 +21,7 @@
 namespace peerq::test {
 namespace {
 
-constexpr std::size_t mebibyte = 1024 * 1024;
+constexpr std::size_t large_message_bytes = 1024 * 1024;
 
 class LogLines final : public Observer {
  public:
@@ -176,12 +176,12 @@ TEST_CASE("peers: one that does not read holds nobody up, and costs a bounded am
   REQUIRE(eventually([&] { return one->reaches(two->id) && one->reaches(three->id); }));
   std::size_t most = 0;
   for (std::uint64_t i = 0; i < 200; ++i) {
-    one->say(three->id, i, mebibyte);
+    one->say(three->id, i, large_message_bytes);
     one->say(two->id, i);
     most = std::max(most, one->links->unsent_bytes(three->id).value_or(0));
   }
-  CHECK(most > mebibyte);
-  CHECK(most < 18 * mebibyte);
+  CHECK(most > large_message_bytes);
+  CHECK(most < 18 * large_message_bytes);
   CHECK(eventually([&] { return two->heard->numbers(one->id) == numbers_to(200); }));
   slow->open();
 }

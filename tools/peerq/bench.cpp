@@ -20,10 +20,10 @@ struct Bench {
   std::uint32_t outstanding = 8;
 };
 
-using Clock = std::chrono::steady_clock;
+using BenchClock = std::chrono::steady_clock;
 
-double rate(std::uint64_t count, Clock::time_point since) {
-  return static_cast<double>(count) / std::chrono::duration<double>(Clock::now() - since).count();
+double rate(std::uint64_t count, BenchClock::time_point since) {
+  return static_cast<double>(count) / std::chrono::duration<double>(BenchClock::now() - since).count();
 }
 
 /// Batches under way at once; the first error ends it.
@@ -66,7 +66,7 @@ class Window {
 double sends(const Queue& queue, const Bench& wanted) {
   const std::vector<Message> batch(wanted.batch, Message{std::string(wanted.bytes, 'x')});
   Window window(wanted.outstanding);
-  const auto began = Clock::now();
+  const auto began = BenchClock::now();
   std::uint64_t count = 0;
   for (; count < wanted.messages; count += wanted.batch) {
     show_progress(fmt::format("sent {} of {}", count, wanted.messages));
@@ -79,7 +79,7 @@ double sends(const Queue& queue, const Bench& wanted) {
 
 double receives(const Queue& queue, const Bench& wanted) {
   Window window(wanted.outstanding);
-  const auto began = Clock::now();
+  const auto began = BenchClock::now();
   std::uint64_t count = 0;
   for (;;) {
     const auto got = need(queue.receive({.max_messages = wanted.batch}));
@@ -98,7 +98,7 @@ void run(const Common& common, const Bench& wanted) {
   const std::string name = fmt::format("bench.{}", ::getpid());
   const Queue queue =
       need(service.create_queue(name, {.max_message_size = std::max<std::uint64_t>(wanted.bytes, 1)}));
-  const auto began = Clock::now();
+  const auto began = BenchClock::now();
   constexpr int alone = 200;
   for (int i = 0; i < alone; ++i) need(queue.send(std::string(wanted.bytes, 'x')));
   const double one_us = 1e6 / rate(alone, began);

@@ -9,7 +9,7 @@ namespace peerq::tool {
 
 namespace {
 
-struct Wanted {
+struct UserArguments {
   std::string name;
   std::string new_password_file;
   std::vector<std::string> keys;
@@ -51,7 +51,7 @@ void list(const Common& common) {
   print(common, rows);
 }
 
-void add(const Common& common, const Wanted& wanted) {
+void add(const Common& common, const UserArguments& wanted) {
   const std::string password = wanted.new_password_file.empty() ? "" : secret_of(wanted.new_password_file);
   Reached service = reach(common);
   need(service.add_user(wanted.name,
@@ -59,7 +59,7 @@ void add(const Common& common, const Wanted& wanted) {
   say(common, "added " + wanted.name, {{"added", wanted.name}});
 }
 
-void add_changes(CLI::App& user, const Common& common, const std::shared_ptr<Wanted>& wanted) {
+void add_changes(CLI::App& user, const Common& common, const std::shared_ptr<UserArguments>& wanted) {
   auto* create = user.add_subcommand("add", "Add a user, who may do nothing yet");
   create->add_option("name", wanted->name, "Its name")->required();
   create->add_option("--new-password-file", wanted->new_password_file,
@@ -80,7 +80,7 @@ void add_changes(CLI::App& user, const Common& common, const std::shared_ptr<Wan
 using Change = Result<void> (QueueService::*)(std::string_view, std::string_view, Rights);
 
 void add_rights(CLI::App& user, const char* name, const char* what, const Common& common,
-                const std::shared_ptr<Wanted>& wanted, Change change) {
+                const std::shared_ptr<UserArguments>& wanted, Change change) {
   auto* command = user.add_subcommand(name, what);
   command->add_option("name", wanted->name, "The user")->required();
   command->add_option("queues", wanted->pattern, "A queue, or the beginning of names: orders.*")->required();
@@ -102,7 +102,7 @@ void add_rights(CLI::App& user, const char* name, const char* what, const Common
 void add_user_commands(CLI::App& app, const Common& common) {
   auto& user = *app.add_subcommand("user", "Users of a server and their rights");
   user.require_subcommand(1);
-  const auto wanted = std::make_shared<Wanted>();
+  const auto wanted = std::make_shared<UserArguments>();
   add_changes(user, common, wanted);
   user.add_subcommand("list", "Show all users")->callback([&common] { list(common); });
   add_rights(user, "grant", "Let a user do something", common, wanted, &QueueService::grant);

@@ -33,7 +33,7 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint64_t node_every = 20;
 /// An image that takes longer hangs.
 constexpr auto image_time_max = std::chrono::seconds(60);
-constexpr std::uint64_t reports_max = 10;
+constexpr std::uint64_t printed_violations_max = 10;
 constexpr std::size_t workers_max = 16;
 
 /// What a worker tells its parent, in shared memory.
@@ -198,7 +198,7 @@ class Campaign {
   }
 
   void report(std::uint64_t image, std::uint64_t position, const std::string& what) {
-    if (++state_->violations <= reports_max) {
+    if (++state_->violations <= printed_violations_max) {
       options_->report(fmt::format("power: seed {} workload {} image {} position {} of {}: {}",
                                    options_->seed, part_->workload, image, position, trace_.records().size(),
                                    what));

@@ -7,10 +7,10 @@
 namespace peerq::test {
 namespace {
 
-const QueueId work{1};
+const QueueId scheduled_queue{1};
 
 struct Scheduled : Shard {
-  Scheduled() { make(work.value); }
+  Scheduled() { make(scheduled_queue.value); }
   /// Runs every minute from the next on.
   std::vector<std::int64_t> minutes(int count, int first = 1) const {
     std::vector<std::int64_t> out;
@@ -20,7 +20,7 @@ struct Scheduled : Shard {
   Reply put(const std::vector<std::int64_t>& runs, MissedRuns missed = MissedRuns::one,
             std::string_view name = "nightly", std::string_view body = "run") {
     PutSchedule command;
-    command.queue = work;
+    command.queue = scheduled_queue;
     command.name = name;
     command.specification = "every 1m";
     command.zone = "UTC";
@@ -30,7 +30,7 @@ struct Scheduled : Shard {
     return apply(command);
   }
   ScheduleRow schedule(std::string_view name = "nightly") {
-    return tables.find<ScheduleRow>({work, std::string(name)}).value();
+    return tables.find<ScheduleRow>({scheduled_queue, std::string(name)}).value();
   }
   WallTime start = now.wall;
 };
@@ -40,15 +40,15 @@ TEST_CASE("S79 a run is sent in the entry whose stamp first reaches it, once") {
   REQUIRE(shard.put(shard.minutes(30)).code == errc::ok);
   CHECK(shard.engine().next_due().wall == shard.start + 60s);
   shard.tick(60s - 1ms);
-  CHECK(shard.counters(work).sent == 0);
+  CHECK(shard.counters(scheduled_queue).sent == 0);
   shard.tick(1ms);
-  CHECK(shard.counters(work).sent == 1);
+  CHECK(shard.counters(scheduled_queue).sent == 1);
   shard.restart();
   shard.tick();
-  CHECK(shard.counters(work).sent == 1);
+  CHECK(shard.counters(scheduled_queue).sent == 1);
   shard.tick(60s);
-  CHECK(shard.counters(work).sent == 2);
-  CHECK(as_text(shard.receive_one(work).payload.bytes.bytes()) == "run");
+  CHECK(shard.counters(scheduled_queue).sent == 2);
+  CHECK(as_text(shard.receive_one(scheduled_queue).payload.bytes.bytes()) == "run");
   CHECK(shard.schedule().sent == 2);
 }
 
@@ -57,11 +57,11 @@ TEST_CASE("S54 S79 a run that comes while the disk is full is lost and counted")
   REQUIRE(shard.put(shard.minutes(30)).code == errc::ok);
   shard.full = true;
   shard.tick(60s);
-  CHECK(shard.counters(work).sent == 0);
+  CHECK(shard.counters(scheduled_queue).sent == 0);
   CHECK(shard.schedule().lost == 1);
   shard.full = false;
   shard.tick(60s);
-  CHECK(shard.counters(work).sent == 1);
+  CHECK(shard.counters(scheduled_queue).sent == 1);
   CHECK(shard.schedule().lost == 1);
 }
 
@@ -71,22 +71,23 @@ TEST_CASE("S79 missed runs: one for all of them, none, or all") {
   Scheduled shard;
   shard.put(shard.minutes(30), missed);
   shard.tick(10 * 60s);
-  CHECK(shard.counters(work).sent == sent);
+  CHECK(shard.counters(scheduled_queue).sent == sent);
   shard.tick(60s);
-  CHECK(shard.counters(work).sent == sent + 1);
+  CHECK(shard.counters(scheduled_queue).sent == sent + 1);
 }
 
 TEST_CASE("S79 one run is sent for all that were missed although more were resolved later") {
   Scheduled shard;
   shard.put(shard.minutes(10));
   shard.tick(60 * 60s);
-  CHECK(shard.counters(work).sent == 0);
-  REQUIRE(shard.effects.schedules == std::vector<ScheduleKey>{{work, "nightly"}});
+  CHECK(shard.counters(scheduled_queue).sent == 0);
+  REQUIRE(shard.effects.schedules == std::vector<ScheduleKey>{{scheduled_queue, "nightly"}});
   const ScheduleRow row = shard.schedule();
   CHECK(row.runs.empty());
-  shard.apply(ExtendSchedule{work, "nightly", row.version, shard.minutes(64, 11)});
+  shard.apply(ExtendSchedule{scheduled_queue, "nightly", row.version, shard.minutes(64, 11)});
   shard.tick();
-  CHECK(shard.counters(work).sent == 2);  // one for all that were missed, and the one of this minute
+  CHECK(shard.counters(scheduled_queue).sent ==
+        2);  // one for all that were missed, and the one of this minute
   CHECK(shard.schedule().missed_runs == 58);
 }
 
@@ -95,7 +96,7 @@ TEST_CASE("S79 a run is on time for 10 s and missed after that") {
     Scheduled shard;
     shard.put(shard.minutes(30), MissedRuns::none);
     shard.tick(60s + 10s + (on_time ? 0ms : 1ms));
-    CHECK(shard.counters(work).sent == (on_time ? 1 : 0));
+    CHECK(shard.counters(scheduled_queue).sent == (on_time ? 1 : 0));
     CHECK(shard.schedule().missed_runs == (on_time ? 0 : 1));
   }
 }
@@ -105,10 +106,10 @@ TEST_CASE(
   Scheduled shard;
   shard.put(shard.minutes(30));
   shard.tick(5 * 60s + 30s);  // five were missed, the sixth comes in 30 s
-  CHECK(shard.counters(work).sent == 1);
+  CHECK(shard.counters(scheduled_queue).sent == 1);
   CHECK(shard.schedule().missed_runs == 4);
   shard.tick(30s);
-  CHECK(shard.counters(work).sent == 2);
+  CHECK(shard.counters(scheduled_queue).sent == 2);
 }
 
 TEST_CASE("S79 at most 1,000 missed runs are caught up with") {
@@ -117,11 +118,12 @@ TEST_CASE("S79 at most 1,000 missed runs are caught up with") {
   shard.pass(2'000 * 60s);
   for (int next = 65; next < 2'100; next += 64) {
     shard.tick();
-    shard.apply(ExtendSchedule{work, "nightly", shard.schedule().version, shard.minutes(64, next)});
+    shard.apply(
+        ExtendSchedule{scheduled_queue, "nightly", shard.schedule().version, shard.minutes(64, next)});
   }
   shard.tick();
-  CHECK(shard.counters(work).sent >= 1'000);
-  CHECK(shard.counters(work).sent <= 1'002);
+  CHECK(shard.counters(scheduled_queue).sent >= 1'000);
+  CHECK(shard.counters(scheduled_queue).sent <= 1'002);
 }
 
 TEST_CASE("S79 runs that could only be counted are counted without the log") {
@@ -132,7 +134,7 @@ TEST_CASE("S79 runs that could only be counted are counted without the log") {
   const ScheduleRow before = shard.schedule();
   REQUIRE(before.runs.empty());
   const auto runs = shard.minutes(64, 1'000);  // the last that was missed, and those to come
-  const ExtendSchedule extend{work, "nightly", before.version, runs, 989, before.last.ms};
+  const ExtendSchedule extend{scheduled_queue, "nightly", before.version, runs, 989, before.last.ms};
   shard.apply(extend);
   CHECK(shard.schedule().missed_runs == before.missed_runs + 989);
   shard.apply(extend);  // asked for twice: now only the one that was missed last is looked at
@@ -152,8 +154,8 @@ TEST_CASE("S79 runs are not passed over when one of them may be sent, and are as
   const ScheduleRow before = shard.schedule();
   const auto pass = [&](int first, std::int64_t after_ms) {
     const auto runs = shard.minutes(64, first);
-    shard.apply(ExtendSchedule{work, "nightly", before.version, runs, 5, after_ms});
-    CHECK(shard.effects.schedules == std::vector<ScheduleKey>{{work, "nightly"}});
+    shard.apply(ExtendSchedule{scheduled_queue, "nightly", before.version, runs, 5, after_ms});
+    CHECK(shard.effects.schedules == std::vector<ScheduleKey>{{scheduled_queue, "nightly"}});
     CHECK(shard.schedule() == before);
   };
   if (missed != MissedRuns::none) return pass(6, before.last.ms);
@@ -168,7 +170,7 @@ TEST_CASE("S3 S79 runs that are only counted take none of an entry's bytes") {
     REQUIRE(shard.put(shard.minutes(60), MissedRuns::one, name, body).code == errc::ok);
   shard.tick(59min + 30s);
   CHECK_FALSE(shard.effects.more_due);
-  CHECK(shard.counters(work).sent == 4);
+  CHECK(shard.counters(scheduled_queue).sent == 4);
   CHECK(shard.schedule("d").missed_runs == 58);
 }
 
@@ -195,7 +197,7 @@ TEST_CASE("S79 a changed schedule ignores runs that were resolved for the old on
   shard.put(shard.minutes(5));
   const auto old = shard.schedule().version;
   shard.put(shard.minutes(3), MissedRuns::none);
-  shard.apply(ExtendSchedule{work, "nightly", old, shard.minutes(60, 4)});
+  shard.apply(ExtendSchedule{scheduled_queue, "nightly", old, shard.minutes(60, 4)});
   CHECK(shard.schedule().runs.size() == 3);
   CHECK(shard.schedule().version > old);
 }
@@ -217,7 +219,7 @@ TEST_CASE("S79 setting a schedule to what it is changes nothing, to something el
 TEST_CASE("S79 at most 10,000 schedules: those of the other shards count") {
   Scheduled shard;
   PutSchedule command;
-  command.queue = work;
+  command.queue = scheduled_queue;
   command.specification = "every 1m";
   command.elsewhere = 9'999;
   const auto put = [&](std::string_view name) {
@@ -236,12 +238,12 @@ TEST_CASE("S79 a schedule is removed, and dies with its queue") {
   Scheduled shard;
   shard.put(shard.minutes(5), MissedRuns::one, "a");
   shard.put(shard.minutes(5), MissedRuns::one, "b");
-  CHECK(shard.engine().schedules(work, "", 10).value().size() == 2);
-  CHECK(shard.engine().schedules(work, "a", 10).value().at(0).name == "b");
-  CHECK(shard.apply(RemoveSchedule{work, "a"}).count == 1);
-  CHECK(shard.apply(RemoveSchedule{work, "a"}).count == 0);
+  CHECK(shard.engine().schedules(scheduled_queue, "", 10).value().size() == 2);
+  CHECK(shard.engine().schedules(scheduled_queue, "a", 10).value().at(0).name == "b");
+  CHECK(shard.apply(RemoveSchedule{scheduled_queue, "a"}).count == 1);
+  CHECK(shard.apply(RemoveSchedule{scheduled_queue, "a"}).count == 0);
   QueueConfig gone;
-  gone.id = work;
+  gone.id = scheduled_queue;
   gone.version = 9;
   shard.configure(gone, true);
   shard.tick(1h);
@@ -252,7 +254,7 @@ TEST_CASE("S79 a schedule that cannot be is refused and names what is wrong") {
   Scheduled shard;
   CHECK(shard.put({}, MissedRuns::one, ".hidden").code == errc::invalid_name);
   PutSchedule command;
-  command.queue = work;
+  command.queue = scheduled_queue;
   command.name = "a";
   CHECK(shard.apply(command).code == errc::invalid_argument);
   command.specification = "every 1m";
@@ -266,12 +268,12 @@ TEST_CASE("S3 S79 schedules that catch up send as many runs in an entry as it ma
   for (int i = 0; i < 20; ++i) names.push_back("s" + std::to_string(i));
   for (const std::string& name : names) shard.put(shard.minutes(60), MissedRuns::all, name);
   shard.tick(61min);
-  CHECK(shard.counters(work).sent == limits::due_rows_per_entry);
+  CHECK(shard.counters(scheduled_queue).sent == limits::due_rows_per_entry);
   CHECK(shard.effects.more_due);
   CHECK(shard.engine().next_due().wall <= shard.now.wall);
   shard.restart();
   shard.tick();
-  CHECK(shard.counters(work).sent == 20 * 60);
+  CHECK(shard.counters(scheduled_queue).sent == 20 * 60);
   CHECK_FALSE(shard.effects.more_due);
   for (const std::string& name : names) CHECK(shard.schedule(name).sent == 60);
 }
@@ -279,7 +281,7 @@ TEST_CASE("S3 S79 schedules that catch up send as many runs in an entry as it ma
 TEST_CASE("S3 S79 schedules that catch up send no more bytes in an entry than an entry may have") {
   Scheduled shard;
   PutSchedule command;
-  command.queue = work;
+  command.queue = scheduled_queue;
   command.name = "large";
   command.specification = "every 1m";
   command.zone = "UTC";
@@ -293,12 +295,12 @@ TEST_CASE("S3 S79 schedules that catch up send no more bytes in an entry than an
   command.name = "two";
   REQUIRE(shard.apply(command).code == errc::ok);
   shard.tick(61min);
-  const std::uint64_t first = shard.counters(work).sent;
+  const std::uint64_t first = shard.counters(scheduled_queue).sent;
   CHECK(first <= limits::entry_size_max / body.size());
   CHECK(first > 60);
   CHECK(shard.effects.more_due);
   shard.tick();
-  CHECK(shard.counters(work).sent == 120);
+  CHECK(shard.counters(scheduled_queue).sent == 120);
   CHECK_FALSE(shard.effects.more_due);
 }
 
