@@ -2,7 +2,8 @@
 # Nothing here acts when peerq is a part of another project, unless its option is set.
 
 option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT_IS_TOP_LEVEL})
-set(PEERQ_UNITY tests CACHE STRING "What is compiled several sources of a folder at a time: tests, all, none")
+set(PEERQ_UNITY all CACHE STRING "Which sources are compiled in groups (a unity build): all, tests or none")
+set(PEERQ_UNITY_SIZE 24 CACHE STRING "The most sources in one group; smaller groups need less memory")
 set(PEERQ_SANITIZE "" CACHE STRING "Sanitizers for everything that is built, e.g. address,undefined")
 set(PEERQ_TEST_PREFIX "" CACHE STRING "What the names of the tests begin with in this build")
 
@@ -20,6 +21,13 @@ if(PROJECT_IS_TOP_LEVEL)
     set(CMAKE_CXX_COMPILER_LAUNCHER "${PEERQ_CCACHE}")
     set(CMAKE_C_COMPILER_LAUNCHER "${PEERQ_CCACHE}")
   endif()
+  # __FILE__ is relative, so that a compiler cache serves every checkout.
+  add_compile_options("-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=mold PEERQ_HAS_MOLD)
+  if(PEERQ_HAS_MOLD)
+    add_link_options(-fuse-ld=mold)
+  endif()
   set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endif()
@@ -33,26 +41,33 @@ if(PEERQ_SANITIZE)
   endif()
 endif()
 
-# peerq_unity(<target> [LIBRARY] <sources>...): these are compiled in groups (docs/decisions.md, D20), each of
-# one folder, so that a folder's foreign headers stay with it. LIBRARY: users get it; only "all" groups it.
+# peerq_unity(<target> [LIBRARY] <sources>...): compiles the sources in groups, so that each group parses the
+# headers and instantiates their templates once. A group never leaves its folder, which keeps third-party
+# headers where the layer rules allow them. LIBRARY marks the sources that users build.
 function(peerq_unity target)
   cmake_parse_arguments(arg "LIBRARY" "" "" ${ARGN})
-  if(PEERQ_UNITY STREQUAL "all")
-    set(size 8)
-  elseif(PEERQ_UNITY STREQUAL "tests" AND NOT arg_LIBRARY)
-    set(size 4) # the fewer, the sooner a changed test is compiled
-  else()
+  if(PEERQ_UNITY STREQUAL "none" OR (arg_LIBRARY AND PEERQ_UNITY STREQUAL "tests"))
     return()
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
+  set(folders)
   foreach(source IN LISTS arg_UNPARSED_ARGUMENTS)
     cmake_path(GET source PARENT_PATH folder)
     file(RELATIVE_PATH folder "${PROJECT_SOURCE_DIR}" "${folder}")
     string(MAKE_C_IDENTIFIER "${folder}" folder)
-    list(APPEND ${folder} "${source}")
-    list(LENGTH ${folder} count)
-    math(EXPR group "(${count} - 1) / ${size}")
-    set_property(SOURCE "${source}" TARGET_DIRECTORY ${target} PROPERTY UNITY_GROUP "${folder}_${group}")
+    list(APPEND folders ${folder})
+    list(APPEND in_${folder} "${source}")
+  endforeach()
+  list(REMOVE_DUPLICATES folders)
+  foreach(folder IN LISTS folders)
+    list(LENGTH in_${folder} count)
+    math(EXPR groups "(${count} + ${PEERQ_UNITY_SIZE} - 1) / ${PEERQ_UNITY_SIZE}")
+    set(index 0)
+    foreach(source IN LISTS in_${folder})
+      math(EXPR group "${index} * ${groups} / ${count}")
+      math(EXPR index "${index} + 1")
+      set_property(SOURCE "${source}" TARGET_DIRECTORY ${target} PROPERTY UNITY_GROUP "${folder}_${group}")
+    endforeach()
   endforeach()
 endfunction()
 
