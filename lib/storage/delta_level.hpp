@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <type_traits>
 #include <utility>
 
@@ -231,11 +230,11 @@ class DeltaLevel {
 
   template <class Row>
   Holder<Row>& table() noexcept {
-    return std::get<Holder<Row>>(ordered_);
+    return ordered_;
   }
   template <class Row>
   const Holder<Row>& table() const noexcept {
-    return std::get<Holder<Row>>(ordered_);
+    return ordered_;
   }
 
   template <class Place>
@@ -275,7 +274,7 @@ class DeltaLevel {
 
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;
-  OrderedRows::Tuple<Holder> ordered_;
+  OrderedRows::Each<Holder> ordered_;
   /// Bytes of payloads, of texts in rows, and entries that say a payload is erased.
   std::size_t payload_bytes_ = 0;
   std::size_t held_ = 0;

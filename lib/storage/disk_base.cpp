@@ -28,14 +28,13 @@ void DiskBase::forget(const std::shared_ptr<Snapshot>& now) const {
   seen_ = now;
   last_message_.known = false;
   OrderedRows::for_each([&]<class Row>() {
-    std::get<Search<Row>>(last_).known = false;
+    last_of<Row>().known = false;
     return true;
   });
 }
 
 void DiskBase::damaged(engine::TableId table) const {
-  throw engine::TablesFailure{
-      Error(errc::corrupt, table_text(shard_, table) + ": a row does not match its checksum or layout")};
+  throw engine::TablesFailure{corrupt_row(shard_, table)};
 }
 
 }  // namespace peerq::storage

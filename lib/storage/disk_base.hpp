@@ -8,7 +8,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "peerq/engine/tables.hpp"
@@ -88,7 +87,7 @@ class DiskBase {
     if constexpr (Row::dense) {
       return last_message_;
     } else {
-      return std::get<Search<Row>>(last_);
+      return last_;
     }
   }
   Snapshot& current() const {
@@ -105,7 +104,7 @@ class DiskBase {
   /// The snapshot that the remembered searches are of.
   mutable std::weak_ptr<const Snapshot> seen_;
   mutable std::string key_;
-  mutable OrderedRows::Tuple<Search> last_;
+  mutable OrderedRows::Each<Search> last_;
   mutable Search<engine::MessageRow> last_message_;
 };
 

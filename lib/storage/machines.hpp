@@ -23,7 +23,5 @@ Result<std::unique_ptr<port::CatalogMachine>> make_catalog_machine(QueueId first
 
 /// An empty shard of queues in memory.
 std::unique_ptr<port::QueueMachine> make_memory_queue_machine();
-/// One that another left. **Errors** corrupt, version_mismatch.
-Result<std::unique_ptr<port::QueueMachine>> receive_memory_queue_machine(port::StateStream& from);
 
 }  // namespace peerq::storage

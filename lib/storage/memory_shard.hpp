@@ -9,7 +9,7 @@
 #include "peerq/base/time.hpp"
 #include "peerq/engine/query.hpp"
 #include "storage/memory_tables.hpp"
-#include "storage/state_stream.hpp"
+#include "storage/snapshot_stream.hpp"
 
 namespace peerq::storage {
 
@@ -31,17 +31,9 @@ class MemoryShard {
   }
   void passed(LogIndex index, Term, bool, Bytes) noexcept { applied_ = index; }
 
-  std::unique_ptr<port::StateStream> stream(std::size_t chunk_bytes) const {
-    engine::ShardRow now;
-    now.applied = applied_;
-    now.stamps = stamps_;
-    return std::make_unique<TablesStream<MemoryTables>>(*tables_, memory_shard, std::move(now), chunk_bytes);
+  std::unique_ptr<port::StateStream> stream(std::size_t) const {
+    return make_failed_stream(errc::not_supported);
   }
-  void received(const engine::ShardRow& now) noexcept {
-    applied_ = now.applied;
-    stamps_ = now.stamps;
-  }
-
   bool checkpoint_due() const noexcept { return false; }
   bool over_budget() const noexcept { return false; }
   bool small_checkpoint_due() const noexcept { return false; }

@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 #include "peerq/base/assert.hpp"
@@ -121,16 +120,16 @@ class MemoryTables {
 
   template <class Row>
   Holder<Row>& table() noexcept {
-    return std::get<Holder<Row>>(ordered_);
+    return ordered_;
   }
   template <class Row>
   const Holder<Row>& table() const noexcept {
-    return std::get<Holder<Row>>(ordered_);
+    return ordered_;
   }
 
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;
-  OrderedRows::Tuple<Holder> ordered_;
+  OrderedRows::Each<Holder> ordered_;
   std::size_t payload_bytes_ = 0;
   std::size_t entry_size_ = 0;
 };

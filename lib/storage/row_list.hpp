@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
-#include <tuple>
 #include <type_traits>
 
 #include "peerq/engine/member_rows.hpp"
@@ -22,9 +21,10 @@ namespace peerq::storage {
 
 template <class... Rows>
 struct RowList {
-  /// `Holder<Row>` for every row of the list.
+  /// A `Holder<Row>` for every row of the list, each reached by conversion to that base. A std::tuple of this
+  /// length costs seconds in every file that uses it.
   template <template <class> class Holder>
-  using Tuple = std::tuple<Holder<Rows>...>;
+  struct Each : Holder<Rows>... {};
 
   /// Calls `visit.operator()<Row>()` in order until one returns false.
   template <class Visit>

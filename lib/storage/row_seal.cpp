@@ -37,4 +37,8 @@ std::string table_text(ShardId shard, engine::TableId table) {
   return fmt::format("shard {}, table {}", shard.value, static_cast<int>(table));
 }
 
+Error corrupt_row(ShardId shard, engine::TableId table) {
+  return {errc::corrupt, table_text(shard, table) + ": a row does not match its checksum or layout"};
+}
+
 }  // namespace peerq::storage

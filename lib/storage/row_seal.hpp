@@ -6,9 +6,11 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <type_traits>
 
 #include "peerq/base/bytes.hpp"
+#include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/layout.hpp"
 #include "peerq/engine/rows.hpp"
@@ -26,19 +28,21 @@ void seal_row(ShardId shard, engine::TableId table, Bytes key, std::string& valu
 /// The row's bytes inside a sealed value; none when the seal does not fit.
 std::optional<Bytes> open_row(ShardId shard, engine::TableId table, Bytes key, Bytes value) noexcept;
 
-/// Replaces `out` with the key's bytes. The key of a table with one row is one zero byte: LMDB has no empty
-/// keys.
+/// The stored key of a table with one row: LMDB has no empty keys.
+inline constexpr std::string_view single_row_key{"\0", 1};
+
+/// Replaces `out` with the key's bytes.
 template <class Row>
 void disk_key(const typename Row::Key& key, std::string& out) {
   out.clear();
   engine::encode_key<Row>(key, out);
-  if (out.empty()) out.push_back('\0');
+  if (out.empty()) out = single_row_key;
 }
 
 template <class Row>
 [[nodiscard]] bool read_disk_key(Bytes in, typename Row::Key& key) {
   if constexpr (std::is_same_v<typename Row::Key, engine::SingleKey>) {
-    return in.size() == 1 && in[0] == std::byte{0};
+    return as_text(in) == single_row_key;
   } else {
     return engine::decode_key<Row>(in, key);
   }
@@ -49,5 +53,8 @@ void payload_key(MessageId id, std::string& out);
 
 /// `shard 1, table messages`, for error texts.
 std::string table_text(ShardId shard, engine::TableId table);
+
+/// The error for a stored row that does not match its checksum or layout.
+Error corrupt_row(ShardId shard, engine::TableId table);
 
 }  // namespace peerq::storage

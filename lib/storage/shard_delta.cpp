@@ -124,8 +124,8 @@ Result<engine::Checkpoint> ShardDelta::finish() {
 
 std::unique_ptr<port::StateStream> ShardDelta::stream(std::size_t chunk_bytes) const {
   auto snapshot = store_->pin();
-  if (!snapshot) return std::make_unique<FailedStream>(std::move(snapshot).error());
-  return std::make_unique<SnapshotStream>(shard_, std::move(*snapshot), chunk_bytes);
+  if (!snapshot) return make_failed_stream(std::move(snapshot).error());
+  return make_snapshot_stream(shard_, std::move(*snapshot), chunk_bytes);
 }
 
 }  // namespace peerq::storage

@@ -2,43 +2,31 @@
 
 #include <utility>
 
-#include "storage/level_rows.hpp"
-
 namespace peerq::storage {
 
 StagedState::StagedState(Options options, TwinStateStore& store)
-    : options_(std::move(options)), store_(&store), receiver_(arrived_, options_.shard) {}
+    : options_(std::move(options)), store_(&store), rows_(options_.shard), decoder_(options_.shard) {}
 
 Result<void> StagedState::put(Bytes chunk) {
   if (failed_.code != errc::ok) return failed_;
   auto taken = take(chunk);
   if (!taken) {
     failed_ = taken.error();
-    arrived_.level.reset();
+    rows_ = ReceivedRows(options_.shard);
   }
   return taken;
 }
 
 Result<void> StagedState::take(Bytes chunk) {
-  if (auto put = receiver_.put(chunk); !put) return put;
-  const auto& now = receiver_.complete();
-  // The shard's own row comes with the last commit, so that tables without it are no state.
-  if (now) arrived_.insert<engine::ShardRow>({}, *now);
-  return now || arrived_.level->memory() >= options_.write_bytes ? write() : Result<void>();
-}
-
-Result<void> StagedState::write() {
-  const std::size_t pages =
-      arrived_.level->dirty_pages(LevelRows::whole_pages, [](engine::TableId) { return std::size_t{0}; });
-  const LevelRows rows(options_.shard, *arrived_.level, LevelRows::bytes_of_pages(pages));
-  auto written = store_->write_spare(options_.shard, rows);
-  arrived_.level.emplace();
-  return written;
+  if (auto put = decoder_.put(chunk, rows_); !put) return put;
+  // The shard's own row is in the last commit, so tables without it are known to be incomplete.
+  if (!decoder_.complete() && rows_.memory() < options_.write_bytes) return {};
+  return store_->write_spare(options_.shard, std::exchange(rows_, ReceivedRows(options_.shard)));
 }
 
 Result<port::SnapshotMeta> StagedState::finish() {
   if (failed_.code != errc::ok) return failed_;
-  const auto& now = receiver_.complete();
+  const auto& now = decoder_.complete();
   if (!now) return Error(errc::corrupt, "a streamed state ends early");
   return port::SnapshotMeta{.index = now->applied,
                             .term = now->applied_term,

@@ -5,12 +5,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
 
 #include "peerq/port/store.hpp"
-#include "storage/delta_level.hpp"
+#include "storage/received_rows.hpp"
+#include "storage/snapshot_decoder.hpp"
 #include "storage/state_store.hpp"
-#include "storage/state_stream.hpp"
 
 namespace peerq::storage {
 
@@ -34,24 +33,12 @@ class StagedState final : public port::StateReceiver {
   Result<port::SnapshotMeta> finish() override;
 
  private:
-  /// What came and is not written; the face that TablesReceiver wants.
-  struct Arrived {
-    std::optional<DeltaLevel> level{std::in_place};
-
-    template <class Row>
-    void insert(const typename Row::Key& key, const Row& row) {
-      level->insert<Row>(key, row);
-    }
-    void insert_payload(MessageId id, SharedBytes bytes) { level->insert_payload(id, std::move(bytes)); }
-  };
-
   Result<void> take(Bytes chunk);
-  Result<void> write();
 
   Options options_;
   TwinStateStore* store_;
-  Arrived arrived_;
-  TablesReceiver<Arrived> receiver_;
+  ReceivedRows rows_;
+  SnapshotDecoder decoder_;
   /// Set when there is nothing to go on with.
   Error failed_;
 };

@@ -284,6 +284,7 @@ Result<std::string> SimCluster::state(std::size_t peer, ShardId shard) {
   if (!store) return std::move(store).error();
   port::StateMachine& state = machine_of(**store, shard);
   if (state.damage().code != errc::ok) return state.damage();
+  if (shard == memory_shard) return std::string();  // nothing of it outlives the peer
   const auto stream = state.stream(64 * 1024);
   std::string out;
   for (;;) {

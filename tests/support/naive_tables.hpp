@@ -5,13 +5,11 @@
 
 #include <map>
 #include <optional>
-#include <sstream>
 #include <stdexcept>
 #include <string>
-#include <tuple>
-#include <typeinfo>
 
 #include "peerq/engine/tables.hpp"
+#include "storage/row_list.hpp"
 
 namespace peerq::test {
 
@@ -70,11 +68,11 @@ class NaiveTables {
 
   template <class Row>
   const Map<Row>& rows() const {
-    return std::get<Map<Row>>(maps_);
+    return static_cast<const Holder<Row>&>(maps_).rows;
   }
   template <class Row>
   Map<Row>& rows() {
-    return std::get<Map<Row>>(maps_);
+    return static_cast<Holder<Row>&>(maps_).rows;
   }
   const std::map<MessageId, SharedBytes>& payloads() const { return payloads_; }
 
@@ -82,16 +80,9 @@ class NaiveTables {
   void fail_reads() { failing_ = true; }
 
   /// Every row and payload as bytes, in the order of tables and keys: equal for equal contents.
-  std::string dump() const {
-    std::string out;
-    std::apply([&](const auto&... map) { (dump_map(map, out), ...); }, maps_);
-    for (const auto& [id, bytes] : payloads_) {
-      std::ostringstream line;
-      line << "payload " << id.incarnation.value << ' ' << id.sequence.value << ' ' << bytes.size() << ' ';
-      out.append(line.str()).append(as_text(bytes.bytes())).push_back('\n');
-    }
-    return out;
-  }
+  std::string dump() const;
+  /// Replaces every row by what decoding its encoding gives, as storing and loading them would.
+  void reencode();
 
   friend bool operator==(const NaiveTables& a, const NaiveTables& b) { return a.dump() == b.dump(); }
 
@@ -101,37 +92,13 @@ class NaiveTables {
     return std::string(text) + ": table " + std::to_string(static_cast<int>(Row::table));
   }
 
-  template <class Key, class Row>
-  static void dump_map(const std::map<Key, Row>& map, std::string& out) {
-    for (const auto& [key, row] : map) {
-      std::string bytes;
-      engine::encode_key<Row>(key, bytes);
-      bytes.push_back('=');
-      engine::encode_row(row, bytes);
-      std::ostringstream line;
-      line << "table " << static_cast<int>(Row::table) << ' ' << std::hex;
-      for (const char c : bytes) line << ((static_cast<unsigned char>(c) >> 4) & 15) << (c & 15);
-      out.append(line.str()).push_back('\n');
-    }
-  }
+  template <class Row>
+  struct Holder {
+    Map<Row> rows;
+  };
+  struct Maps : Holder<engine::MessageRow>, storage::OrderedRows::Each<Holder> {};
 
-  std::tuple<Map<engine::ShardRow>, Map<engine::EpochRow>, Map<engine::ConfigRow>, Map<engine::QueueRow>,
-             Map<engine::LaneRow>, Map<engine::MessageRow>, Map<engine::ReadyRow>, Map<engine::ParkedRow>,
-             Map<engine::AgedRow>, Map<engine::LeaseDueRow>, Map<engine::WallDueRow>, Map<engine::NoteRow>,
-             Map<engine::ForeignRow>, Map<engine::AttemptRow>, Map<engine::AttemptIdRow>,
-             Map<engine::ReclaimRow>, Map<engine::CatalogQueueRow>, Map<engine::CatalogIdRow>,
-             Map<engine::CatalogSourceRow>, Map<engine::CatalogRemovedRow>, Map<engine::CatalogCountersRow>,
-             Map<engine::GroupNameRow>, Map<engine::GroupRow>, Map<engine::GroupOrderRow>,
-             Map<engine::GroupFlightRow>, Map<engine::RankRow>, Map<engine::GroupTimerRow>,
-             Map<engine::WindowRow>, Map<engine::DeduplicationRow>, Map<engine::DeduplicationEndRow>,
-             Map<engine::MessageDeduplicationRow>, Map<engine::SessionRow>, Map<engine::SessionReplyRow>,
-             Map<engine::SessionTimerRow>, Map<engine::SessionLeaseRow>, Map<engine::SessionCountRow>,
-             Map<engine::MovingRow>, Map<engine::TransferRow>, Map<engine::RedriveRow>,
-             Map<engine::OutcomeRow>, Map<engine::OutcomeDueRow>, Map<engine::ScheduleRow>,
-             Map<engine::ScheduleDueRow>, Map<engine::ScheduleCountRow>, Map<engine::FarDueRow>,
-             Map<engine::UserRow>, Map<engine::UserRightRow>, Map<engine::DroppableRow>,
-             Map<engine::GroupMarkRow>, Map<engine::ScheduleBodyRow>, Map<engine::MemberRow>>
-      maps_;
+  Maps maps_;
   std::map<MessageId, SharedBytes> payloads_;
   bool failing_ = false;
 };

@@ -76,9 +76,9 @@ class StateMachine {
   /// Switches to the written state. What the log may now trim up to, and with what metadata.
   virtual Result<engine::Checkpoint> finish_checkpoint() = 0;
 
-  /// The state in chunks of about `chunk_bytes`: of a durable shard as the last checkpoint left it, whatever
-  /// becomes of the machine meanwhile, but the disk keeps all of it for so long; of one in memory as it is,
-  /// until the next `apply`. Not while the checkpoint lane writes.
+  /// The state at the last checkpoint, in chunks of about `chunk_bytes`. The disk keeps that state for as
+  /// long as the stream lives. Must not be called while a checkpoint is being written. **Errors** of the
+  /// stream: not_supported for the memory shard, which has no replicas.
   virtual std::unique_ptr<StateStream> stream(std::size_t chunk_bytes) = 0;
 };
 

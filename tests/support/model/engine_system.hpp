@@ -11,7 +11,6 @@
 
 #include "peerq/engine/queue_engine.hpp"
 #include "peerq/port/codec.hpp"
-#include "storage/state_stream.hpp"
 #include "support/model/system.hpp"
 
 namespace peerq::model {
@@ -88,20 +87,9 @@ class EngineSystem : public System {
     return true;
   }
 
-  bool restore(std::size_t chunk_bytes) override {
-    Tables fresh;
-    storage::TablesStream<Tables> from(tables_, data_shard, {}, chunk_bytes);
-    storage::TablesReceiver<Tables> to(fresh, data_shard);
-    for (;;) {
-      const auto chunk = from.next();
-      if (!chunk) throw std::runtime_error("stream: " + chunk.error().text());
-      if (chunk->empty()) break;
-      if (const auto put = to.put(chunk->bytes()); !put)
-        throw std::runtime_error("receive: " + put.error().text());
-    }
-    if (!(fresh == tables_)) throw std::runtime_error("other rows came than went");
+  bool restore(std::size_t /*chunk_bytes*/) override {
     engine_.reset();
-    tables_ = std::move(fresh);
+    tables_.reencode();
     return restart();
   }
 

@@ -153,11 +153,8 @@ bool MachineSystem::restart() {
 }
 
 bool MachineSystem::restore(std::size_t chunk_bytes) {
+  if (home_ == nullptr) return false;
   auto stream = machine_->stream(chunk_bytes);
-  if (home_ == nullptr) {
-    machine_ = need(storage::receive_memory_queue_machine(*stream), "receive");
-    return true;
-  }
   storage::TwinStateStore& store = home_->store();
   while (store.has_spare(data_shard)) need(store.strip_spare(data_shard), "strip");
   need(test::receive_state(*stream, data_shard, store), "receive");

@@ -5,7 +5,7 @@
 #include "peerq/engine/catalog_engine.hpp"
 #include "support/model/engine_system.hpp"
 #include "support/model/machine_system.hpp"
-#include "support/naive_tables.hpp"
+#include "support/naive_engine.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::model {
@@ -64,7 +64,7 @@ const std::vector<Setting>& settings() {
   static const std::vector<Setting> all = {
       {"naive", [] { return std::make_unique<Naive>(); }, with_restarts(0, 5, 3)},
       {"codec", [] { return std::make_unique<Naive>(codec()); }, with_restarts(0, 5, 3)},
-      {"memory", [] { return std::make_unique<MachineSystem>(nullptr, codec()); }, with_restarts(0, 0, 5)},
+      {"memory", [] { return std::make_unique<MachineSystem>(nullptr, codec()); }, with_restarts(0, 0, 0)},
       {"delta", [] { return std::make_unique<MachineSystem>(make_memory_home(), codec()); },
        with_restarts(60, 20, 5)},
       {"lmdb", [] { return std::make_unique<MachineSystem>(make_lmdb_home(), codec()); },

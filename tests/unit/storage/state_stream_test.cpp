@@ -1,7 +1,5 @@
 // A shard's state in chunks: what comes out of one store and into another is the same, whatever the size of
 // the chunks; what is damaged, cut off or out of order is refused.
-#include "storage/state_stream.hpp"
-
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <string>
@@ -145,7 +143,8 @@ TEST_CASE("chunks of a state that are missing, repeated, swapped or of another s
   CHECK(refusal(mixed) == errc::corrupt);
 
   KeptStream stream(chunks);
-  CHECK(storage::receive_memory_queue_machine(stream).error() == errc::corrupt);
+  Target other_shard;
+  CHECK(test::receive_state(stream, catalog_shard, other_shard.state.store()).error() == errc::corrupt);
 }
 
 TEST_CASE("chunks of a state with rows that no table can have are refused, checksum or not") {

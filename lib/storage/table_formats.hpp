@@ -1,0 +1,27 @@
+#pragma once
+// The row layout of each state table, without its C++ type. Code that moves encoded rows uses this, so that
+// it is compiled once and not once for each table.
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "peerq/base/bytes.hpp"
+#include "peerq/base/ids.hpp"
+#include "peerq/engine/rows.hpp"
+
+namespace peerq::storage {
+
+struct TableFormat {
+  engine::TableId table{};
+  /// The encoding of the lowest key. Empty for a table that has one row and no key.
+  std::string (*lowest_key)() = nullptr;
+  /// Returns whether the encoded key and row fit the layout. Sets `payload` if the row owns a payload.
+  bool (*check)(Bytes key, Bytes row, std::optional<MessageId>& payload) = nullptr;
+};
+
+/// The tables in the order in which a snapshot sends them. Payloads and the shard's own row are not among
+/// them.
+std::span<const TableFormat> streamed_tables();
+
+}  // namespace peerq::storage
