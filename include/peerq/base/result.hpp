@@ -1,10 +1,11 @@
 #pragma once
 // A value or an error, shaped as a subset of std::expected.
 
+#include <new>
 #include <stdexcept>
 #include <type_traits>
 #include <utility>
-#include <variant>
+#include <variant>  // users of this header have always had it
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/errc.hpp"
@@ -54,26 +55,43 @@ class [[nodiscard]] Result {
  public:
   using value_type = T;
 
-  Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}      // NOLINT
-  Result(Error error) : state_(std::in_place_index<1>, std::move(error)) {}  // NOLINT
-  Result(errc code) : state_(std::in_place_index<1>, Error(code)) {}         // NOLINT
+  Result(T value) : value_(std::move(value)), has_value_(true) {}  // NOLINT
+  Result(Error error) : error_(std::move(error)) {}                // NOLINT
+  Result(errc code) : error_(code) {}                              // NOLINT
 
-  bool has_value() const noexcept { return state_.index() == 0; }
-  explicit operator bool() const noexcept { return has_value(); }
+  Result(const Result& other)
+    requires std::is_copy_constructible_v<T>
+  {
+    construct_from(other);
+  }
+  Result(Result&& other) noexcept(std::is_nothrow_move_constructible_v<T>) {
+    construct_from(std::move(other));
+  }
+  Result& operator=(const Result& other)
+    requires std::is_copy_constructible_v<T>
+  {
+    return *this = Result(other);
+  }
+  Result& operator=(Result&& other) noexcept(
+      std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>);
+  ~Result() { has_value_ ? value_.~T() : error_.~Error(); }
 
-  T& value() & { return check(), *std::get_if<0>(&state_); }
-  const T& value() const& { return check(), *std::get_if<0>(&state_); }
+  bool has_value() const noexcept { return has_value_; }
+  explicit operator bool() const noexcept { return has_value_; }
+
+  T& value() & { return check(), value_; }
+  const T& value() const& { return check(), value_; }
   /// On an rvalue the value is returned, not referred to: `for (auto& d : queue.receive().value())` is safe.
-  T value() && { return check(), std::move(*std::get_if<0>(&state_)); }
+  T value() && { return check(), std::move(value_); }
 
-  T& operator*() & noexcept { return need(), *std::get_if<0>(&state_); }
-  const T& operator*() const& noexcept { return need(), *std::get_if<0>(&state_); }
-  T operator*() && noexcept { return need(), std::move(*std::get_if<0>(&state_)); }
-  T* operator->() noexcept { return need(), std::get_if<0>(&state_); }
-  const T* operator->() const noexcept { return need(), std::get_if<0>(&state_); }
+  T& operator*() & noexcept { return need(), value_; }
+  const T& operator*() const& noexcept { return need(), value_; }
+  T operator*() && noexcept { return need(), std::move(value_); }
+  T* operator->() noexcept { return need(), __builtin_addressof(value_); }
+  const T* operator->() const noexcept { return need(), __builtin_addressof(value_); }
 
-  const Error& error() const& noexcept { return has_value() ? detail::no_error() : *std::get_if<1>(&state_); }
-  Error error() && noexcept { return has_value() ? Error() : std::move(*std::get_if<1>(&state_)); }
+  const Error& error() const& noexcept { return has_value_ ? detail::no_error() : error_; }
+  Error error() && noexcept { return has_value_ ? Error() : std::move(error_); }
 
   template <class U>
   T value_or(U&& other) const& {
@@ -82,12 +100,54 @@ class [[nodiscard]] Result {
 
  private:
   void check() const {
-    if (!has_value()) detail::throw_bad_result(*std::get_if<1>(&state_));
+    if (!has_value_) detail::throw_bad_result(error_);
   }
-  void need() const noexcept { PEERQ_ASSERT(has_value()); }
+  void need() const noexcept { PEERQ_ASSERT(has_value_); }
 
-  std::variant<T, Error> state_;
+  template <class Other>
+  void construct_from(Other&& other) {
+    has_value_ = other.has_value_;
+    if (has_value_) {
+      ::new (static_cast<void*>(__builtin_addressof(value_))) T(std::forward<Other>(other).value_);
+    } else {
+      ::new (static_cast<void*>(&error_)) Error(std::forward<Other>(other).error_);
+    }
+  }
+
+  // Not a std::variant, which instantiates about a hundred functions for each T.
+  union {
+    T value_;
+    Error error_;
+  };
+  bool has_value_ = false;
 };
+
+template <class T>
+Result<T>& Result<T>::operator=(Result&& other) noexcept(
+    std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>) {
+  if (has_value_ && other.has_value_) {
+    value_ = std::move(other.value_);
+  } else if (!has_value_ && !other.has_value_) {
+    error_ = std::move(other.error_);
+  } else if (has_value_) {
+    value_.~T();
+    ::new (static_cast<void*>(&error_)) Error(std::move(other.error_));
+    has_value_ = false;
+  } else {
+    // If moving the value throws, the error is put back.
+    struct Restore {
+      Result& result;
+      Error error;
+      ~Restore() {
+        if (!result.has_value_) ::new (static_cast<void*>(&result.error_)) Error(std::move(error));
+      }
+    } restore{*this, std::move(error_)};
+    error_.~Error();
+    ::new (static_cast<void*>(__builtin_addressof(value_))) T(std::move(other.value_));
+    has_value_ = true;
+  }
+  return *this;
+}
 
 /// Success, or an error.
 template <>
