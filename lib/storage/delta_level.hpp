@@ -43,6 +43,10 @@ struct KeyedEntry {
 /// **Thread** one at a time; frozen, it may be read by the core and given to a sink at the same time.
 class DeltaLevel {
  public:
+  // Defined in one place: they have code for every table.
+  DeltaLevel();
+  ~DeltaLevel();
+
   template <class Row>
   Entry<Row> find(const typename Row::Key& key) const {
     if constexpr (Row::dense) {
@@ -267,10 +271,11 @@ class DeltaLevel {
     return true;
   }
 
-  Result<void> give_messages(ShardId shard, RowSink& sink) const;
+  class Output;
+  void give_messages(Output& output) const;
   Result<void> give_payloads(RowSink& sink) const;
   template <class Row>
-  Result<void> give_table(ShardId shard, RowSink& sink) const;
+  bool give_table(Output& output) const;
 
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;
