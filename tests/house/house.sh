@@ -83,151 +83,33 @@ test_layers() {
   layers_of 'no layer' 1 lib/elsewhere/bad.cpp 'int x;\n'
 }
 
-lines() { awk -v count="$1" -v text="${2:-  step();}" 'BEGIN { for (i = 0; i < count; i++) print text }'; }
-
-sizes() { awk -f "$tools/check_sizes.awk" exceptions.txt "$@"; }
-
-# function_of HEAD LINES: a file with one function of so many lines.
-function_of() {
-  { printf 'namespace peerq {\n%s\n' "$1"; lines $(($2 - 2)); printf '}\n}  // namespace peerq\n'; } >part.cpp
+text() {
+  find . -type f ! -name list ! -name output | sed 's|^./||' >list
+  "$tools/check_text.sh" list
 }
 
-test_sizes() {
-  : >exceptions.txt
-  for head in 'void work() {' 'template <class T> requires(sizeof(T) > 4) void work(T x) noexcept {' \
-    'auto Thing::work(int a) const -> std::vector<int> {' 'Thing::work(int a) : a_{a}, b_(a) {' \
-    'Thing::work(int a) : a_{a}, b_{a} {' 'static struct Thing* work(const char* text = "{") {' \
-    "void work(char c = '{') {  // {" 'inline constexpr auto work = [](int x) {' \
-    'struct Thing { int a{1}; std::array<int, 2> b = {1, 2}; bool w() const&& { return 1; } void work() {'; do
-    function_of "$head" 70
-    case $head in struct*) echo '};' >>part.cpp ;; esac
-    expect 0 . sizes part.cpp
-    function_of "$head" 71
-    case $head in struct*) echo '};' >>part.cpp ;; esac
-    expect 1 'function (Thing::)?work has 71 lines' sizes part.cpp
+# text_of PATTERN COUNT FILE TEXT: the findings of a small sound project with one more file.
+text_of() {
+  rm -rf docs include lib tests
+  put docs/semantics.md '- S1 One.\n- S12 Two.\n'
+  put tests/a.cpp 'TEST_CASE("S1 one") {}\nTEST_CASE(\n    "two "\n    "(S12)") {}\n'
+  put "$3" "$4"
+  expect "$2" "$1" text
+}
+
+test_text() {
+  for limit in lib/a.cpp=600 include/peerq/a.hpp=250 include/peerq/engine/a.hpp=600 tests/b.cpp=900; do
+    text_of . 0 "${limit%=*}" "$(seq "${limit#*=}")\n"
+    text_of "the limit is ${limit#*=}" 1 "${limit%=*}" "$(seq 0 "${limit#*=}")\n"
   done
-  { echo 'struct Long {'; lines 80 '  int work() { return R"(}{)"[0]; }'; echo '};'; } >part.cpp
-  expect 0 . sizes part.cpp
-  { echo 'constexpr int table[] = {'; lines 80 '  1,'; echo '};'; } >part.cpp
-  expect 0 . sizes part.cpp
-  { printf 'template <class T>\nconcept Long = requires(T x) {\n'; lines 80 '  x.f();'; echo '};'; } >part.cpp
-  expect 0 . sizes part.cpp
-  { echo 'TEST_CASE("works, { or not") {'; lines 80; echo '}'; } >part.cpp
-  expect 1 'function TEST_CASE\(works, . or not\) has 82' sizes part.cpp
-  function_of 'void work() {' 71
-  echo 'part.cpp work' >exceptions.txt
-  expect 0 . sizes part.cpp
-  function_of 'void work() {' 70
-  expect 1 'no longer needed: part.cpp work' sizes part.cpp
-  : >exceptions.txt
-  lines 600 'int x;' >part.cpp && expect 0 . sizes part.cpp
-  lines 601 'int x;' >part.cpp && expect 1 'file of 601 lines' sizes part.cpp
-  mkdir -p include/peerq tests
-  lines 251 'int x;' >include/peerq/part.hpp && expect 1 'file of 251 lines' sizes include/peerq/part.hpp
-  lines 900 'int x;' >tests/part.cpp && expect 0 . sizes tests/part.cpp
-  lines 901 'int x;' >tests/part.cpp && expect 1 'file of 901 lines' sizes tests/part.cpp
-  awk 'BEGIN { printf "//"; for (i = 0; i < 108; i++) printf "x"; print "" }' >part.cpp
-  expect 0 . sizes part.cpp
-  awk 'BEGIN { printf "//"; for (i = 0; i < 109; i++) printf "x"; print "" }' >part.cpp
-  expect 1 'line of 111 characters' sizes part.cpp
-}
-
-commit() { git add -A && git -c user.name=a -c user.email=a@b.c commit -qm x --allow-empty; }
-
-test_exceptions() {
-  git init -q . && put tools/size_exceptions.txt '# list\na.cpp work\n'
-  expect 0 . "$tools/check_exceptions.sh"
-  commit
-  expect 0 . "$tools/check_exceptions.sh"
-  put tools/size_exceptions.txt '# list\n'
-  expect 0 . "$tools/check_exceptions.sh"
-  put tools/size_exceptions.txt 'b.cpp work\n'
-  expect 1 'may only shrink, new: b.cpp work' "$tools/check_exceptions.sh"
-  commit
-  expect 1 'may only shrink, new: b.cpp work' "$tools/check_exceptions.sh"
-  put tools/size_exceptions.txt '# list\n'
-  commit
-  put tools/size_exceptions.txt 'a.cpp work\n'
-  commit && commit
-  expect 1 'may only shrink, new: a.cpp work' "$tools/check_exceptions.sh"
-  expect 1 . "$tools/check_exceptions.sh"
-}
-
-test_words() {
-  put sound.cpp '// work to share: the workers/ share a mirror image\n'
-  expect 0 . awk -f "$tools/check_words.awk" sound.cpp
-  for word in '/wo''rk/main' '../sha''red/X.md' 'http://deb.debi''an.org/debian' 'TO''DO: later' 'FIX''ME' \
-    'RELIA''BILITY, durability' 'see RU''N.md' 'docs/STY''LE.md, names' 'DES''IGN, storage' \
-    "BEN""CH's 1.6"; do
-    put bad.cpp "// $word\n"
-    expect 1 'bad.cpp:1: ' awk -f "$tools/check_words.awk" bad.cpp
+  text_of . 0 lib/a.cpp "$(printf '%0110d' 0)\n"
+  text_of '^lib/a.cpp:1: the line is longer' 1 lib/a.cpp "$(printf '%0111d' 0)\n"
+  text_of . 0 lib/a.cpp '// work to share: the workers/ share a mirror image\n'
+  for word in '/wo''rk/main' '../sha''red/X.md' 'TO''DO: later' 'see RU''N.md'; do
+    text_of '^lib/a.cpp:1: ' 1 lib/a.cpp "// $word\n"
   done
-}
-
-semantics() { awk -f "$tools/check_semantics.awk" "$@"; }
-
-# page_of ROWS: a page with three sentences and this table.
-page_of() { put page.md "- S1 One.\\n- S2 Two.\\n- S12 Three.\\n\\n| S | test |\\n| --- | --- |\\n$1\\n"; }
-
-test_semantics() {
-  put a.cpp 'TEST_CASE("S1 one, (two)") {\n}\nTEST_CASE(\n    "three "\n    "parts (S12)",\n    "[t]") {\n'
-  sound='| S1 | `a.cpp`: S1 one, (two) |\n| S12 | `a.cpp`: three parts (S12) |'
-  page_of "$sound\n| S2 | needs several peers |"
-  expect 0 . semantics page.md a.cpp
-  page_of "$sound"
-  expect 1 '^page.md:2: S2 has no test in the table$' semantics page.md a.cpp
-  expect 1 . semantics page.md a.cpp
-  page_of "$sound\n| S2 | \`a.cpp\`: S2 other |"
-  expect 1 '^page.md:9: there is no such test: a.cpp: S2 other$' semantics page.md a.cpp
-  page_of "$sound\n| S2 | \`b.cpp\`: three parts (S12) |"
-  expect 1 'no such test: b.cpp: three parts' semantics page.md a.cpp
-  page_of "$sound\n| S2 | \`a.cpp\`: three parts (S12) |"
-  expect 1 '^page.md:9: the title does not name S2$' semantics page.md a.cpp
-  page_of "$sound\n| S2 | needs several peers |\n| S3 | needs several peers |"
-  expect 1 'a test for S3, which is no sentence' semantics page.md a.cpp
-  (cd "${tools%/tools}" && find tests -name '*.cpp') >tests_of_the_project
-  cd "${tools%/tools}"
-  found=$(xargs awk -f tools/check_semantics.awk docs/semantics.md <"$work/tests_of_the_project")
-  [ -z "$found" ] || fail "numbers without tests: $found"
-  cd "$work"
-}
-
-test_plants() {
-  put list 'X(one, "goes wrong") \\\n  X(two, "goes worse")\n'
-  put table '| `one` | goes wrong |\n| `two` | goes worse |\n'
-  plants() { awk -f "$tools/check_plants.awk" "$@"; }
-  expect 0 . plants list table
-  put table '| `one` | goes right |\n| `three` | is not |\n'
-  expect 1 '^table:1: the list says of one: goes wrong$' plants list table
-  expect 1 '^table:2: there is no planted bug three$' plants list table
-  expect 1 '^table: the table lacks the planted bug two$' plants list table
-}
-
-test_errors() {
-  put page.md '| `slow` | no | later version |
-| `fast` | unknown | later version (peers) |\n| `done` | no | yes |\n'
-  errors() { awk -f "$tools/check_errors.awk" "$@"; }
-  put a.cpp 'return errc::done;\nreturn errc::slower;\n'
-  expect 0 . errors page.md a.cpp
-  put b.cpp 'if (x) return errc::done;\nreturn x ? errc::done : errc::fast;\nreturn errc::fast;\n'
-  expect 1 '^page.md:2: fast is of this version: b.cpp:2$' errors page.md a.cpp b.cpp
-  expect 1 . errors page.md a.cpp b.cpp
-}
-
-formatter() { echo bad.cpp | "$tools/check_format.sh" "$work/formatter" 1; }
-
-test_format() {
-  program formatter 'exit 0'
-  expect 0 . formatter
-  program formatter 'echo "bad.cpp:1:2: error: [-Wclang-format-violations]"; exit 1'
-  expect 1 '^bad.cpp: is not formatted' formatter
-  expect 1 . formatter
-  program formatter 'echo "unknown option"; exit 1'
-  expect 1 'formatter failed with status 123 .*: unknown option$' formatter
-  program formatter 'kill -9 $$'
-  expect 1 'formatter failed' formatter
-  rm formatter
-  expect 1 'formatter failed' formatter
+  text_of 'no test has S2 ' 1 docs/semantics.md '- S1 One.\n- S2 Two.\n'
+  text_of 'no test has S1 ' 1 tests/a.cpp 'TEST_CASE("S12") {}\n'
 }
 
 # tidy_says BODY: the findings of the lint on a small project, with a clang-tidy that does this.
@@ -369,7 +251,7 @@ ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds
 test_tests() {
   cp -r "${tools%/tools}/run" "$tools" .
   program cmake 'exit 0'
-  for tree in release asan; do
+  for tree in release asan tsan; do
     put build/$tree/build.ninja ''
     put build/$tree/CMakeCache.txt \
       'PEERQ_BUILD_TESTS:BOOL=ON\nPEERQ_BUILD_BENCHMARKS:BOOL=ON\nPEERQ_BUILD_ALL_EXAMPLES:BOOL=ON\n'
@@ -380,7 +262,7 @@ test_tests() {
     for output in "$2/report" /dev/stdout; do
       printf "100%% tests passed, 0 tests failed out of 1\\n\\nTotal Test time (real) = 1 sec\\n" >>$output
     done'
-  test="env PATH=$work:$PATH PEERQ_BUILD_DIR=$work/build ./run test"
+  test="env PATH=$work:$PATH PEERQ_BUILD_DIR=$work/build ./run test --all"
   export STEPS=1000000
   expect 1 '^random command steps 1000000$' $test
   last_line() { "$@" | tail -n 1; }
@@ -389,7 +271,8 @@ test_tests() {
   export STEPS=999999
   expect 1 'at least 1000000 random command steps' $test
   expect 1 '^status 1$' status_of $test
-  expect 1 '^status 0$' status_of $test --fast
+  expect 1 '^status 0$' status_of ${test% --all}
+  expect 1 '^status 0$' status_of ${test% --all} --fast
   expect 1 '^status 0$' status_of $test model
 }
 

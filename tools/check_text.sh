@@ -1,0 +1,38 @@
+#!/bin/sh
+# Checks of the project's text that need no compiler. Prints one line per finding.
+# Usage: check_text.sh LIST; LIST names all files of the project, relative to the current directory.
+set -eu
+list=$1
+
+# search FILES_PATTERN MESSAGE GREP_ARGUMENTS...: reports each matching line.
+search() {
+  files=$1 && message=$2 && shift 2
+  grep -E "$files" "$list" | xargs -r grep -HnIE "$@" | cut -d : -f 1,2 | sed "s|\$|: $message|"
+}
+
+code='\.(hpp|ipp|cpp|c|h|capnp|sh|awk|cmake)$|CMakeLists\.txt$|^run$'
+search "$code" "the line is longer than 110 characters" '^.{111}'
+grep -E "$code" "$list" | xargs -r wc -l | while read -r lines file; do
+  case $file in
+    total) continue ;;
+    tests/*) limit=900 ;;
+    include/peerq/engine/*) limit=600 ;;
+    include/*.hpp) limit=250 ;;
+    *) limit=600 ;;
+  esac
+  [ "$lines" -le "$limit" ] || echo "$file: $lines lines, the limit is $limit"
+done
+
+# The brackets keep this file from matching its own patterns.
+search "$code" "unfinished work is left as a comment" -w '[T]ODO|[F]IXME|[X]XX|[H]ACK'
+search . "names a place outside the project" -e '/[w]ork/|\.\./[s]hared|[m]irrors?\.[a-z]+\.' \
+  -e '(deb|ftp|security|snapshot|archive)[a-z.]*\.[d]ebian\.(org|net)'
+search . "names a document that is not part of the project" \
+  -w '[R]ELIABILITY|[D]ESIGN|[B]ENCH|([R]AFT|[R]UN|[S]EMANTICS|[S]TYLE)\.md'
+
+# Each numbered rule is named in the title of a test, so that ./run test S12 finds it.
+titled=$(grep -E '^tests/.*\.cpp$' "$list" | xargs -r grep -h -A 2 TEST_CASE | grep -o '".*"' |
+  grep -owE 'S[0-9]+' || true)
+sed -n 's/^- \(S[0-9][0-9]*\) .*/\1/p' docs/semantics.md | while read -r rule; do
+  echo "$titled" | grep -qx "$rule" || echo "docs/semantics.md: no test has $rule in its title"
+done
