@@ -60,7 +60,10 @@ if(BUILD_SHARED_LIBS)
   set(requires "")
   set(libs "-lpeerq")
 else()
-  set(requires "Requires: fmt, capnp, lmdb, libsodium, raft")
+  set(requires "Requires: fmt, capnp, lmdb, libsodium")
+  if(PEERQ_WITH_CLUSTER)
+    string(APPEND requires ", raft")
+  endif()
   set(libs "-lpeerq -ldate-tz") # date has no .pc file
 endif()
 peerq_pkg_config(peerq-core "Embeddable durable message queue" "-L\${libdir} ${libs} -pthread" "${requires}")
@@ -86,5 +89,7 @@ foreach(target IN LISTS PEERQ_TRANSPORTS)
 endforeach()
 peerq_pkg_config(peerq "Embeddable durable message queue, with the headers for Asio"
   "" "Requires: ${everything}")
-peerq_pkg_config(peerq-testkit "Virtual time and fault injection for users of peerq"
-  "-L\${libdir} -lpeerq_testkit" "Requires: peerq-core")
+if(PEERQ_WITH_TESTKIT)
+  peerq_pkg_config(peerq-testkit "Virtual time and fault injection for users of peerq"
+    "-L\${libdir} -lpeerq_testkit" "Requires: peerq-core")
+endif()

@@ -44,13 +44,18 @@ function(peerq_only_with_threads list expression)
 endfunction()
 
 # peerq_test_suite(<name> [RECURSE] [COMPUTES release|always] [TIMEOUT seconds] [WAYS ways]
-# [THREADS expression]): the executable peerq_<name> out of tests/<name>. COMPUTES: its own code takes much of
-# its time, so it is optimized: without sanitizers, or always. THREADS: sources in tests/<name> whose threads
-# are the libraries'; the thread sanitizer has only these and those that start their own. Test cases tagged
-# [ways] run once for each way to a node, but for those tagged [not_<way>]; those tagged [cluster] once for
-# each way between nodes.
+# [USUAL_WAYS ways] [THREADS expression]): the executable peerq_<name> out of tests/<name>.
+#
+# COMPUTES: the suite's own code takes much of its time, so it is optimized: without sanitizers, or always.
+#
+# THREADS: sources in tests/<name> whose threads are the libraries'. The thread sanitizer has only these and
+# those that start their own.
+#
+# WAYS: the values of PEERQ_TEST_WAY. A test case tagged [ways] is registered for each of them, one tagged
+# [cluster] for each but `node`, unless it is tagged [not_<way>]. Most rules do not depend on the transport,
+# so outside USUAL_WAYS only cases tagged [transport] run by default; the others get the label `matrix`.
 function(peerq_test_suite name)
-  cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS" "WAYS" ${ARGN})
+  cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS" "WAYS;USUAL_WAYS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
   if(PEERQ_SANITIZE MATCHES "thread" AND arg_THREADS)
     peerq_only_with_threads(sources "/tests/${name}/(${arg_THREADS})")
@@ -78,6 +83,8 @@ function(peerq_test_suite name)
   if(PEERQ_SANITIZE MATCHES "undefined")
     target_compile_options(peerq_${name} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)
   endif()
+  # Without a try block around each assertion: an unexpected exception still fails the test case.
+  target_compile_definitions(peerq_${name} PRIVATE CATCH_CONFIG_FAST_COMPILE)
   target_link_libraries(peerq_${name} PRIVATE peerq_test_support Catch2::Catch2WithMain)
   peerq_link_libraries_first(peerq_${name})
   # The same random logs each time: a run of the tests fails for what was changed (docs/decisions.md, D31).
@@ -94,36 +101,43 @@ function(peerq_test_suite name)
   endif()
   set(others)
   if(arg_WAYS)
-    set(others TEST_SPEC "~[ways]~[cluster]")
+    set(others "~[ways]~[cluster]")
   endif()
-  # In halves of a core (tools/tests.sh). Tests of the API mostly wait: for leases, times and the disk.
-  set(whole PROCESSORS 2)
-  set(mostly_waiting ${whole})
-  if(NOT PEERQ_SANITIZE)
-    set(mostly_waiting PROCESSORS 1)
-  endif()
-  # The inner quotes keep the space: CMake takes them off, and spaces at the end too.
-  catch_discover_tests(peerq_${name} ${others}
-    TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: '"
-    WORKING_DIRECTORY "${PROJECT_BINARY_DIR}"
-    SKIP_IS_FAILURE
-    ${seeds_args}
-    PROPERTIES LABELS "${name}" TIMEOUT ${arg_TIMEOUT} ${whole} ${seeds_environment})
+  peerq_discover(${name} "" "${others}" ${seeds_args}
+    PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS 2 ${seeds_environment})
   foreach(way IN LISTS arg_WAYS)
-    catch_discover_tests(peerq_${name} TEST_SPEC "[ways]~[not_${way}]"
-      TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: api ${way}: '"
-      WORKING_DIRECTORY "${PROJECT_BINARY_DIR}"
-      SKIP_IS_FAILURE
-      PROPERTIES LABELS "${name}" TIMEOUT ${arg_TIMEOUT} ${mostly_waiting}
-        ENVIRONMENT "PEERQ_TEST_WAY=${way}")
-    if(way STREQUAL "node")
+    peerq_discover_way(${name} ${way} ${arg_TIMEOUT} "${arg_USUAL_WAYS}")
+  endforeach()
+endfunction()
+
+# peerq_discover(<suite> <prefix> <Catch2 test spec> <arguments of catch_discover_tests>...)
+function(peerq_discover name prefix spec)
+  # The inner quotes keep the trailing space, which CMake would strip.
+  catch_discover_tests(peerq_${name} TEST_SPEC "${spec}"
+    TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: ${prefix}'"
+    WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" SKIP_IS_FAILURE ${ARGN})
+endfunction()
+
+# Registers the API and cluster test cases of a suite for one way.
+function(peerq_discover_way name way timeout usual_ways)
+  set(kinds api cluster)
+  set(tags ways cluster)
+  foreach(kind tag IN ZIP_LISTS kinds tags)
+    if(kind STREQUAL "cluster" AND way STREQUAL "node")
       continue()
     endif()
-    catch_discover_tests(peerq_${name} TEST_SPEC "[cluster]~[not_${way}]"
-      TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: cluster ${way}: '"
-      WORKING_DIRECTORY "${PROJECT_BINARY_DIR}"
-      SKIP_IS_FAILURE
-      PROPERTIES LABELS "${name}" TIMEOUT ${arg_TIMEOUT} ${whole} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
+    # In halves of a core (tools/tests.sh). API tests mostly wait: for leases, timers and the disk.
+    set(halves 2)
+    if(kind STREQUAL "api" AND NOT PEERQ_SANITIZE)
+      set(halves 1)
+    endif()
+    set(spec "[${tag}]~[not_${way}]")
+    set(properties PROPERTIES TIMEOUT ${timeout} PROCESSORS ${halves} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
+    if(NOT way IN_LIST usual_ways)
+      peerq_discover(${name} "${kind} ${way}: " "${spec}~[transport]" ${properties} LABELS matrix)
+      string(APPEND spec "[transport]")
+    endif()
+    peerq_discover(${name} "${kind} ${way}: " "${spec}" ${properties} LABELS ${name})
   endforeach()
 endfunction()
 

@@ -44,8 +44,15 @@ foreach(folder checksum wire storage replication security calendar runtime node 
   add_subdirectory(${folder})
 endforeach()
 
-peerq_library(peerq_testkit peerq_testkit)
+if(PEERQ_WITH_TESTKIT)
+  peerq_library(peerq_testkit peerq_testkit)
+  target_link_libraries(peerq_testkit PUBLIC peerq_core PRIVATE fmt::fmt)
+  add_subdirectory(testkit)
+else()
+  # Code that uses the target gets an error that names the option (peerq/base/export.hpp).
+  add_library(peerq_testkit INTERFACE)
+  target_link_libraries(peerq_testkit INTERFACE peerq_core)
+  target_compile_definitions(peerq_testkit INTERFACE PEERQ_WITHOUT_TESTKIT)
+endif()
 add_library(peerq::testkit ALIAS peerq_testkit)
 set_target_properties(peerq_testkit PROPERTIES EXPORT_NAME testkit)
-target_link_libraries(peerq_testkit PUBLIC peerq_core PRIVATE fmt::fmt)
-add_subdirectory(testkit)

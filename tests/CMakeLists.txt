@@ -7,21 +7,24 @@ find_package(OpenSSL 3 REQUIRED)
 include(Catch)
 include(PeerqTests)
 
-# The release tree goes every way to a node and between nodes. A sanitizer goes one of each, besides the node
-# itself: what only one way has is under it in the tests of the transports.
+# Each sanitizer has the node and one transport. The transports' own tests cover all of them under both.
 set(ways node inproc shm tcp tls)
+set(usual_ways node tcp)
 if(PEERQ_SANITIZE MATCHES "address")
-  set(ways node tcp)
+  set(ways ${usual_ways})
 elseif(PEERQ_SANITIZE MATCHES "thread")
-  set(ways node inproc) # client and server share memory that the sanitizer knows
+  set(usual_ways node inproc) # client and server share memory that the sanitizer can follow
+  set(ways ${usual_ways})
 endif()
 
 peerq_test_support()
 peerq_test_suite(unit RECURSE THREADS "calendar/times|remote/|runtime/|transports/")
 peerq_test_suite(conformance RECURSE COMPUTES release THREADS "transport_")
-peerq_test_suite(regression RECURSE)
-peerq_test_suite(model RECURSE COMPUTES always)
-peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways})
+if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
+  peerq_test_suite(regression RECURSE)
+  peerq_test_suite(model RECURSE COMPUTES always)
+endif()
+peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
 
 add_subdirectory(preload)
 add_subdirectory(soak)

@@ -66,8 +66,10 @@ part_is_needed() {
   case $1-$command-$2 in
     TESTS-test-* | TESTS-check-* | TESTS-soak-*) return 0 ;;
     ALL_EXAMPLES-test-release | ALL_EXAMPLES-test-plants | ALL_EXAMPLES-check-lint) return 0 ;;
+    *-separate) return 0 ;;
     ALL_EXAMPLES-example-*) [ -n "$(groups_of_example "$name")" ] ;;
-    BENCHMARKS-test-release | BENCHMARKS-check-lint | BENCHMARKS-bench-release) return 0 ;;
+    BENCHMARKS-test-release) [ -n "$all" ] ;;
+    BENCHMARKS-check-lint | BENCHMARKS-bench-release) return 0 ;;
     *) return 1 ;;
   esac
 }

@@ -8,8 +8,8 @@ packages_of() {
     build-debian-12) echo "g++ cmake ninja-build ccache pkg-config" \
       "$(backported libboost1.83-dev) $(backported libboost-url1.83-dev) $(backported libraft-dev)" ;;
     build-*) echo "g++ cmake ninja-build ccache pkg-config libboost-dev libboost-url-dev libraft-dev" ;;
-    test-debian-12) echo "librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
-    test-*) echo "librapidcheck-dev groff-base libcatch2-dev" ;;
+    test-debian-12) echo "git librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
+    test-*) echo "git librapidcheck-dev groff-base libcatch2-dev" ;;
     bench-*) echo "libbenchmark-dev libsqlite3-dev" ;;
     examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
     check-debian-12) echo "clang-format-16 clang-tidy-16" ;;
@@ -19,7 +19,7 @@ packages_of() {
   esac
   [ "$1" != build ] ||
     echo "liblmdb-dev capnproto libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev" \
-      "libcli11-dev nlohmann-json3-dev libhowardhinnant-date-dev tzdata openssl"
+      "libcli11-dev nlohmann-json3-dev libhowardhinnant-date-dev tzdata openssl mold"
 }
 
 backported() { echo "$1/bookworm-backports"; }

@@ -1,19 +1,20 @@
-# ./run test; sourced by run. The trees' tests are put together, so that one summary of ctest closes the
-# report.
+# ./run test; sourced by run. The tests of all trees run together, so one ctest summary closes the report.
 
-# What a run of all tests gives the model at least.
+# The least number of random commands that ./run test --all gives the model.
 steps_min=1000000
 
-# ctest_of DIRECTORY TREES ARGUMENTS...: runs the tests of several build trees as one. What a test takes
-# (PROCESSORS) is counted in halves of a core: four tests that mostly wait run on two.
-ctest_of() {
+# join_trees DIRECTORY TREE...: makes DIRECTORY a ctest directory with the tests of these build trees.
+join_trees() {
   directory=$1
-  trees=$2
-  shift 2
+  shift
   mkdir -p "$directory"
-  for tree in $trees; do echo "subdirs(\"$tree\")"; done >"$directory/CTestTestfile.cmake"
-  [ ! -f "$directory/extra.cmake" ] || cat "$directory/extra.cmake" >>"$directory/CTestTestfile.cmake"
-  ctest --test-dir "$directory" --output-on-failure --no-tests=error -j $((2 * jobs)) "$@" || return 1
+  for tree in "$@"; do echo "subdirs(\"$tree\")"; done >"$directory/CTestTestfile.cmake"
+}
+
+# run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count half cores, so that four tests that mostly wait
+# run on two cores.
+run_ctest() {
+  ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((2 * jobs)) || return 1
 }
 
 # The filter as a regular expression if it selects anything as one, else as plain text.
@@ -26,39 +27,36 @@ filter_expression() {
 }
 
 run_test() {
-  fast= && filter=
+  all= && filter=
   while [ $# -gt 0 ]; do
     case $1 in
-      --fast) fast=1 ;;
+      --all) all=1 ;;
+      --fast) ;; # the default
       -*) wrong_usage "test: unknown option $1" ;;
       *) [ -z "$filter" ] || wrong_usage "test: one FILTER at most"; filter=$1 ;;
     esac
     shift
   done
-  need build test bench examples
-  presets=$(preset_for release)
-  if [ -z "$fast$plant" ]; then
-    need clang
-    presets="release asan"
-  fi
+  [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
+  need build test examples ${all:+bench clang}
   trees=
-  for preset in $presets; do
+  for preset in $(preset_for release) ${all:+asan tsan}; do
     build "$preset"
     trees="$trees $(tree_of "$preset")"
   done
   directory=$builds/test
-  set --
-  [ -z "$fast" ] || set -- "$@" -LE packaging
-  if [ -n "$filter" ]; then
-    mkdir -p "$directory"
-    for tree in $trees; do echo "subdirs(\"$tree\")"; done >"$directory/CTestTestfile.cmake"
-    set -- "$@" -R "$(filter_expression "$directory" "$filter")"
-  fi
+  join_trees "$directory" $trees
+  # A filter reaches every transport, also those that a plain run leaves to ./run soak --only matrix.
+  left_out=none
+  [ -n "$filter" ] || left_out=matrix
+  [ -n "$all" ] || left_out="$left_out|packaging"
+  set -- -LE "^($left_out)\$"
+  [ -z "$filter" ] || set -- "$@" -R "$(filter_expression "$directory" "$filter")"
   status=0
-  ctest_of "$directory" "$trees" --output-log "$directory/report" "$@" || status=$?
+  run_ctest "$directory" --output-log "$directory/report" "$@" || status=$?
   steps=$(random_steps "$directory/Testing/Temporary/LastTest.log")
   [ "$steps" -eq 0 ] || echo "random command steps $steps"
-  if [ -z "$fast$filter$plant" ] && [ "$steps" -lt "$steps_min" ]; then
+  if [ -n "$all" ] && [ -z "$filter" ] && [ "$steps" -lt "$steps_min" ]; then
     echo "run: a run of all tests has at least $steps_min random command steps" >&2
     status=1
   fi

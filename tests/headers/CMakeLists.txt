@@ -1,5 +1,5 @@
-# Every header compiles alone and twice: one translation unit per header, built by ./run check (no part of
-# `all`: a tenth of the time of a tree). Also what peerq/queue.hpp costs.
+# Every header compiles alone, included twice: one translation unit per header, not part of `all`. ./run check
+# builds those of the installed headers, ./run soak --only separate all of them.
 
 # peerq_header_target(<target> <root>): an object library out of all headers below root.
 function(peerq_header_target target root)

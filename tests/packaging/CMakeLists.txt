@@ -5,22 +5,19 @@
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/packaging.sh")
 function(peerq_packaging_test name step)
   set(halves 2)
-  if(step MATCHES "^install_")
+  if(step MATCHES "^(install_shared|fetch_static)$")
     set(halves 4)
   endif()
   add_test(NAME "packaging: ${name}"
     COMMAND "${script}" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}" ${step})
   set_tests_properties("packaging: ${name}" PROPERTIES
-    LABELS packaging TIMEOUT 600 PROCESSORS ${halves}
+    LABELS packaging TIMEOUT 1200 PROCESSORS ${halves}
     ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER};CCACHE_NOHASHDIR=1" ${ARGN})
 endfunction()
 
-if(NOT EXISTS "${PROJECT_SOURCE_DIR}/include/peerq/queue.hpp")
-  return()
-endif()
 peerq_packaging_test("the static library installs" install_static FIXTURES_SETUP installed_static)
-peerq_packaging_test("a project with the shared library in it builds, runs and installs" install_shared
-  FIXTURES_SETUP installed_shared)
+peerq_packaging_test("FetchContent builds the shared library and the README's first program, and installs"
+  install_shared FIXTURES_SETUP installed_shared)
 foreach(kind static shared)
   peerq_packaging_test("find_package gives a program the ${kind} library" find_package_${kind}
     FIXTURES_REQUIRED installed_${kind})
@@ -30,9 +27,14 @@ endforeach()
 peerq_packaging_test("the shared library shows only names of peerq" exported_names
   FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory)
-peerq_packaging_test("FetchContent gives the same targets" fetch_content FIXTURES_REQUIRED installed_shared)
-if(EXISTS "${PROJECT_SOURCE_DIR}/README.md")
-  peerq_packaging_test("the first program of the README builds and runs" readme
-    FIXTURES_REQUIRED installed_static)
-endif()
+# After the shared library, which leaves most of its objects in the compiler cache.
+peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal
+  FIXTURES_REQUIRED installed_shared)
+peerq_packaging_test("FetchContent builds the static library and the README's first program" fetch_static)
+set_property(TEST "packaging: FetchContent builds the static library and the README's first program"
+  PROPERTY LABELS packaging matrix)
+peerq_packaging_test("a program without exceptions builds and runs" no_exceptions
+  FIXTURES_REQUIRED installed_static)
+peerq_packaging_test("the first program of the README builds and runs" readme
+  FIXTURES_REQUIRED installed_static)
 add_subdirectory(readme)

@@ -9,8 +9,8 @@ work=$build_dir/packaging
 scratch=$work/$step
 mkdir -p "$scratch"
 
-# How peerq itself is built here: quickly.
-quickly="-DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0 -DPEERQ_UNITY=all"
+# Options of a project that builds peerq itself.
+quickly="-DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
 if command -v ccache >/dev/null; then quickly="$quickly -DCMAKE_CXX_COMPILER_LAUNCHER=ccache"; fi
 
 # Installs elsewhere first and moves the tree: nothing in it may know where it was installed.
@@ -50,13 +50,56 @@ pkg_config() {
   done
 }
 
-# in_tree HOW OPTION...: a user's project that contains peerq.
-in_tree() {
-  how=$1
+# fetch OPTION...: builds and runs the README's first program in a project that fetches peerq from a git
+# repository, which is made from the sources as they are now.
+fetch() {
+  rm -rf "$scratch"
+  mkdir -p "$scratch/repository" "$scratch/readme" "$scratch/run"
+  (cd "$source_dir" && cp -R CMakeLists.txt LICENSE cmake include lib transports "$scratch/repository")
+  git -C "$scratch/repository" init -q -b main
+  git -C "$scratch/repository" add .
+  git -C "$scratch/repository" -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false \
+    commit -qm sources
+  awk -v "directory=$scratch/readme" -f "$here/readme/extract.awk" "$source_dir/README.md"
+  # With relative paths, the compiler cache serves one such project from another.
+  export CCACHE_BASEDIR="$scratch"
+  cmake -G Ninja -S "$here/fetched" -B "$scratch/build" $quickly \
+    "-DCMAKE_CXX_FLAGS=-fmacro-prefix-map=$scratch/=" "-DPEERQ_URL=file://$scratch/repository" \
+    "-DHELLO=$scratch/readme/hello.cpp" "$@"
+  cmake --build "$scratch/build" -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}"
+  (cd "$scratch/run" && ../build/hello) | tee "$scratch/output"
+  grep -qx "received: hello" "$scratch/output"
+}
+
+# fails_with TEXT COMMAND...: the command fails, and its output contains the text.
+fails_with() {
+  text=$1
   shift
-  rm -rf "$scratch/build"
-  cmake -G Ninja -S "$here/in_tree" -B "$scratch/build" $quickly \
-    "-DPEERQ_SOURCE=$source_dir" "-DHOW=$how" "$@"
+  if "$@" >"$scratch/failure" 2>&1; then echo "succeeded, but must fail: $*"; exit 1; fi
+  grep -F -- "$text" "$scratch/failure" || { cat "$scratch/failure"; exit 1; }
+}
+
+# Nothing optional is built, searched for or linked, and each use of it names the option.
+minimal() {
+  without="-DPEERQ_WITH_CLUSTER=OFF -DPEERQ_WITH_TCP=OFF -DPEERQ_WITH_TESTKIT=OFF"
+  for package in Boost OpenSSL Raft; do without="$without -DCMAKE_DISABLE_FIND_PACKAGE_$package=ON"; done
+  fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON $without
+  cmake --build "$scratch/build" -t refused_program
+  if ldd "$scratch/build/refused_program" | grep -E 'libraft|libboost|libssl|libcrypto'; then exit 1; fi
+  if ninja -C "$scratch/build" -t deps | grep -E -m 1 '/(boost/|openssl/|raft\.h$)'; then exit 1; fi
+  data=$(mktemp -d) # the path of a socket must be short
+  "$scratch/build/refused_program" "$data" | tee "$scratch/output"
+  test ! -e "$data/peer"
+  rm -r "$data"
+  grep -q '^cluster: not_supported: .*-DPEERQ_WITH_CLUSTER=ON' "$scratch/output"
+  test "$(grep -cE '^(server|client): not_supported: .*-DPEERQ_WITH_TCP=ON' "$scratch/output")" -eq 4
+  grep -qx "received: hello" "$scratch/output"
+  fails_with -DPEERQ_WITH_TESTKIT=ON cmake --build "$scratch/build" -t testkit_program
+  fails_with -DPEERQ_WITH_TCP=ON cmake -G Ninja -S "$source_dir" -B "$scratch/with_tests" \
+    -DPEERQ_WITH_TCP=OFF -DPEERQ_BUILD_TESTS=ON
+  install_tree "$scratch/build" minimal
+  fails_with -DPEERQ_WITH_T cmake -G Ninja -S "$here/installed" -B "$scratch/installed" \
+    "-DCMAKE_PREFIX_PATH=$work/prefix_minimal" $without
 }
 
 # Makes the user's programs by the commands of their project, but with the static libraries that are here
@@ -64,8 +107,8 @@ in_tree() {
 link_in_tree() {
   (
     cd "$scratch/build"
-    cp "$build_dir"/lib/libpeerq*.a _deps/peerq-build/lib
-    cp "$build_dir"/transports/libpeerq*.a _deps/peerq-build/transports
+    cp "$build_dir"/lib/libpeerq*.a peerq/lib
+    cp "$build_dir"/transports/libpeerq*.a peerq/transports
     for program in core asio testkit tcp; do
       mkdir -p "CMakeFiles/${program}_program.dir$here/installed"
       ninja -t commands "${program}_program" | grep "${program}_program" >commands
@@ -88,15 +131,26 @@ readme() {
   echo "ran $ran"
 }
 
+# All public headers but Asio's compile with -fno-exceptions, and an unchecked error ends the program with its
+# text.
+no_exceptions() {
+  PKG_CONFIG_PATH=$(dirname "$(find "$work/prefix_static" -name peerq.pc)")
+  export PKG_CONFIG_PATH
+  (cd "$source_dir/include" && ls peerq/*.hpp peerq/transports/*.hpp) | grep -v asio |
+    sed 's/.*/#include <&>/' | cat - "$here/installed/core_program.cpp" >"$scratch/program.cpp"
+  ${CXX:-c++} -std=c++20 -fno-exceptions -o "$scratch/program" "$scratch/program.cpp" \
+    $(pkg-config --cflags --libs peerq)
+  run_program "$scratch/program"
+  fails_with "data_dir is empty" "$scratch/program" ""
+}
+
 case $step in
   install_static) install_tree "$build_dir" static ;;
   install_shared)
     # By itself it is a project without tests: they are for the static library.
     cmake -G Ninja -S "$source_dir" -B "$scratch/alone" $quickly -DBUILD_SHARED_LIBS=ON \
       -DPEERQ_BUILD_EXAMPLES=OFF -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_TOOLS=OFF
-    in_tree add_subdirectory -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON
-    cmake --build "$scratch/build"
-    run_consumers
+    fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON
     install_tree "$scratch/build" shared
     ;;
   find_package_*) find_package "${step#find_package_}" ;;
@@ -111,15 +165,14 @@ case $step in
     fi
     ;;
   add_subdirectory)
-    in_tree add_subdirectory
+    rm -rf "$scratch/build"
+    cmake -G Ninja -S "$here/in_tree" -B "$scratch/build" $quickly "-DPEERQ_SOURCE=$source_dir"
     link_in_tree
     run_consumers
     ;;
-  fetch_content)
-    in_tree fetch_content -DBUILD_SHARED_LIBS=ON # the compiler cache has it from install_shared
-    cmake --build "$scratch/build"
-    run_consumers
-    ;;
+  minimal) minimal ;;
+  fetch_static) fetch ;;
+  no_exceptions) no_exceptions ;;
   readme) readme ;;
   *) echo "packaging.sh: unknown step $step" >&2; exit 2 ;;
 esac

@@ -1,3 +1,7 @@
+if(NOT PEERQ_WITH_TCP)
+  target_sources(peerq_tcp PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}/disabled/transport.cpp")
+  return()
+endif()
 peerq_folder(peerq_tcp)
 find_package(Boost 1.83 REQUIRED CONFIG COMPONENTS url)
 find_package(OpenSSL 3 REQUIRED)

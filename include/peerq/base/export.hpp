@@ -7,3 +7,7 @@
 #else
 #define PEERQ_API
 #endif
+
+#ifdef PEERQ_WITHOUT_TESTKIT
+#error "This target links peerq::testkit, which was left out: build peerq with -DPEERQ_WITH_TESTKIT=ON."
+#endif

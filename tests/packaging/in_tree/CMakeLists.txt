@@ -1,15 +1,8 @@
-# A user's project that builds peerq with itself. HOW is add_subdirectory or fetch_content.
+# A user's project that has peerq as a subdirectory.
 cmake_minimum_required(VERSION 3.25)
 project(peerq_user LANGUAGES CXX)
 
-if(HOW STREQUAL "add_subdirectory")
-  # Built where FetchContent builds it: to a compiler cache, both are the same.
-  add_subdirectory("${PEERQ_SOURCE}" _deps/peerq-build)
-else()
-  include(FetchContent)
-  FetchContent_Declare(peerq SOURCE_DIR "${PEERQ_SOURCE}")
-  FetchContent_MakeAvailable(peerq)
-endif()
+add_subdirectory("${PEERQ_SOURCE}" peerq)
 
 # Nothing of peerq's developers may reach a user: no tests, no flags.
 if(TARGET peerq_test_support OR TARGET peerq_bench)
