@@ -7,7 +7,7 @@ function layer_of(path) {
   if (path ~ /^include\/peerq\/engine\//) return 1
   if (path ~ /^include\/peerq\/port\//) return 2
   if (path ~ /^include\/peerq\/transports\//) return 2
-  if (path ~ /^lib\/(checksum|wire|storage|replication|runtime|security|calendar)\//) return 3
+  if (path ~ /^lib\/(checksum|os|wire|storage|replication|runtime|security|calendar)\//) return 3
   if (path ~ /^transports\//) return 3
   if (path ~ /^lib\/(node|remote)\//) return 4
   if (path ~ /^include\/peerq\/(asio|typed|peerq)\.[hi]pp$/) return 6
@@ -56,7 +56,7 @@ function own_include(target, source_layer, target_layer) {
     finding("tools and examples use only what is public, not " target)
   if (target_layer > source_layer)
     finding("layer " source_layer " includes " target " of layer " target_layer)
-  if (target ~ /^lib\/checksum\// && FILENAME ~ /^(lib|transports)\//) return
+  if (target ~ /^lib\/(checksum|os)\// && FILENAME ~ /^(lib|transports)\//) return
   if (source_layer == 3 && target_layer == 3 && folder(target) != folder(FILENAME))
     finding("an adapter includes the other adapter " target)
   if (source_layer == 4 && target_layer == 3)
