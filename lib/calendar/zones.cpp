@@ -7,6 +7,7 @@
 #include <mutex>
 #include <stdexcept>
 
+#include "os/descriptors.hpp"
 #include "peerq/base/limits.hpp"
 
 namespace peerq::calendar {
@@ -70,6 +71,7 @@ SysTime last_instant(const date::time_zone& zone, LocalMinutes time) {
 
 Result<const date::time_zone*> Zones::find(std::string_view field, std::string_view name) const {
   const std::lock_guard lock(reading());
+  os::reserve_standard_descriptors();
   try {
     const date::tzdb& database = database_();
     if (database.zones.empty()) return unusable("is empty");

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <optional>
 
+#include "os/descriptors.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::security {
@@ -100,7 +101,7 @@ std::unique_ptr<port::LoginKey> generate_login_key() {
 }
 
 Result<PublicKey> create_key_file(const std::string& path) {
-  const KeyFile file{open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
+  const KeyFile file{os::open_file(path, O_WRONLY | O_CREAT | O_EXCL)};
   if (file.number < 0) return system_error(path, "cannot be created");
   Seed seed = new_seed();
   std::array<char, file_size + 1> text{};
@@ -120,7 +121,7 @@ Result<PublicKey> create_key_file(const std::string& path) {
 }
 
 Result<std::unique_ptr<port::LoginKey>> read_key_file(const std::string& path) {
-  const KeyFile file{open(path.c_str(), O_RDONLY | O_CLOEXEC)};
+  const KeyFile file{os::open_file(path, O_RDONLY)};
   if (file.number < 0) return system_error(path, "cannot be read");
   if (Error error = check_owner(path, file.number); error.code != errc::ok) return error;
   std::array<char, file_size + 1> text{};

@@ -11,6 +11,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "os/descriptors.hpp"
 #include "storage/backup_directory.hpp"
 #include "storage/files.hpp"
 #include "storage/lmdb_environment.hpp"
@@ -49,7 +50,7 @@ DirectoryLock::~DirectoryLock() {
 
 Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& directory) {
   const std::string path = directory + "/LOCK";
-  const int descriptor = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  const int descriptor = os::open_file(path, O_RDWR | O_CREAT);
   if (descriptor < 0) return file_error(errno, path, "cannot be opened");
   // A lock of the open file, not of the process: a second opener in this process is refused too.
   if (flock(descriptor, LOCK_EX | LOCK_NB) != 0) {
@@ -168,7 +169,7 @@ Result<void> DataDirectory::mark(std::uint32_t format) const {
 Result<void> DataDirectory::allocate_lock_files() const {
   for (const std::string& folder : {log_folder(), state_folder()}) {
     const std::string path = folder + "/lock.mdb";
-    const Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+    const Descriptor file(os::open_file(path, O_RDWR | O_CREAT));
     if (file.number() < 0) return file_error(errno, path, "cannot be opened");
     const std::uint64_t size = std::max(file_size(file.number()), lmdb_lock_file_size);
     const int code = posix_fallocate(file.number(), 0, static_cast<off_t>(size));

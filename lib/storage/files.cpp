@@ -8,6 +8,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include "os/descriptors.hpp"
 
 namespace peerq::storage {
 
@@ -22,7 +23,7 @@ Error file_error(int code, const std::string& path, std::string_view what) {
 }
 
 Result<void> sync_path(const std::string& path) {
-  const Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const Descriptor file(os::open_file(path, O_RDONLY));
   if (file.number() < 0 || fsync(file.number()) != 0) return file_error(errno, path, "cannot be synced");
   return {};
 }
@@ -62,7 +63,7 @@ Result<void> make_directory(const std::string& path) {
 }
 
 std::string read_short_file(const std::string& path, std::size_t most) {
-  const Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  const Descriptor file(os::open_file(path, O_RDONLY));
   std::string text(most, '\0');
   const ssize_t size = file.number() < 0 ? 0 : read(file.number(), text.data(), text.size());
   text.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
@@ -71,7 +72,7 @@ std::string read_short_file(const std::string& path, std::size_t most) {
 
 Result<void> write_short_file(const std::string& path, std::string_view text) {
   // Never empty in between: a crash leaves the old text or the new one, when both lie in one sector.
-  const Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  const Descriptor file(os::open_file(path, O_WRONLY | O_CREAT));
   if (file.number() < 0) return file_error(errno, path, "cannot be created");
   errno = 0;
   if (write(file.number(), text.data(), text.size()) != static_cast<ssize_t>(text.size())) {

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "os/descriptors.hpp"
 #include "peerq/base/plant.hpp"
 #include "storage/commit_record.hpp"
 #include "storage/page_view.hpp"
@@ -91,6 +92,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
     mdb_env_set_maxdbs(environment, options.tables_max);
     mdb_env_set_maxreaders(environment, lmdb_readers_max);
     mdb_env_set_mapsize(environment, map_size);
+    os::reserve_standard_descriptors();
     code = mdb_env_open(environment, options.folder.c_str(), MDB_NOTLS | flags, 0600);
     if (code == ENOMEM && map_size / 2 >= map_size_least) {  // a limit on address space
       mdb_env_close(environment);

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <thread>
 
+#include "os/descriptors.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/directory_copier.hpp"
 #include "storage/files.hpp"
@@ -22,7 +23,7 @@ constexpr std::uint64_t joined_map_size = std::uint64_t{1} << 40;
 /// Whether somebody holds LMDB's lock on the environment. Whoever joins without that makes the lock file
 /// anew, under the feet of the one who runs it.
 bool is_kept(const std::string& folder) {
-  const Descriptor file(open((folder + "/lock.mdb").c_str(), O_RDONLY | O_CLOEXEC));
+  const Descriptor file(os::open_file(folder + "/lock.mdb", O_RDONLY));
   struct flock lock {};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;

@@ -5,6 +5,7 @@
 #include <cerrno>
 
 #include "connection.hpp"
+#include "os/descriptors.hpp"
 
 namespace peerq::shm {
 
@@ -96,6 +97,7 @@ void Listening::on_time() {
 
 void Listening::accept_more() {
   if (is_ended_ || is_resting_) return;
+  os::reserve_standard_descriptors();
   for (int i = 0; i < accepts_max; ++i) {
     if (connections_count_ >= options_.listen.connections_max) return pause();
     Descriptor socket(::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));

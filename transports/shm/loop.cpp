@@ -10,6 +10,7 @@
 #include <csignal>
 #include <system_error>
 
+#include "os/descriptors.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::shm {
@@ -36,10 +37,10 @@ Descriptor checked(int descriptor) {
 
 }  // namespace
 
-Loop::Loop()
-    : poll_(checked(::epoll_create1(EPOLL_CLOEXEC))),
-      event_(checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))),
-      patience_(std::thread::hardware_concurrency() > 1) {
+Loop::Loop() : patience_(std::thread::hardware_concurrency() > 1) {
+  os::reserve_standard_descriptors();
+  poll_ = checked(::epoll_create1(EPOLL_CLOEXEC));
+  event_ = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   // Edge-triggered: each write is an event, and nobody has to read.
   epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(event_.get())}};
   if (::epoll_ctl(poll_.get(), EPOLL_CTL_ADD, event_.get(), &event) != 0) checked(-1);

@@ -9,6 +9,7 @@
 #include <bit>
 #include <cerrno>
 
+#include "os/descriptors.hpp"
 #include "system_error.hpp"
 
 namespace peerq::shm {
@@ -21,6 +22,7 @@ constexpr int seals = F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL;
 constexpr unsigned not_executable = 8;
 
 Descriptor make_file() {
+  os::reserve_standard_descriptors();
   Descriptor file(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING | not_executable));
   if (file || errno != EINVAL) return file;
   return Descriptor(::memfd_create("peerq", MFD_CLOEXEC | MFD_ALLOW_SEALING));

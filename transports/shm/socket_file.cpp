@@ -12,6 +12,7 @@
 #include <string_view>
 #include <thread>
 
+#include "os/descriptors.hpp"
 #include "system_error.hpp"
 
 namespace peerq::shm {
@@ -33,7 +34,7 @@ sockaddr_un name_of_socket(const std::string& path) noexcept {
 /// A lock on the folder of a path, so that of two processes that find a stale socket only one replaces it.
 Descriptor lock_folder(const std::string& path) {
   const std::string folder = path.substr(0, path.rfind('/') + 1);
-  Descriptor lock(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  Descriptor lock(os::open_file(folder, O_RDONLY | O_DIRECTORY));
   for (int attempt = 0; lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++attempt) {
     // Held for an instant by us, but by others perhaps for ever.
     if (errno != EWOULDBLOCK || attempt == 1'000) return {};
@@ -67,6 +68,7 @@ Result<std::string> path_of(const std::string& address) {
 }
 
 Descriptor make_socket() noexcept {
+  os::reserve_standard_descriptors();
   return Descriptor(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
 }
 

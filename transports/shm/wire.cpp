@@ -9,6 +9,7 @@
 #include <cstring>
 #include <span>
 
+#include "os/descriptors.hpp"
 #include "system_error.hpp"
 
 namespace peerq::shm {
@@ -125,6 +126,7 @@ void send_refusal(const Descriptor& socket) noexcept {
 Result<Wire> receive_welcome(Descriptor socket, bool with_events) {
   Welcome welcome{0, 0};
   Letter letter(welcome);
+  os::reserve_standard_descriptors();
   const ssize_t size = ::recvmsg(socket.get(), &letter.head, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
   auto files = take_files(letter.head);
   if (size <= 0) return Error(errc::unreachable, "the other side ended the connection");

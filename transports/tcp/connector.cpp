@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <boost/asio/post.hpp>
 #include <iterator>
 #include <utility>
+#include "socket.hpp"
 
 namespace peerq::tcp {
 
@@ -43,9 +45,14 @@ void Connector::cancel() {
 void Connector::try_next() {
   const auto& endpoint = endpoints_[next_++];
   Socket& socket = attempts_.emplace_back(context_);
-  socket.async_connect(endpoint, [self = shared_from_this(), &socket, &endpoint](const auto& error) {
+  auto finished = [self = shared_from_this(), &socket, &endpoint](const boost::system::error_code& error) {
     self->connected(socket, endpoint, error);
-  });
+  };
+  if (const auto error = open_socket(socket, endpoint.protocol())) {
+    boost::asio::post(context_, [finished, error] { finished(error); });
+  } else {
+    socket.async_connect(endpoint, std::move(finished));
+  }
   if (next_ == endpoints_.size()) return;
   timer_.expires_after(stagger);
   timer_.async_wait([self = shared_from_this(), expected = next_](const auto& error) {

@@ -43,7 +43,6 @@ void Dialler::connect(const std::shared_ptr<Link>& link, const Address& address,
 
 void Dialler::connected(const std::shared_ptr<Link>& link, const Address& address, Link::Socket socket) {
   const int handle = socket.native_handle();
-  close_on_exec(handle);
   set_options(handle, keepalive_time_);
   auto stream = address.is_tls ? tls_->connect(handle, address.host)
                                : Result<std::unique_ptr<Stream>>(make_plain_stream(handle));

@@ -22,9 +22,8 @@ Listening::Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor
 Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   boost::system::error_code error;
   const std::lock_guard lock(mutex_);
-  socket_.open(endpoint.protocol(), error);
+  error = open_socket(socket_, endpoint.protocol());
   if (!error) {
-    close_on_exec(socket_.native_handle());
     set_options(socket_.native_handle(), options_.keepalive_time);
     socket_.set_option(boost::asio::socket_base::reuse_address(true), error);
   }
@@ -41,14 +40,23 @@ void Listening::accept_next() {
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return;
   is_accepting_ = true;
-  socket_.async_accept(from_, [self = shared_from_this()](const auto& error, Link::Socket socket) {
+  socket_.async_wait(Link::Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
+    Link::Socket socket(self->loop_->context());
+    if (!error) error = self->accept(socket);
     self->accepted(error, std::move(socket));
   });
+}
+
+boost::system::error_code Listening::accept(Link::Socket& socket) {
+  const std::lock_guard lock(mutex_);
+  if (is_stopped_) return boost::asio::error::operation_aborted;
+  return accept_socket(socket_, socket, from_);
 }
 
 void Listening::accepted(const boost::system::error_code& error, Link::Socket socket) {
   is_accepting_ = false;
   if (error == boost::asio::error::operation_aborted) return;
+  if (error == boost::asio::error::would_block) return accept_next();
   if (error) return pause();
   welcome(std::move(socket));
   accept_next();
@@ -62,7 +70,6 @@ void Listening::pause() {
 
 void Listening::welcome(Link::Socket socket) {
   const int handle = socket.native_handle();
-  close_on_exec(handle);
   Link::Options options = options_.link;
   options.address = text_of(options_.is_tls, from_);
   const auto link = std::make_shared<Link>(loop_, std::move(options));

@@ -39,6 +39,7 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   void end_with_loop() override;
 
  private:
+  boost::system::error_code accept(Link::Socket& socket);
   void accepted(const boost::system::error_code& error, Link::Socket socket);
   void welcome(Link::Socket socket);
   void pause();

@@ -9,6 +9,7 @@
 
 #include "address.hpp"
 #include "loop.hpp"
+#include "os/descriptors.hpp"
 
 namespace peerq::tcp {
 
@@ -17,6 +18,7 @@ namespace {
 Result<std::vector<std::string>> ask_system(const std::string& name) {
   // Always this machine (RFC 6761, 6.3), though many a /etc/hosts knows only one of the two.
   if (name == "localhost") return std::vector<std::string>{"127.0.0.1", "::1"};
+  os::reserve_standard_descriptors();
   boost::asio::io_context context;
   boost::system::error_code error;
   const auto found = boost::asio::ip::tcp::resolver(context).resolve(name, "", error);

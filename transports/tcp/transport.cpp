@@ -11,6 +11,7 @@
 #include "listener.hpp"
 #include "loop.hpp"
 #include "names.hpp"
+#include "os/descriptors.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "tls.hpp"
 
@@ -69,6 +70,7 @@ class TcpTransport final : public port::Transport {
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
                                          std::shared_ptr<port::ConnectionHandler> handler) override {
+    os::reserve_standard_descriptors();  // Asio creates its own descriptors with the first socket
     const auto link =
         std::make_shared<Link>(loop_, Link::Options{options.limits, address, options_.closing_time});
     link->set_handler(std::move(handler));
@@ -82,6 +84,7 @@ class TcpTransport final : public port::Transport {
     const auto parsed = parse_address(address);
     if (!parsed) return parsed.error();
     if (!parsed->is_tls) return port::PeerIdentity();
+    os::reserve_standard_descriptors();
     return tls_->own_identity();
   }
 
@@ -115,6 +118,7 @@ class TcpTransport final : public port::Transport {
 Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& address,
                                                              const port::ListenOptions& options,
                                                              port::Acceptor acceptor) {
+  os::reserve_standard_descriptors();
   const auto parsed = parse_address(address);
   if (!parsed) return parsed.error();
   const auto host = address_to_listen_on(parsed->host);
