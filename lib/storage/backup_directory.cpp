@@ -10,6 +10,7 @@
 #include <sstream>
 
 #include "checksum/checksum.hpp"
+#include "os/descriptors.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/files.hpp"
 
@@ -75,7 +76,7 @@ Result<CopyTarget> CopyTarget::make(const std::string& path) {
   if (auto made = directory.make(); !made) return std::move(made).error();
   const std::string marker = path + "/" + copying_file;
   // Whoever makes the marker has the directory.
-  const Descriptor file(open(marker.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  const Descriptor file(os::open_file(marker, O_WRONLY | O_CREAT | O_EXCL));
   if (file.number() < 0) return file_error(errno, marker, "cannot be created");
   CopyTarget target(path, !there);
   if (auto made = directory.make_folders(); !made) return std::move(made).error();

@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "checksum/checksum.hpp"
+#include "os/descriptors.hpp"
 #include "storage/table_reader.hpp"
 
 namespace peerq::storage {
@@ -68,7 +69,7 @@ Result<void> Pace::done(std::uint64_t bytes, std::uint64_t written) {
 }
 
 Result<BlockWriter> BlockWriter::create(const std::string& path) {
-  Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  Descriptor file(os::open_file(path, O_WRONLY | O_CREAT | O_EXCL));
   if (file.number() < 0) return file_error(errno, path, "cannot be created");
   return BlockWriter(path, std::move(file));
 }

@@ -8,11 +8,12 @@
 #include <cerrno>
 #include <cstring>
 #include <vector>
+#include "os/descriptors.hpp"
 
 namespace peerq::storage {
 
 Result<PageFile> PageFile::open(const std::string& path) {
-  Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  Descriptor file(os::open_file(path, O_RDONLY));
   if (file.number() >= 0) return PageFile(path, std::move(file));
   const bool missing = errno == ENOENT || errno == ENOTDIR;
   return Error(missing ? errc::corrupt : errc::node_failed,

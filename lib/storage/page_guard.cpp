@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "os/descriptors.hpp"
 #include "storage/page_view.hpp"
 
 namespace peerq::storage {
@@ -50,7 +51,7 @@ Error PageGuard::damaged(std::uint64_t number, const char* what) const {
 }
 
 Result<std::unique_ptr<PageGuard>> PageGuard::open(const std::string& path) {
-  const int descriptor = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const int descriptor = os::open_file(path, O_RDONLY);
   if (descriptor < 0 && errno == ENOENT) return std::unique_ptr<PageGuard>();
   if (descriptor < 0) return Error(errc::node_failed, fmt::format("{}: {}", path, std::strerror(errno)));
   std::unique_ptr<PageGuard> guard(new PageGuard(path, descriptor));
