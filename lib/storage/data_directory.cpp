@@ -2,12 +2,10 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <string_view>
 
@@ -39,43 +37,6 @@ Result<void> make_ancestors(const std::string& path) {
 }
 
 }  // namespace
-
-DirectoryLock::DirectoryLock(int descriptor) noexcept : descriptor_(descriptor), process_(getpid()) {}
-
-DirectoryLock::~DirectoryLock() {
-  // A fork has the same open file: unlocking there would unlock it here.
-  if (process_ == getpid()) flock(descriptor_, LOCK_UN);
-  close(descriptor_);
-}
-
-Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& directory) {
-  const std::string path = directory + "/LOCK";
-  const int descriptor = os::open_file(path, O_RDWR | O_CREAT);
-  if (descriptor < 0) return file_error(errno, path, "cannot be opened");
-  // A lock of the open file, not of the process: a second opener in this process is refused too.
-  if (flock(descriptor, LOCK_EX | LOCK_NB) != 0) {
-    const int code = errno;
-    close(descriptor);
-    if (code != EWOULDBLOCK) return file_error(code, path, "cannot be locked");
-    const int holder = last_holder(directory);
-    return Error(errc::data_dir_locked, fmt::format("{} is held by process {}", directory,
-                                                    holder == 0 ? "(unknown)" : std::to_string(holder)));
-  }
-  std::shared_ptr<DirectoryLock> lock(new DirectoryLock(descriptor));
-  // For people only: on a full disk it may fail.
-  const std::string holder = fmt::format("{}\n", getpid());
-  if (ftruncate(descriptor, 0) == 0) {
-    [[maybe_unused]] const ssize_t written = pwrite(descriptor, holder.data(), holder.size(), 0);
-  }
-  return lock;
-}
-
-int DirectoryLock::last_holder(const std::string& directory) {
-  const std::string text = read_short_file(directory + "/LOCK");
-  int process = 0;
-  std::from_chars(text.data(), text.data() + text.size(), process);
-  return process;
-}
 
 std::uint32_t DataDirectory::format() const {
   return number_after<std::uint32_t>(read_short_file(path_ + "/FORMAT"), format_prefix);

@@ -13,34 +13,14 @@
 // directory.
 
 #include <cstdint>
-#include <memory>
 #include <string>
 
 #include "peerq/base/result.hpp"
 #include "peerq/port/file_system.hpp"
+#include "storage/directory_lock.hpp"
 #include "storage/log_record.hpp"
 
 namespace peerq::storage {
-
-/// Holds a directory's LOCK; another opener, in this process too, gets data_dir_locked.
-class DirectoryLock {
- public:
-  /// **Errors** data_dir_locked, data_dir_unsupported, storage_full.
-  static Result<std::shared_ptr<DirectoryLock>> take(const std::string& directory);
-
-  /// The process that took it last, as far as LOCK says; 0 = unknown.
-  static int last_holder(const std::string& directory);
-
-  DirectoryLock(const DirectoryLock&) = delete;
-  DirectoryLock& operator=(const DirectoryLock&) = delete;
-  ~DirectoryLock();
-
- private:
-  explicit DirectoryLock(int descriptor) noexcept;
-
-  int descriptor_;
-  int process_;
-};
 
 /// What was found at the path.
 struct DirectoryFacts {

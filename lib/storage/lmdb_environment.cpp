@@ -1,5 +1,6 @@
 #include "storage/lmdb_environment.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -104,6 +105,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
     }
     std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(environment, options));
     mdb_env_get_fd(environment, &opened->descriptor_);
+    fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
     MDB_stat facts{};
     mdb_env_stat(environment, &facts);
     opened->page_size_ = facts.ms_psize;

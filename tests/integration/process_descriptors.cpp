@@ -3,13 +3,22 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <array>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <csignal>
+#include <cstdio>
 #include <filesystem>
+#include <fstream>
+#include <memory>
+#include <set>
 #include <string>
 
 #include "child_process.hpp"
@@ -157,6 +166,102 @@ TEST_CASE("process: a connection accepted after stdin was closed stays above des
           ::close(socket);  // or the server waits for it
           return found;
         }) == "");
+}
+
+/// What a program started with `exec` has open, without the descriptor numbers.
+std::multiset<std::string> inherited_files() {
+  const std::unique_ptr<FILE, int (*)(FILE*)> output(::popen("readlink /proc/self/fd/*", "re"), ::pclose);
+  std::multiset<std::string> targets;
+  std::array<char, 4096> line{};
+  while (std::fgets(line.data(), line.size(), output.get()) != nullptr) {
+    if (!std::string_view(line.data()).starts_with("pipe:")) targets.emplace(line.data());
+  }
+  return targets;
+}
+
+TEST_CASE("process: a spawned program inherits no descriptor of peerq", "[process]") {
+  const std::string scheme = GENERATE("shm", "tcp", "tls");
+  CAPTURE(scheme);
+  const TemporaryDirectory directory;
+  const auto before = inherited_files();
+  const ServedNode served(directory, scheme);
+  const auto server = served.start();
+  auto client = served.connect(server);
+  REQUIRE(client.open_queue("orders").value().send("one"));
+  CHECK(inherited_files() == before);
+}
+
+/// Forks a child that sleeps until it is killed.
+pid_t fork_sleeper() {
+  const pid_t child = ::fork();
+  if (child != 0) return child;
+  ::alarm(300);  // in case the test dies first
+  for (;;) ::pause();
+}
+
+/// Makes this process the parent of an orphan, so that the test can kill and reap it.
+struct Orphan {
+  Orphan() { ::prctl(PR_SET_CHILD_SUBREAPER, 1); }
+  Orphan(const Orphan&) = delete;
+  Orphan& operator=(const Orphan&) = delete;
+  ~Orphan() {
+    if (process > 0 && ::kill(process, SIGKILL) == 0) ::waitpid(process, nullptr, 0);
+    ::prctl(PR_SET_CHILD_SUBREAPER, 0);
+  }
+  pid_t process = 0;
+};
+
+TEST_CASE("process: a forked child keeps neither the directory nor the sockets of its killed parent",
+          "[process]") {
+  const std::string scheme = GENERATE("shm", "tcp");
+  CAPTURE(scheme);
+  const TemporaryDirectory directory;
+  Orphan orphan;
+  const pid_t parent = crash::start_fork([&] {
+    const ServedNode served(directory, scheme);
+    const auto server = served.start();
+    auto client = served.connect(server);
+    (void)client.open_queue("orders").value().send("kept").value();
+    std::ofstream(directory.inside("report")) << fork_sleeper() << ' ' << server.addresses()[0] << '\n';
+    return ::raise(SIGKILL);
+  });
+  REQUIRE(crash::wait_for(parent).signal == SIGKILL);
+  std::string address;
+  std::ifstream(directory.inside("report")) >> orphan.process >> address;
+  REQUIRE(orphan.process > 0);
+
+  const auto sockets_of = [](const std::string& process) {
+    std::set<std::string> sockets;
+    for (const auto& entry : std::filesystem::directory_iterator("/proc/" + process + "/fd")) {
+      std::error_code closed;
+      const std::string target = std::filesystem::read_symlink(entry, closed).string();
+      if (target.starts_with("socket:")) sockets.insert(target);
+    }
+    return sockets;
+  };
+  CHECK(eventually([&] { return sockets_of(std::to_string(orphan.process)) == sockets_of("self"); }));
+  ServedNode served(directory, scheme);
+  served.address = address;
+  const auto server = served.start();
+  CHECK(served.connect(server).open_queue("orders").value().receive().value().at(0).body() == "kept");
+}
+
+TEST_CASE("process: the lock excludes a plain flock, as other versions take it, and the reverse",
+          "[process]") {
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  auto node = Node::open(options).value();
+  const int other = ::open(directory.inside("data/LOCK").c_str(), O_RDWR | O_CLOEXEC);
+  REQUIRE(other >= 0);
+  // A child that has come and gone must not have released it.
+  REQUIRE(crash::wait_for(crash::start_fork([] { return 0; })).clean());
+  CHECK(::flock(other, LOCK_EX | LOCK_NB) != 0);
+  CHECK(Node::open(options).error() == errc::data_dir_locked);
+  REQUIRE(node.close());
+  CHECK(::flock(other, LOCK_EX | LOCK_NB) == 0);
+  CHECK(Node::open(options).error() == errc::data_dir_locked);
+  ::close(other);
+  CHECK(Node::open(options));
 }
 
 }  // namespace

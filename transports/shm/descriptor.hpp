@@ -5,19 +5,31 @@
 
 #include <utility>
 
+#include "os/close_on_fork.hpp"
+
 namespace peerq::shm {
 
 class Descriptor {
  public:
   Descriptor() = default;
   explicit Descriptor(int value) noexcept : value_(value) {}
-  Descriptor(Descriptor&& other) noexcept : value_(std::exchange(other.value_, -1)) {}
+  Descriptor(Descriptor&& other) noexcept
+      : value_(std::exchange(other.value_, -1)), close_on_fork_(std::move(other.close_on_fork_)) {}
   Descriptor& operator=(Descriptor&& other) noexcept {
     std::swap(value_, other.value_);
+    std::swap(close_on_fork_, other.close_on_fork_);
     return *this;
   }
   ~Descriptor() {
+    close_on_fork_ = {};
     if (value_ >= 0) ::close(value_);
+  }
+
+  /// For sockets and locks, which must end with this process even if a forked child lives on.
+  static Descriptor closed_on_fork(int value) {
+    Descriptor descriptor(value);
+    descriptor.close_on_fork_ = os::CloseOnFork(value);
+    return descriptor;
   }
 
   /// -1 when there is none.
@@ -26,6 +38,7 @@ class Descriptor {
 
  private:
   int value_ = -1;
+  os::CloseOnFork close_on_fork_;
 };
 
 }  // namespace peerq::shm

@@ -100,7 +100,8 @@ void Listening::accept_more() {
   os::reserve_standard_descriptors();
   for (int i = 0; i < accepts_max; ++i) {
     if (connections_count_ >= options_.listen.connections_max) return pause();
-    Descriptor socket(::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+    Descriptor socket = Descriptor::closed_on_fork(
+        ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!socket) {
       if (errno == EAGAIN) return watch();
       if (errno == EINTR || errno == ECONNABORTED) continue;

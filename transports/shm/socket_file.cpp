@@ -34,7 +34,7 @@ sockaddr_un name_of_socket(const std::string& path) noexcept {
 /// A lock on the folder of a path, so that of two processes that find a stale socket only one replaces it.
 Descriptor lock_folder(const std::string& path) {
   const std::string folder = path.substr(0, path.rfind('/') + 1);
-  Descriptor lock(os::open_file(folder, O_RDONLY | O_DIRECTORY));
+  Descriptor lock = Descriptor::closed_on_fork(os::open_file(folder, O_RDONLY | O_DIRECTORY));
   for (int attempt = 0; lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++attempt) {
     // Held for an instant by us, but by others perhaps for ever.
     if (errno != EWOULDBLOCK || attempt == 1'000) return {};
@@ -69,7 +69,7 @@ Result<std::string> path_of(const std::string& address) {
 
 Descriptor make_socket() noexcept {
   os::reserve_standard_descriptors();
-  return Descriptor(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  return Descriptor::closed_on_fork(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
 }
 
 Connected connect_to(const Descriptor& socket, const std::string& path) noexcept {

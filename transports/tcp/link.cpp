@@ -146,6 +146,7 @@ void Link::late() {
 void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
   undo_ = {};
   socket_ = std::move(socket);
+  close_on_fork_ = os::CloseOnFork(socket_.native_handle());
   stream_ = std::move(stream);
   if (options_.first_byte_time != Duration::zero()) awaited_ = "nothing came";
   if (!has_closed_) limit(options_.first_byte_time);
@@ -306,6 +307,7 @@ void Link::end(Error why) {
   if (undo_) std::exchange(undo_, {})();
   if (stream_) stream_->shut();
   boost::system::error_code ignored;
+  close_on_fork_ = {};
   socket_.close(ignored);
   FrameQueue dropped;
   FrameQueue dropped_too;

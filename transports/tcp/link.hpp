@@ -15,6 +15,7 @@
 
 #include "frame_queue.hpp"
 #include "loop.hpp"
+#include "os/close_on_fork.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/port/transport.hpp"
 #include "stream.hpp"
@@ -139,6 +140,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
 
   // Of the loop's thread.
   Socket socket_;
+  os::CloseOnFork close_on_fork_;
   std::unique_ptr<Stream> stream_;
   port::FrameSplitter splitter_;
   boost::asio::steady_timer deadline_;

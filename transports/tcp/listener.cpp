@@ -24,6 +24,7 @@ Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   const std::lock_guard lock(mutex_);
   error = open_socket(socket_, endpoint.protocol());
   if (!error) {
+    close_on_fork_ = os::CloseOnFork(socket_.native_handle());
     set_options(socket_.native_handle(), options_.keepalive_time);
     socket_.set_option(boost::asio::socket_base::reuse_address(true), error);
   }
@@ -112,6 +113,7 @@ void Listening::stop() {
   is_stopped_ = true;
   std::swap(acceptor, acceptor_);
   boost::system::error_code ignored;
+  close_on_fork_ = {};
   socket_.close(ignored);
 }
 

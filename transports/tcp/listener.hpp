@@ -10,6 +10,7 @@
 
 #include "link.hpp"
 #include "loop.hpp"
+#include "os/close_on_fork.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::tcp {
@@ -52,6 +53,7 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   std::mutex mutex_;
   port::Acceptor acceptor_;
   boost::asio::ip::tcp::acceptor socket_;
+  os::CloseOnFork close_on_fork_;
   bool is_stopped_ = false;
 
   // Of the loop's thread.
