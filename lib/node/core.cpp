@@ -357,7 +357,7 @@ Error Core::check_room(const Shard& shard, std::size_t bytes) {
   const bool is_stuck = retry_write_at_ != SteadyTime::never() || retry_checkpoint_at_ != SteadyTime::never();
   if (!is_stuck) refresh_usage();
   for (auto& other : shards_) other.pressed = true;
-  return has_room(bytes) ? Error() : Error(errc::storage_full);
+  return has_room(bytes) ? Error() : Error(errc::storage_full, parts_.store->capacity_limit());
 }
 
 /// Whether another send may wait, to be written or for room. Who calls and blocks always may: there are no

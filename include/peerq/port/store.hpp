@@ -93,6 +93,9 @@ class Store {
   /// data, interval or memory shard.
   virtual QueueMachine& queues(ShardId shard) noexcept = 0;
   virtual StoreUsage usage() = 0;
+  /// Describes the limit of the process, such as `ulimit -v`, that fills the store before the disk or
+  /// `max_disk_bytes` does. Empty if there is none.
+  virtual std::string capacity_limit() { return {}; }
   /// Null: this store cannot be copied.
   virtual std::shared_ptr<StoreCopier> copier() { return nullptr; }
 
