@@ -41,7 +41,9 @@ Result<BackupFacts> BackupFacts::read(const std::string& directory) {
     return not_a_backup(directory, "the backup was cut short: it holds only a part");
   }
   const std::string path = directory + "/" + backup_file;
-  const std::string text = read_short_file(path, text_size_max);
+  const auto contents = read_short_file(path, text_size_max);
+  if (!contents) return contents.error();
+  const std::string& text = *contents;
   if (!text.starts_with(backup_heading)) {
     if (path_exists(path)) return Error(errc::corrupt, path + ": is not what a backup wrote");
     return not_a_backup(directory, "is no backup: it has no file BACKUP");

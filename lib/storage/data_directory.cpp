@@ -38,8 +38,10 @@ Result<void> make_ancestors(const std::string& path) {
 
 }  // namespace
 
-std::uint32_t DataDirectory::format() const {
-  return number_after<std::uint32_t>(read_short_file(path_ + "/FORMAT"), format_prefix);
+Result<std::uint32_t> DataDirectory::format() const {
+  const auto text = read_short_file(path_ + "/FORMAT");
+  if (!text) return text.error();
+  return number_after<std::uint32_t>(*text, format_prefix);
 }
 
 Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) const {
@@ -67,9 +69,11 @@ Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) con
   if (path_exists(path_ + "/" + backup_file)) {
     return unsupported(path_, "is a backup; restore it into a directory of its own");
   }
+  const auto found_format = format();
+  if (!found_format) return found_format.error();
   DirectoryFacts out;
   out.free_bytes = facts->free_bytes;
-  out.format = nearest == path_ ? format() : 0;
+  out.format = *found_format;
   if (out.format > directory_format_newest) {
     return unsupported(path_, fmt::format("has format {}, this version knows {}; upgrade the library",
                                           out.format, directory_format_newest));

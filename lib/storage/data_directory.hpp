@@ -36,8 +36,8 @@ class DataDirectory {
  public:
   explicit DataDirectory(std::string path) : path_(std::move(path)) {}
 
-  /// The number in FORMAT; 0 = none.
-  std::uint32_t format() const;
+  /// The number in FORMAT; 0 = none. **Errors** data_dir_unsupported, limit_exceeded: it cannot be read.
+  Result<std::uint32_t> format() const;
 
   /// Looks, writes nothing. **Errors** data_dir_unsupported, storage_full; the detail says what to do.
   Result<DirectoryFacts> inspect(port::FileSystem& file_system) const;

@@ -63,7 +63,9 @@ class DirectoryCopier final : public port::StoreCopier {
     auto frozen = freeze_both(options.as_it_is);
     if (!frozen) return std::move(frozen).error();
     // It is raised before there is anything that needs it.
-    facts.format = std::max(facts.format, DataDirectory(parent_of(state_->folder())).format());
+    const auto format = DataDirectory(parent_of(state_->folder())).format();
+    if (!format) return format.error();
+    facts.format = std::max(facts.format, *format);
     auto& [log, state] = *frozen;
     const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes();
     Pace pace(options.bytes_per_second, watching(state.meta.transaction, options.look),

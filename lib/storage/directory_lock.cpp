@@ -65,7 +65,7 @@ Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& di
 }
 
 int DirectoryLock::last_holder(const std::string& directory) {
-  const std::string text = read_short_file(directory + "/LOCK");
+  const std::string text = read_short_file(directory + "/LOCK").value_or("");
   int process = 0;
   std::from_chars(text.data(), text.data() + text.size(), process);
   return process;

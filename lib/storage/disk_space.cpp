@@ -47,6 +47,15 @@ bool DiskSpace::allocate(File& file, std::uint64_t size) {
 }
 
 std::uint64_t DiskSpace::limit_left(const File& file) const noexcept {
+  return std::min(shared_limit_left(file), file_limit_left(file));
+}
+
+std::uint64_t DiskSpace::file_limit_left(const File& file) const noexcept {
+  const std::uint64_t most = &file == files_.data() ? options_.log_max_bytes : options_.state_max_bytes;
+  return most == 0 ? std::numeric_limits<std::uint64_t>::max() : most - std::min(most, file.end);
+}
+
+std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
   if (options_.max_bytes == 0) return std::numeric_limits<std::uint64_t>::max();
   const File& log = files_[index(DataFile::log)];
   const std::uint64_t least = &file == &log ? 0 : log.reserve + log.reserve / 2;
@@ -115,7 +124,7 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
     grow += missing;
     blocks += missing - std::min(missing, file.allocated_ahead());
   }
-  return grow <= limit_left(files_[index(DataFile::log)]) && blocks <= disk_left;
+  return grow <= shared_limit_left(files_[index(DataFile::log)]) && blocks <= disk_left;
 }
 
 std::uint64_t DiskSpace::send_room(std::uint64_t unwritten) {
@@ -135,7 +144,16 @@ std::uint64_t DiskSpace::send_room(std::uint64_t unwritten) {
 
 bool DiskSpace::is_short() {
   const std::lock_guard lock(mutex_);
-  return std::min(limit_left(files_[index(DataFile::log)]), disk_left()) < plenty;
+  return std::min({limit_left(files_[index(DataFile::log)]), file_limit_left(files_[index(DataFile::state)]),
+                   disk_left()}) < plenty;
+}
+
+bool DiskSpace::is_bound_by_file_limit() {
+  const std::lock_guard lock(mutex_);
+  const auto is_bound = [this](const File& file) {
+    return file_limit_left(file) < std::min(shared_limit_left(file), file.allocated_ahead() + disk_left());
+  };
+  return std::any_of(files_.begin(), files_.end(), is_bound);
 }
 
 std::uint64_t DiskSpace::room(DataFile which) {

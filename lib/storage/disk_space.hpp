@@ -22,6 +22,9 @@ class DiskSpace {
     std::uint64_t max_bytes = 0;
     std::uint64_t log_reserve = 0;
     std::uint64_t state_reserve = 0;
+    /// The largest size of each file by itself, as its memory map allows; 0 = no limit.
+    std::uint64_t log_max_bytes = 0;
+    std::uint64_t state_max_bytes = 0;
   };
 
   DiskSpace(Options options, port::FileSystem& file_system);
@@ -45,6 +48,9 @@ class DiskSpace {
   /// Bytes that can be written to the file before it is full, free pages inside it too.
   std::uint64_t room(DataFile file);
 
+  /// Whether the size limit of one file is nearer than `max_bytes` and the end of the disk.
+  bool is_bound_by_file_limit();
+
   std::uint64_t end_bytes(DataFile file) const;
   std::uint64_t live_bytes(DataFile file) const;
 
@@ -66,6 +72,10 @@ class DiskSpace {
   bool allocate(File& file, std::uint64_t size);
   /// What the limit still allows the file to grow; what is allocated ahead is not counted as grown. The state
   /// leaves the log what it cannot do without: a file never shrinks.
+  std::uint64_t shared_limit_left(const File& file) const noexcept;
+  /// How much the file may grow under its own size limit.
+  std::uint64_t file_limit_left(const File& file) const noexcept;
+  /// The smaller of the two.
   std::uint64_t limit_left(const File& file) const noexcept;
   std::uint64_t disk_left();
   /// Whether the reserve is left when the files have taken so much more.

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstring>
 #include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 
 namespace peerq::storage {
 
@@ -17,9 +17,14 @@ Descriptor::~Descriptor() {
 }
 
 Error file_error(int code, const std::string& path, std::string_view what) {
-  const bool full = code == ENOSPC || code == EDQUOT;
-  return {full ? errc::storage_full : errc::data_dir_unsupported,
-          fmt::format("{}: {}: {}", path, what, std::strerror(code))};
+  std::string detail = fmt::format("{}: {}: {}", path, what, os::error_text(code));
+  if (code == ENOSPC || code == EDQUOT) return {errc::storage_full, std::move(detail)};
+  return {os::is_resource_error(code) ? errc::limit_exceeded : errc::data_dir_unsupported, std::move(detail)};
+}
+
+Error read_error(int code, const std::string& path) {
+  return {os::is_resource_error(code) ? errc::limit_exceeded : errc::node_failed,
+          fmt::format("{}: {}", path, os::error_text(code))};
 }
 
 Result<void> sync_path(const std::string& path) {
@@ -62,11 +67,14 @@ Result<void> make_directory(const std::string& path) {
   return {};
 }
 
-std::string read_short_file(const std::string& path, std::size_t most) {
+Result<std::string> read_short_file(const std::string& path, std::size_t most) {
   const Descriptor file(os::open_file(path, O_RDONLY));
+  if (file.number() < 0 && (errno == ENOENT || errno == ENOTDIR)) return std::string();
+  if (file.number() < 0) return file_error(errno, path, "cannot be opened");
   std::string text(most, '\0');
-  const ssize_t size = file.number() < 0 ? 0 : read(file.number(), text.data(), text.size());
-  text.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
+  const ssize_t size = read(file.number(), text.data(), text.size());
+  if (size < 0) return file_error(errno, path, "cannot be read");
+  text.resize(static_cast<std::size_t>(size));
   return text;
 }
 

@@ -29,8 +29,11 @@ class Descriptor {
   int number_;
 };
 
-/// storage_full for a full disk, else data_dir_unsupported.
+/// storage_full for a full disk, limit_exceeded for a resource limit, else data_dir_unsupported.
 Error file_error(int code, const std::string& path, std::string_view what);
+
+/// For a data file that cannot be opened or mapped: limit_exceeded for a resource limit, else node_failed.
+Error read_error(int code, const std::string& path);
 
 /// A file's or a folder's contents are on the disk on return.
 Result<void> sync_path(const std::string& path);
@@ -46,8 +49,9 @@ std::uint64_t free_bytes_of(int descriptor);
 /// One that is there already is a success.
 Result<void> make_directory(const std::string& path);
 
-/// Up to `most` bytes of the file's beginning; empty when there is none.
-std::string read_short_file(const std::string& path, std::size_t most = 64);
+/// Up to `most` bytes of the file's beginning; empty if the file does not exist. **Errors** those of
+/// `file_error`.
+Result<std::string> read_short_file(const std::string& path, std::size_t most = 64);
 
 /// The number in a line that is `prefix` and digits; 0 when it is not, or was cut short.
 template <class Number>

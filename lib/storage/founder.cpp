@@ -18,12 +18,16 @@ std::string file_in(const std::string& directory) { return directory + "/FOUNDER
 
 }  // namespace
 
-bool is_data_directory(const std::string& path) { return DataDirectory(path).format() != 0; }
+bool is_data_directory(const std::string& path) {
+  return DataDirectory(path).format().value_or(directory_format) != 0;
+}
 
 Result<PeerId> founder_id(const std::string& directory, port::Entropy& entropy) {
   if (auto made = DataDirectory(directory).make(); !made) return std::move(made).error();
+  const auto text = read_short_file(file_in(directory));
+  if (!text) return text.error();
   // An id that was cut short counts for none: nobody had heard of it.
-  auto id = number_after<std::uint64_t>(read_short_file(file_in(directory)), founder_prefix);
+  auto id = number_after<std::uint64_t>(*text, founder_prefix);
   if (id != 0) return PeerId(id);
   // Short enough to be read out, and nobody draws it twice.
   id = (entropy.number() >> 16) + 1;

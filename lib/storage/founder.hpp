@@ -10,7 +10,7 @@
 
 namespace peerq::storage {
 
-/// Whether there is a data directory at the path.
+/// Whether there is a data directory at the path. An unreadable FORMAT counts as one: opening it reports why.
 bool is_data_directory(const std::string& path);
 
 /// A new one, or the one that was drawn before. Makes the directory. **Durable** on return.

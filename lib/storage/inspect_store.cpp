@@ -30,7 +30,9 @@ class Attempt {
   }
 
   Result<void> run() {
-    out_.format = DataDirectory(*directory_).format();
+    const auto format = DataDirectory(*directory_).format();
+    if (!format) return format.error();
+    out_.format = *format;
     const auto log = PageFile::open(*directory_ + "/" + log_file);
     const auto state = PageFile::open(*directory_ + "/" + state_file);
     if (log) out_.log_bytes = log->size();
@@ -111,6 +113,7 @@ class Attempt {
   }
 
   Result<void> add_error(const char* name, const Error& error) {
+    if (error == errc::limit_exceeded) return error;  // a fault of this process, not of the file
     out_.damages.add({name, 0, error.detail});
     return {};
   }

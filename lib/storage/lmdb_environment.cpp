@@ -9,8 +9,10 @@
 #include <cerrno>
 
 #include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/base/plant.hpp"
 #include "storage/commit_record.hpp"
+#include "storage/files.hpp"
 #include "storage/page_view.hpp"
 
 namespace peerq::storage {
@@ -19,7 +21,6 @@ namespace {
 
 /// LMDB writes a full disk's short write as EIO: with less than this left it is taken for a full disk.
 constexpr std::uint64_t full_below_bytes = 256 * 1024;
-constexpr std::uint64_t map_size_least = std::uint64_t{64} << 20;
 constexpr MDB_dbi free_table = 0;
 /// LMDB's own table, which names the others; the commit record is there too.
 constexpr MDB_dbi main_table = 1;
@@ -50,7 +51,11 @@ bool disk_is_full(int descriptor) noexcept {
 }  // namespace
 
 Error lmdb_error(int code, std::string_view what) {
-  return {code_of(code), fmt::format("{}: {}", what, mdb_strerror(code))};
+  if (code == MDB_MAP_FULL || code == MDB_MAP_RESIZED) {
+    return {code_of(code), fmt::format("{}: the data file has outgrown its memory map{}", what,
+                                       os::limits_note({RLIMIT_AS, RLIMIT_FSIZE}))};
+  }
+  return {code_of(code), fmt::format("{}: {}", what, code > 0 ? os::error_text(code) : mdb_strerror(code))};
 }
 
 LmdbEnvironment::LmdbEnvironment(MDB_env* environment, const Options& options)
@@ -67,7 +72,7 @@ LmdbEnvironment::~LmdbEnvironment() {
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& options) {
   const std::string file = options.folder + "/data.mdb";
-  auto guard = PageGuard::open(file);
+  auto guard = PageGuard::open(file, options.guard_map_size);
   if (!guard) return std::move(guard).error();
   if (*guard != nullptr && !PEERQ_PLANTED(checksum_skipped)) {
     if (auto good = (*guard)->check_start(options.check_all); !good) return std::move(good).error();
@@ -75,7 +80,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& op
   auto opened = open_with(options, 0);
   if (!opened) return opened;
   (*opened)->check_readers();
-  if (*guard == nullptr) guard = PageGuard::open(file);
+  if (*guard == nullptr) guard = PageGuard::open(file, options.guard_map_size);
   if (!guard) return std::move(guard).error();
   (*opened)->guard_ = std::move(*guard);
   return opened;
@@ -86,31 +91,25 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& op
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Options& options, unsigned flags) {
-  for (std::uint64_t map_size = options.map_size;; map_size /= 2) {
-    MDB_env* environment = nullptr;
-    int code = mdb_env_create(&environment);
-    if (code != 0) return lmdb_error(code, options.folder);
-    mdb_env_set_maxdbs(environment, options.tables_max);
-    mdb_env_set_maxreaders(environment, lmdb_readers_max);
-    mdb_env_set_mapsize(environment, map_size);
-    os::reserve_standard_descriptors();
-    code = mdb_env_open(environment, options.folder.c_str(), MDB_NOTLS | flags, 0600);
-    if (code == ENOMEM && map_size / 2 >= map_size_least) {  // a limit on address space
-      mdb_env_close(environment);
-      continue;
-    }
-    if (code != 0) {
-      mdb_env_close(environment);
-      return lmdb_error(code, options.folder);
-    }
-    std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(environment, options));
-    mdb_env_get_fd(environment, &opened->descriptor_);
-    fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
-    MDB_stat facts{};
-    mdb_env_stat(environment, &facts);
-    opened->page_size_ = facts.ms_psize;
-    return opened;
+  MDB_env* environment = nullptr;
+  int code = mdb_env_create(&environment);
+  if (code != 0) return lmdb_error(code, options.folder);
+  mdb_env_set_maxdbs(environment, options.tables_max);
+  mdb_env_set_maxreaders(environment, lmdb_readers_max);
+  mdb_env_set_mapsize(environment, options.map_size);
+  os::reserve_standard_descriptors();
+  code = mdb_env_open(environment, options.folder.c_str(), MDB_NOTLS | flags, 0600);
+  if (code != 0) {
+    mdb_env_close(environment);
+    return os::is_resource_error(code) ? read_error(code, options.folder) : lmdb_error(code, options.folder);
   }
+  std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(environment, options));
+  mdb_env_get_fd(environment, &opened->descriptor_);
+  fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
+  MDB_stat facts{};
+  mdb_env_stat(environment, &facts);
+  opened->page_size_ = facts.ms_psize;
+  return opened;
 }
 
 Result<void> LmdbEnvironment::made_by_this_process() const {

@@ -112,9 +112,11 @@ class LmdbEnvironment {
     bool check_all = false;
     /// Held until the environment is closed: the directory's lock.
     std::shared_ptr<void> keep_alive = {};
+    /// Address space for `guard` to reserve at open, in case there is none left when the file grows.
+    std::uint64_t guard_map_size = 0;
   };
 
-  /// **Errors** corrupt, version_mismatch, storage_full, node_failed.
+  /// **Errors** corrupt, version_mismatch, storage_full, limit_exceeded, node_failed.
   static Result<std::shared_ptr<LmdbEnvironment>> open(const Options& options);
 
   /// Joins the process that has the environment open, for reading only: no table is opened, nothing is

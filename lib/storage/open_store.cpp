@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <mutex>
 
 #include "storage/backup_directory.hpp"
 #include "storage/data_directory.hpp"
@@ -13,22 +14,13 @@
 #include "storage/files.hpp"
 #include "storage/lmdb_log.hpp"
 #include "storage/lmdb_state.hpp"
+#include "storage/map_plan.hpp"
 #include "storage/store_machines.hpp"
 
 namespace peerq::storage {
 
 namespace {
 
-#if defined(__SANITIZE_THREAD__)
-constexpr std::uint64_t state_map_size = std::uint64_t{64} << 30;
-constexpr std::uint64_t log_map_size = std::uint64_t{16} << 30;
-#else
-constexpr std::uint64_t state_map_size = std::uint64_t{1} << 40;
-constexpr std::uint64_t log_map_size = std::uint64_t{256} << 30;
-#endif
-/// What a limited map is larger than the limit: the limit is kept by DiskSpace, before LMDB meets the map's
-/// end.
-constexpr std::uint64_t map_slack = std::uint64_t{64} << 20;
 constexpr std::uint64_t log_reserve_max = std::uint64_t{4} << 20;
 constexpr std::uint64_t log_reserve_min = std::uint64_t{256} << 10;
 /// Whoever finds so many should look at the disk first.
@@ -38,14 +30,17 @@ constexpr int damaged_copies_max = 3;
 class DirectoryStore final : public port::Store {
  public:
   DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system,
-                 const DirectoryFacts& facts)
+                 const DirectoryFacts& facts, MapPlan maps)
       : directory_(options.directory),
-        capacity_(capacity_of(options, directory_, facts)),
+        maps_(std::move(maps)),
+        capacity_(capacity_of(options, facts)),
         limits_(DeltaLimits::of(options.memory_budget, capacity_)),
         space_(std::make_shared<DiskSpace>(
             DiskSpace::Options{.max_bytes = options.max_disk_bytes,
                                .log_reserve = std::clamp(capacity_ / 8, log_reserve_min, log_reserve_max),
-                               .state_reserve = limits_.freeze_bytes},
+                               .state_reserve = limits_.freeze_bytes,
+                               .log_max_bytes = maps_.log.max_bytes,
+                               .state_max_bytes = maps_.state.max_bytes},
             file_system)),
         budget_(limits_, [this] { return space_->room(DataFile::state); }) {}
 
@@ -59,6 +54,7 @@ class DirectoryStore final : public port::Store {
     const std::uint64_t room = space_->send_room(budget_.total());
     return {space_->end_bytes(DataFile::log), space_->end_bytes(DataFile::state), room > 0, room};
   }
+  std::string capacity_limit() override;
   std::shared_ptr<port::StoreCopier> copier() override {
     return make_directory_copier(log_->environment(), state_->environment(), space_);
   }
@@ -74,19 +70,21 @@ class DirectoryStore final : public port::Store {
   Result<std::string> set_aside(port::Look look) override;
 
  private:
-  static std::uint64_t capacity_of(const port::StoreOptions& options, const DataDirectory& directory,
-                                   const DirectoryFacts& facts) {
-    const std::uint64_t disk = facts.free_bytes + directory.data_bytes();
-    return options.max_disk_bytes == 0 ? disk : std::min(disk, options.max_disk_bytes);
+  std::uint64_t capacity_of(const port::StoreOptions& options, const DirectoryFacts& facts) const {
+    std::uint64_t capacity = facts.free_bytes + directory_.data_bytes();
+    for (const std::uint64_t limit : {options.max_disk_bytes, maps_.state.max_bytes}) {
+      if (limit != 0) capacity = std::min(capacity, limit);
+    }
+    return capacity;
   }
 
-  Result<void> open_environments(const port::StoreOptions& options, std::uint32_t format,
-                                 std::shared_ptr<void> lock);
+  Result<void> open_environments(std::uint32_t format, std::shared_ptr<void> lock);
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
   Result<SetsInUse> sets_in_use();
 
   DataDirectory directory_;
+  MapPlan maps_;
   std::uint64_t capacity_;
   DeltaLimits limits_;
   /// Shared with copiers, which may outlive this.
@@ -98,16 +96,16 @@ class DirectoryStore final : public port::Store {
   std::unique_ptr<StoreMachines> machines_;
 };
 
-std::uint64_t map_size(std::uint64_t largest, const port::StoreOptions& options,
-                       const DataDirectory& directory) {
-  if (options.max_disk_bytes == 0) return largest;
-  return std::min(largest, std::max(options.max_disk_bytes, directory.data_bytes()) + map_slack);
+std::string DirectoryStore::capacity_limit() {
+  if (!maps_.is_limited() || !space_->is_bound_by_file_limit()) return {};
+  return fmt::format("{}; the state can grow to {} MiB and the log to {} MiB", maps_.limit,
+                     (maps_.state.max_bytes != 0 ? maps_.state.max_bytes : maps_.state.map_size) >> 20,
+                     (maps_.log.max_bytes != 0 ? maps_.log.max_bytes : maps_.log.map_size) >> 20);
 }
 
-Result<void> DirectoryStore::open_environments(const port::StoreOptions& options, std::uint32_t format,
-                                               std::shared_ptr<void> lock) {
+Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared_ptr<void> lock) {
   auto log = LmdbLog::open({.folder = directory_.log_folder(),
-                            .map_size = map_size(log_map_size, options, directory_),
+                            .map_size = maps_.log.map_size,
                             .tables_max = 16,
                             .check_all = true,
                             .keep_alive = lock},
@@ -117,9 +115,10 @@ Result<void> DirectoryStore::open_environments(const port::StoreOptions& options
   auto sets = sets_in_use();
   if (!sets) return std::move(sets).error();
   auto state = LmdbState::open({.folder = directory_.state_folder(),
-                                .map_size = map_size(state_map_size, options, directory_),
+                                .map_size = maps_.state.map_size,
                                 .tables_max = StateTables::tables_max,
-                                .keep_alive = std::move(lock)},
+                                .keep_alive = std::move(lock),
+                                .guard_map_size = maps_.is_limited() ? maps_.state.map_size : 0},
                                format, *space_, {.in_use = *sets, .announce_second = [this] {
                                                    return directory_.mark(directory_format_newest);
                                                  }});
@@ -147,13 +146,13 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
     if (auto made = directory_.make_folders(); !made) return made;
   }
   if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
-  auto opened = open_environments(options, facts.format, *lock);
+  auto opened = open_environments(facts.format, *lock);
   const bool unfinished = !facts.complete() && !directory_.holds_data();
-  if (!opened && unfinished) {
+  if (!opened && unfinished && opened.error().code != errc::limit_exceeded) {
     log_.reset();
     if (auto removed = directory_.remove_leftovers(); !removed) return removed;
     if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
-    opened = open_environments(options, facts.format, *lock);
+    opened = open_environments(facts.format, *lock);
   }
   if (!opened) return opened;
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
@@ -232,11 +231,26 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
   if (!facts) return std::move(facts).error();
+  const DataFileSizes sizes{file_size(directory.log_folder() + "/data.mdb"),
+                            file_size(directory.state_folder() + "/data.mdb")};
+  auto maps = plan_maps(sizes, options.max_disk_bytes);
+  // Where address space is short, stores open one at a time, so that each sees what the others have taken.
+  static std::mutex limited_open;
+  std::unique_lock turn(limited_open, std::defer_lock);
+  if (maps && maps->is_limited()) {
+    turn.lock();
+    maps = plan_maps(sizes, options.max_disk_bytes);
+  }
+  if (!maps) return std::move(maps).error();
   if (!facts->complete()) {
     if (auto made = directory.make(); !made) return std::move(made).error();
   }
-  auto store = std::make_unique<DirectoryStore>(options, file_system, *facts);
+  auto store = std::make_unique<DirectoryStore>(options, file_system, *facts, std::move(*maps));
   if (auto opened = store->open(options, *facts, entropy); !opened) return std::move(opened).error();
+  if (turn) turn.unlock();
+  if (const std::string limit = store->capacity_limit(); !limit.empty()) {
+    observer.log(LogLevel::warning, fmt::format("{}: {}", options.directory, limit));
+  }
   observer.log(LogLevel::info,
                fmt::format("{}: {}", options.directory, facts->complete() ? "opened" : "created"));
   return std::unique_ptr<port::Store>(std::move(store));

@@ -5,10 +5,12 @@
 #include <chrono>
 #include <thread>
 
+#include <algorithm>
 #include "os/descriptors.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/directory_copier.hpp"
 #include "storage/files.hpp"
+#include "storage/map_plan.hpp"
 #include "storage/state_tables.hpp"
 
 namespace peerq::storage {
@@ -58,7 +60,9 @@ Result<void> check_closed(const DataDirectory& directory) {
 
 Result<std::shared_ptr<port::StoreCopier>> make_outside_copier(const std::string& path) {
   const DataDirectory directory(path);
-  const std::uint32_t format = directory.format();
+  const auto found = directory.format();
+  if (!found) return found.error();
+  const std::uint32_t format = *found;
   if (format < directory_format || format > directory_format_newest) {
     return Error(errc::data_dir_unsupported, format == 0
                                                  ? path + ": is no data directory"
@@ -78,9 +82,11 @@ Result<std::shared_ptr<port::StoreCopier>> make_outside_copier(const std::string
     return std::move(good).error();
   }
   std::shared_ptr<void> keep_alive = lock ? *lock : nullptr;
+  // The maps leave room for the files to grow while a node runs on them.
+  const std::uint64_t map_size = address_share(2 * joined_map_size).bytes / 2;
   const auto join = [&](const std::string& folder) {
     return LmdbEnvironment::join({.folder = folder,
-                                  .map_size = joined_map_size,
+                                  .map_size = std::max<std::uint64_t>(map_size, 1),
                                   .tables_max = StateTables::tables_max,
                                   .keep_alive = keep_alive});
   };

@@ -15,9 +15,8 @@ namespace peerq::storage {
 Result<PageFile> PageFile::open(const std::string& path) {
   Descriptor file(os::open_file(path, O_RDONLY));
   if (file.number() >= 0) return PageFile(path, std::move(file));
-  const bool missing = errno == ENOENT || errno == ENOTDIR;
-  return Error(missing ? errc::corrupt : errc::node_failed,
-               fmt::format("{}: {}", path, missing ? "is missing" : std::strerror(errno)));
+  if (errno == ENOENT || errno == ENOTDIR) return Error(errc::corrupt, path + ": is missing");
+  return read_error(errno, path);
 }
 
 std::uint64_t PageFile::size() const { return file_size(file_.number()); }

@@ -11,13 +11,14 @@
 #include <cstring>
 
 #include "os/descriptors.hpp"
+#include "storage/files.hpp"
 #include "storage/page_view.hpp"
 
 namespace peerq::storage {
 
 namespace {
 
-constexpr std::size_t map_step = std::size_t{64} << 20;
+constexpr std::size_t map_step = std::size_t{1} << 20;
 
 /// The child of a branch on the way to `key`, or to what is before it.
 std::size_t child_for(const PageView& page, Bytes key, bool before) noexcept {
@@ -50,11 +51,12 @@ Error PageGuard::damaged(std::uint64_t number, const char* what) const {
   return damaged_page(path_, number, what);
 }
 
-Result<std::unique_ptr<PageGuard>> PageGuard::open(const std::string& path) {
+Result<std::unique_ptr<PageGuard>> PageGuard::open(const std::string& path, std::size_t map_size) {
   const int descriptor = os::open_file(path, O_RDONLY);
   if (descriptor < 0 && errno == ENOENT) return std::unique_ptr<PageGuard>();
-  if (descriptor < 0) return Error(errc::node_failed, fmt::format("{}: {}", path, std::strerror(errno)));
+  if (descriptor < 0) return read_error(errno, path);
   std::unique_ptr<PageGuard> guard(new PageGuard(path, descriptor));
+  guard->planned_map_ = map_size;
   if (auto mapped = guard->map_file(); !mapped) return std::move(mapped).error();
   if (guard->file_size_ == 0) return std::unique_ptr<PageGuard>();
   return guard;
@@ -71,12 +73,14 @@ Result<void> PageGuard::map_file() {
   if (fstat(descriptor_, &facts) != 0) return Error(errc::node_failed, path_);
   file_size_ = static_cast<std::uint64_t>(facts.st_size);
   if (file_size_ <= mapped_) return {};
-  const std::size_t size = (file_size_ + file_size_ / 2 + map_step) / map_step * map_step;
+  const std::size_t size = file_size_ <= planned_map_
+                               ? planned_map_
+                               : (file_size_ + file_size_ / 2 + map_step) / map_step * map_step;
   if (base_ != nullptr) munmap(const_cast<std::byte*>(base_), mapped_);
   void* base = mmap(nullptr, size, PROT_READ, MAP_SHARED | MAP_NORESERVE, descriptor_, 0);
   base_ = base == MAP_FAILED ? nullptr : static_cast<const std::byte*>(base);
   mapped_ = base_ == nullptr ? 0 : size;
-  if (base_ == nullptr) return Error(errc::node_failed, fmt::format("{}: cannot be mapped", path_));
+  if (base_ == nullptr) return read_error(errno, path_);
   return {};
 }
 

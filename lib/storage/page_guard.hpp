@@ -46,8 +46,9 @@ class PageRange {
 /// node_failed.
 class PageGuard {
  public:
-  /// Opens the file; null when there is none, or an empty one.
-  static Result<std::unique_ptr<PageGuard>> open(const std::string& path);
+  /// Opens the file; null when there is none, or an empty one. `map_size` reserves address space for the file
+  /// to grow into; without it the map grows with the file.
+  static Result<std::unique_ptr<PageGuard>> open(const std::string& path, std::size_t map_size = 0);
 
   PageGuard(const PageGuard&) = delete;
   PageGuard& operator=(const PageGuard&) = delete;
@@ -91,6 +92,7 @@ class PageGuard {
   std::mutex mutex_;
   const std::byte* base_ = nullptr;
   std::size_t mapped_ = 0;
+  std::size_t planned_map_ = 0;
   std::uint64_t file_size_ = 0;
   std::uint64_t page_size_ = 4096;
   std::uint64_t last_page_ = 0;

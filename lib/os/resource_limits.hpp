@@ -1,0 +1,71 @@
+#pragma once
+// The resource limits of the process, and error texts that name them.
+
+#include <sys/resource.h>
+
+#include <cerrno>
+#include <cstdint>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <system_error>
+
+namespace peerq::os {
+
+/// The soft limit, or nothing if the resource is unlimited.
+inline std::optional<std::uint64_t> resource_limit(decltype(RLIMIT_AS) resource) noexcept {
+  rlimit limit{};
+  if (::getrlimit(resource, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return std::nullopt;
+  return limit.rlim_cur;
+}
+
+/// Whether an `errno` value means that the process or the system has run out of something other than disk.
+inline bool is_resource_error(int code) noexcept {
+  return code == EMFILE || code == ENFILE || code == ENOMEM || code == EFBIG || code == ENOLCK;
+}
+
+/// The limit with its value as `ulimit` shows it, such as "ulimit -n is 1024". Empty if there is none.
+inline std::string limit_text(decltype(RLIMIT_AS) resource) {
+  const auto limit = resource_limit(resource);
+  if (!limit) return {};
+  switch (resource) {
+    case RLIMIT_NOFILE: return "ulimit -n is " + std::to_string(*limit);
+    case RLIMIT_NPROC: return "ulimit -u is " + std::to_string(*limit);
+    case RLIMIT_AS: return "ulimit -v is " + std::to_string(*limit / 1024) + " KiB";
+    case RLIMIT_DATA: return "ulimit -d is " + std::to_string(*limit / 1024) + " KiB";
+    case RLIMIT_FSIZE: return "ulimit -f is " + std::to_string(*limit / 1024) + " KiB";
+    default: return {};
+  }
+}
+
+/// Formats those of the limits that are set as " (ulimit -u is 64, ulimit -v is 1024 KiB)".
+inline std::string limits_note(std::initializer_list<decltype(RLIMIT_AS)> resources) {
+  std::string note;
+  for (const auto resource : resources) {
+    const std::string text = limit_text(resource);
+    if (!text.empty()) note.append(note.empty() ? " (" : ", ").append(text);
+  }
+  return note.empty() ? note : note + ")";
+}
+
+/// The system's text for an `errno` value, followed by the limits that can cause it.
+inline std::string error_text(int code) {
+  std::string text = std::generic_category().message(code);
+  switch (code) {
+    case EMFILE: return text + limits_note({RLIMIT_NOFILE});
+    case ENFILE: return text + " (sysctl fs.file-max)";
+    case ENOMEM: return text + limits_note({RLIMIT_AS, RLIMIT_DATA});
+    case EFBIG: return text + limits_note({RLIMIT_FSIZE});
+    default: return text;
+  }
+}
+
+/// The text for a thread or a descriptor that could not be created. `pthread_create` reports every shortage
+/// as EAGAIN, including that of memory for the stack.
+inline std::string startup_error_text(int code) {
+  if (code != EAGAIN) return error_text(code);
+  return "cannot create more threads: a limit on processes, the cgroup's pids.max or memory is exhausted" +
+         limits_note({RLIMIT_NPROC, RLIMIT_AS, RLIMIT_DATA});
+}
+
+}  // namespace peerq::os
