@@ -11,6 +11,7 @@
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
 #include "remote/client.hpp"
+#include "remote/transport_for.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
@@ -24,7 +25,12 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
   auto identification = detail::make_identification(options.credentials);
   if (!identification) return std::move(identification).error();
-  auto executor = detail::make_executor(options.executor);
+  for (const std::string& address : addresses) {
+    const auto transport = remote::transport_for(options.transports, address);
+    if (transport == nullptr) continue;  // reported by `connect`
+    if (auto ready = transport->prepare_to_dial(); !ready) return std::move(ready).error();
+  }
+  auto executor = detail::make_executor(options.executor, options.observer);
   if (!executor) return std::move(executor).error();
   node::Surroundings surroundings{
       .clock = runtime::make_system_clock(),

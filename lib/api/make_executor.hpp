@@ -12,9 +12,10 @@
 namespace peerq::detail {
 
 /// The host's, or some of their own when `host` is null. **Errors** limit_exceeded.
-inline Result<std::shared_ptr<port::Executor>> make_executor(const std::shared_ptr<HostExecutor>& host) {
+inline Result<std::shared_ptr<port::Executor>> make_executor(const std::shared_ptr<HostExecutor>& host,
+                                                             const std::shared_ptr<Observer>& observer) {
   if (host != nullptr) return std::shared_ptr<port::Executor>(runtime::make_hosted_executor(*host));
-  auto threads = runtime::make_thread_executor();
+  auto threads = runtime::make_thread_executor(observer);
   if (!threads) return std::move(threads).error();
   return std::shared_ptr<port::Executor>(std::move(*threads));
 }

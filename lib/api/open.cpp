@@ -11,6 +11,7 @@
 #include "api/peer.hpp"
 #include "calendar/system_calendar.hpp"
 #include "node/core.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/node.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_replicator.hpp"
@@ -83,12 +84,12 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
   if (auto joined = peer->join(parts); !joined) return joined.error();
   auto node = detail::assemble(std::move(parts));
   if (!node) return node;
-  if (auto serving = peer->serve(); !serving) return serving.error();
+  if (auto serving = os::catch_shortage([&] { return peer->serve(); }); !serving) return serving.error();
   return node;
 }
 
 Result<void> start_threads(detail::OpenParts& parts, const Surroundings& surroundings) {
-  auto executor = detail::make_executor(surroundings.host);
+  auto executor = detail::make_executor(surroundings.host, parts.observer);
   if (!executor) return std::move(executor).error();
   parts.executor = std::move(*executor);
   return {};

@@ -6,6 +6,7 @@
 
 #include "api/doorkeeper.hpp"
 #include "api/node_state.hpp"
+#include "os/resource_limits.hpp"
 #include "remote/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"
@@ -50,12 +51,16 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
   const auto& state = detail::Access::state(node);
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);
+  auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::Doorkeeper>> {
+    return detail::make_doorkeeper(state->service(), options.insecure);
+  });
+  if (!doorkeeper) return std::move(doorkeeper).error();
   auto server = std::make_shared<remote::Server>(
       remote::ServerParts{.service = state->service(),
                           .protocol = wire::make_protocol_codec(),
                           .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
                           .entropy = security::make_system_entropy(),
-                          .doorkeeper = detail::make_doorkeeper(state->service(), options.insecure),
+                          .doorkeeper = std::move(*doorkeeper),
                           .cluster = identity->cluster,
                           .peer = identity->peer});
   auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);

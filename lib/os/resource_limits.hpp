@@ -10,6 +10,8 @@
 #include <string>
 #include <system_error>
 
+#include "peerq/base/errc.hpp"
+
 namespace peerq::os {
 
 /// The soft limit, or nothing if the resource is unlimited.
@@ -60,12 +62,23 @@ inline std::string error_text(int code) {
   }
 }
 
-/// The text for a thread or a descriptor that could not be created. `pthread_create` reports every shortage
+/// The error for a thread or a descriptor that could not be created. `pthread_create` reports every shortage
 /// as EAGAIN, including that of memory for the stack.
-inline std::string startup_error_text(int code) {
-  if (code != EAGAIN) return error_text(code);
-  return "cannot create more threads: a limit on processes, the cgroup's pids.max or memory is exhausted" +
-         limits_note({RLIMIT_NPROC, RLIMIT_AS, RLIMIT_DATA});
+inline Error shortage(int code) {
+  if (code != EAGAIN) return {errc::limit_exceeded, error_text(code)};
+  return {errc::limit_exceeded,
+          "cannot create more threads: a limit on processes, the cgroup's pids.max or memory is exhausted" +
+              limits_note({RLIMIT_NPROC, RLIMIT_AS, RLIMIT_DATA})};
+}
+
+/// Returns the `Result` of `start`, or limit_exceeded if it throws for lack of threads or descriptors.
+template <class Start>
+auto catch_shortage(Start start) -> decltype(start()) {
+  try {
+    return start();
+  } catch (const std::system_error& error) {
+    return shortage(error.code().value());
+  }
 }
 
 }  // namespace peerq::os

@@ -11,6 +11,7 @@
 #include <thread>
 #include <utility>
 
+#include "os/resource_limits.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/system_clock.hpp"
 #include "runtime/task_queue.hpp"
@@ -159,6 +160,7 @@ class LaneThread {
 
 class ThreadExecutor final : public port::Executor {
  public:
+  explicit ThreadExecutor(std::shared_ptr<Observer> observer) : observer_(std::move(observer)) {}
   ~ThreadExecutor() override { stop(); }
 
   /// **Errors** as std::thread.
@@ -203,11 +205,14 @@ class ThreadExecutor final : public port::Executor {
  private:
   LaneThread& at(port::Lane lane) noexcept { return lanes_[static_cast<std::size_t>(lane)]; }
 
-  /// When the system gives no thread, the task waits for the next one that comes.
-  static void start_late(LaneThread& thread) noexcept {
+  /// If the thread cannot be created, the task stays queued and the next one tries again.
+  void start_late(LaneThread& thread) noexcept {
     try {
       thread.start();
-    } catch (const std::system_error&) {
+    } catch (const std::system_error& error) {
+      if (observer_ == nullptr || has_warned_.exchange(true)) return;
+      observer_->log(LogLevel::warning,
+                     "callbacks or reads are delayed: " + os::shortage(error.code().value()).detail);
     }
   }
 
@@ -217,16 +222,18 @@ class ThreadExecutor final : public port::Executor {
   WaitPoint wait_point_ = WaitPoint::for_this_machine();
   std::atomic<bool> stopping_{false};
   std::atomic<bool> stopped_{false};
+  const std::shared_ptr<Observer> observer_;
+  std::atomic<bool> has_warned_{false};
 };
 
 }  // namespace
 
-Result<std::unique_ptr<port::Executor>> make_thread_executor() {
-  auto executor = std::make_unique<ThreadExecutor>();
+Result<std::unique_ptr<port::Executor>> make_thread_executor(std::shared_ptr<Observer> observer) {
+  auto executor = std::make_unique<ThreadExecutor>(std::move(observer));
   try {
     executor->start();
   } catch (const std::system_error& error) {
-    return Error(errc::limit_exceeded, std::string("threads: ").append(error.what()));
+    return os::shortage(error.code().value());
   }
   return std::unique_ptr<port::Executor>(std::move(executor));
 }

@@ -6,11 +6,13 @@
 
 #include "peerq/base/result.hpp"
 #include "peerq/port/executor.hpp"
+#include "peerq/port/observer.hpp"
 
 namespace peerq::runtime {
 
 /// Starts the threads. They are named `peerq-...` and leave the process's signals to the host's threads.
 /// **Errors** limit_exceeded: the system gives no more threads.
-Result<std::unique_ptr<port::Executor>> make_thread_executor();
+/// `observer`, if any, is warned when a thread that starts on first use cannot be created.
+Result<std::unique_ptr<port::Executor>> make_thread_executor(std::shared_ptr<Observer> observer = nullptr);
 
 }  // namespace peerq::runtime

@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::security {
@@ -76,7 +77,9 @@ struct KeyFile {
 };
 
 Error system_error(const std::string& path, std::string_view what) {
-  return {errc::invalid_argument, fmt::format("{}: {}: {}", path, what, std::strerror(errno))};
+  const int code = errno;
+  return {os::is_resource_error(code) ? errc::limit_exceeded : errc::invalid_argument,
+          fmt::format("{}: {}: {}", path, what, os::error_text(code))};
 }
 
 /// Nobody else may read it, or put another key there.

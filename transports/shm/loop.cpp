@@ -38,17 +38,28 @@ Descriptor checked(int descriptor) {
 }  // namespace
 
 Loop::Loop() : patience_(std::thread::hardware_concurrency() > 1) {
+  try {
+    open_descriptors();
+  } catch (const std::system_error&) {
+    // `start` tries again, and its caller can report the failure.
+  }
+}
+
+void Loop::open_descriptors() {
   os::reserve_standard_descriptors();
-  poll_ = checked(::epoll_create1(EPOLL_CLOEXEC));
-  event_ = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+  Descriptor poll = checked(::epoll_create1(EPOLL_CLOEXEC));
+  Descriptor wake = checked(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   // Edge-triggered: each write is an event, and nobody has to read.
-  epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(event_.get())}};
-  if (::epoll_ctl(poll_.get(), EPOLL_CTL_ADD, event_.get(), &event) != 0) checked(-1);
+  epoll_event event{EPOLLIN | EPOLLET, {.u64 = static_cast<std::uint32_t>(wake.get())}};
+  if (::epoll_ctl(poll.get(), EPOLL_CTL_ADD, wake.get(), &event) != 0) checked(-1);
+  poll_ = std::move(poll);
+  event_ = std::move(wake);
 }
 
 void Loop::start() {
   const std::lock_guard lock(mutex_);
   if (thread_.joinable()) return;
+  if (!poll_) open_descriptors();
   const sigset_t blocked = signals_of_others();
   sigset_t before;
   pthread_sigmask(SIG_SETMASK, &blocked, &before);

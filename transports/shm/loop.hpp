@@ -49,14 +49,13 @@ class Source {
 
 class Loop {
  public:
-  /// Throws std::system_error when the system has no descriptors.
   Loop();
   Loop(const Loop&) = delete;
   Loop& operator=(const Loop&) = delete;
   /// `stop` was called.
   ~Loop() = default;
 
-  /// Starts the thread if need be. Throws std::system_error when there can be no thread.
+  /// Starts the thread if need be. Throws std::system_error for lack of threads or descriptors.
   void start();
   /// Ends every source, then the thread. **Thread** not the loop's.
   void stop();
@@ -79,6 +78,7 @@ class Loop {
   void keep_busy(std::shared_ptr<Source> source);
 
  private:
+  void open_descriptors();
   void run();
   bool run_tasks();
   bool give_turns();

@@ -43,12 +43,13 @@ Descriptor lock_folder(const std::string& path) {
   return lock;
 }
 
-/// Removes a socket on which nobody listens. **Returns** whether the path is free.
-bool make_free(const std::string& path) {
+/// Removes a socket on which nobody listens; `probe` is used to find that out. **Returns** whether the path
+/// is free.
+bool make_free(const std::string& path, const Descriptor& probe) {
   struct stat status {};
   if (::lstat(path.c_str(), &status) != 0) return errno == ENOENT;
   if (!S_ISSOCK(status.st_mode)) return false;
-  if (connect_to(make_socket(), path) != Connected::no_one) return false;
+  if (connect_to(probe, path) != Connected::no_one) return false;
   return ::unlink(path.c_str()) == 0;
 }
 
@@ -90,7 +91,10 @@ Connected connect_to(const Descriptor& socket, const std::string& path) noexcept
 Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
   const Descriptor lock = lock_folder(path);
   if (!lock) return system_error(errc::invalid_argument, "cannot use the folder of " + path);
-  if (!make_free(path)) return Error(errc::in_use, "somebody listens at " + path + ", or it is no socket");
+  const Descriptor probe = make_socket();
+  if (!probe) return system_error(errc::limit_exceeded, "cannot make a socket");
+  if (!make_free(path, probe))
+    return Error(errc::in_use, "somebody listens at " + path + ", or it is no socket");
   SocketFile file;
   file.socket_ = make_socket();
   if (!file.socket_) return system_error(errc::limit_exceeded, "cannot make a socket");

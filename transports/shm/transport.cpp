@@ -9,6 +9,7 @@
 #include "connection.hpp"
 #include "dial.hpp"
 #include "listening.hpp"
+#include "os/resource_limits.hpp"
 
 namespace peerq::shm {
 
@@ -46,9 +47,9 @@ class ShmTransport final : public port::Transport {
     }
     const auto path = path_of(address);
     if (!path) return path.error();
+    if (auto ready = prepare_to_dial(); !ready) return std::move(ready).error();
     auto file = SocketFile::make(*path, !users_.others.empty());
     if (!file) return file.error();
-    loop_->start();
     auto listening = std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_},
                                                  std::move(*file), std::move(acceptor));
     loop_->post([listening] { listening->accept_more(); });
@@ -71,6 +72,13 @@ class ShmTransport final : public port::Transport {
     link->set_maker(dial);
     loop_->post([dial] { dial->begin(); });
     return connection;
+  }
+
+  Result<void> prepare_to_dial() override {
+    return os::catch_shortage([this]() -> Result<void> {
+      loop_->start();
+      return {};
+    });
   }
 
  private:

@@ -136,7 +136,7 @@ Result<Wire> receive_welcome(Descriptor socket, bool with_events) {
   if (welcome.answer == Answer::refused) return errc::peer_rejected;
   if (welcome.version != version) return Error(errc::shm_corrupt, "the other side wants an unknown version");
   const bool is_cut = (letter.head.msg_flags & MSG_CTRUNC) != 0;
-  if (is_cut && !files.back()) return Error(errc::limit_exceeded, "no descriptors are left");
+  if (is_cut && !files.back()) return os::shortage(EMFILE);
   const bool has_events = welcome.answer == Answer::welcome;
   if (is_cut || !files[0] || has_events != static_cast<bool>(files[2]) || (has_events && !with_events)) {
     return Error(errc::shm_corrupt, "the other side sent the wrong descriptors");

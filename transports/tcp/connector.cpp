@@ -6,6 +6,7 @@
 #include <boost/asio/post.hpp>
 #include <iterator>
 #include <utility>
+#include "os/resource_limits.hpp"
 #include "socket.hpp"
 
 namespace peerq::tcp {
@@ -63,7 +64,7 @@ void Connector::try_next() {
 void Connector::connected(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
                           const boost::system::error_code& error) {
   if (!done_) return;
-  if (error) return failed(endpoint, error.message());
+  if (error) return failed(endpoint, os::error_text(error.value()));
   if (is_own_echo(socket)) return failed(endpoint, "nobody listens there");
   finish(std::move(socket));
 }

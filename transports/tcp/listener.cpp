@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "address.hpp"
+#include "os/resource_limits.hpp"
 #include "socket.hpp"
 
 namespace peerq::tcp {
@@ -33,6 +34,7 @@ Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   if (!error) socket_.bind(endpoint, error);
   if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
   if (!error) return socket_.local_endpoint();
+  if (os::is_resource_error(error.value())) return os::shortage(error.value());
   return Error(error.value() == EADDRINUSE ? errc::in_use : errc::invalid_argument, error.message());
 }
 

@@ -3,8 +3,12 @@
 #include <pthread.h>
 
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <csignal>
 #include <utility>
+
+#include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 
 namespace peerq::tcp {
 
@@ -28,13 +32,32 @@ std::thread start_thread(const char* name, Task run) {
   }
 }
 
+Result<void> Loop::start() {
+  os::reserve_standard_descriptors();
+  try {
+    const boost::asio::steady_timer timer(
+        context_);  // the first I/O object makes Asio create its descriptors
+  } catch (const boost::system::system_error& error) {
+    return os::shortage(error.code().value());
+  }
+  return os::catch_shortage([this]() -> Result<void> {
+    const std::lock_guard lock(mutex_);
+    if (!is_stopping_) start_thread_once();
+    return {};
+  });
+}
+
+void Loop::start_thread_once() {
+  if (!thread_.joinable()) thread_ = start_thread("peerq-tcp", [self = shared_from_this()] { self->run(); });
+}
+
 void Loop::add(std::shared_ptr<Member> member) {
   const std::lock_guard lock(mutex_);
   if (is_stopping_) {
     // Accepted on the loop's thread while it stops.
     boost::asio::post(context_, [member] { member->end_with_loop(); });
-  } else if (!thread_.joinable()) {
-    thread_ = start_thread("peerq-tcp", [self = shared_from_this()] { self->run(); });
+  } else {
+    start_thread_once();
   }
   const Member* const key = member.get();
   members_.emplace(key, std::move(member));

@@ -9,6 +9,7 @@
 #include <thread>
 #include <unordered_map>
 
+#include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::tcp {
@@ -32,6 +33,9 @@ class Loop : public std::enable_shared_from_this<Loop> {
   /// Whether the caller is the loop's thread.
   bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
 
+  /// Creates Asio's descriptors and the thread now, instead of on first use. **Errors** limit_exceeded.
+  Result<void> start();
+
   /// Keeps the member until `remove`. The first one starts the thread.
   void add(std::shared_ptr<Member> member);
   void remove(const Member* member);
@@ -40,6 +44,8 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void stop();
 
  private:
+  /// Under the lock.
+  void start_thread_once();
   void run();
   void end_members();
 

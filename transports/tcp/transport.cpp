@@ -97,6 +97,8 @@ class TcpTransport final : public port::Transport {
     return {};
   }
 
+  Result<void> prepare_to_dial() override { return loop_->start(); }
+
  private:
   Result<void> check_listening(const Address& address, const boost::asio::ip::address& host) const {
     if (address.is_tls) return tls_->check_for_listening();
@@ -118,7 +120,7 @@ class TcpTransport final : public port::Transport {
 Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& address,
                                                              const port::ListenOptions& options,
                                                              port::Acceptor acceptor) {
-  os::reserve_standard_descriptors();
+  if (auto started = loop_->start(); !started) return std::move(started).error();
   const auto parsed = parse_address(address);
   if (!parsed) return parsed.error();
   const auto host = address_to_listen_on(parsed->host);

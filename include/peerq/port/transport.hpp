@@ -180,6 +180,10 @@ class Transport {
   /// Why no peer of a cluster could ever be reached at this address, as far as its text and the options tell.
   /// Does not block. **Errors** invalid_argument.
   virtual Result<void> check_peer_address(const std::string& /*address*/) const { return {}; }
+
+  /// Acquires the thread and descriptors that `dial` would otherwise acquire on first use, when it cannot
+  /// report a failure. Optional, and may be repeated. **Errors** limit_exceeded.
+  virtual Result<void> prepare_to_dial() { return {}; }
 };
 
 }  // namespace peerq::port
