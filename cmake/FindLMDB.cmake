@@ -1,4 +1,4 @@
-# Finds LMDB; gives LMDB::LMDB. Installed with peerq, whose static library needs it.
+# Finds a supported LMDB; gives LMDB::LMDB. Installed with peerq, whose static library needs it.
 find_path(LMDB_INCLUDE_DIR lmdb.h)
 find_library(LMDB_LIBRARY lmdb)
 if(LMDB_INCLUDE_DIR)
@@ -10,8 +10,18 @@ if(LMDB_INCLUDE_DIR)
   endforeach()
   list(JOIN LMDB_VERSION "." LMDB_VERSION)
 endif()
+# peerq reads LMDB's pages itself. Version 1.0 has another page format, and so has its development branch,
+# which calls itself 0.9.90. The same check at run time: lib/storage/lmdb_version.cpp.
+set(LMDB_SUPPORTED TRUE)
+set(_lmdb_reason "peerq needs LMDB 0.9.24 or a later 0.9 release.")
+if(LMDB_INCLUDE_DIR AND (LMDB_VERSION VERSION_LESS 0.9.24 OR LMDB_VERSION VERSION_GREATER_EQUAL 0.9.90))
+  set(LMDB_SUPPORTED FALSE)
+  string(PREPEND _lmdb_reason "LMDB ${LMDB_VERSION} in ${LMDB_INCLUDE_DIR} is not supported: ")
+endif()
 include(FindPackageHandleStandardArgs)
-find_package_handle_standard_args(LMDB REQUIRED_VARS LMDB_LIBRARY LMDB_INCLUDE_DIR VERSION_VAR LMDB_VERSION)
+find_package_handle_standard_args(LMDB REQUIRED_VARS LMDB_LIBRARY LMDB_INCLUDE_DIR LMDB_SUPPORTED
+  VERSION_VAR LMDB_VERSION REASON_FAILURE_MESSAGE "${_lmdb_reason}")
+unset(_lmdb_reason)
 if(LMDB_FOUND AND NOT TARGET LMDB::LMDB)
   add_library(LMDB::LMDB UNKNOWN IMPORTED)
   set_target_properties(LMDB::LMDB PROPERTIES

@@ -15,12 +15,14 @@
 #include "peerq/node.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_replicator.hpp"
+#include "replication/raft_version.hpp"
 #include "replication/single_replicator.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/founder.hpp"
+#include "storage/lmdb_version.hpp"
 #include "storage/open_store.hpp"
 #include "storage/system_file_system.hpp"
 #include "wire/codec.hpp"
@@ -74,6 +76,8 @@ Result<void> open_directory(const port::StoreOptions& options, detail::OpenParts
 
 Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
                        detail::OpenParts parts, const std::shared_ptr<Surroundings>& surroundings) {
+  if (auto supported = replication::check_raft_version(); !supported) return supported.error();
+  if (auto supported = storage::check_lmdb_version(); !supported) return supported.error();
   store_options.opens_damaged = true;
   auto peer = detail::PeerOpening::begin(options);
   if (!peer) return std::move(peer).error();

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "raft_probe.h"
+
 _Static_assert(RAFT_VERSION_NUMBER == 2201,
                "who frees what was read in libraft 0.22.1 and changes without a new soname");
 
@@ -150,6 +152,8 @@ static struct raft_event event_of(enum raft_event_type type) {
   event.type = type;
   return event;
 }
+
+bool raft_engine_is_supported(void) { return raft_probe_ownership(); }
 
 RaftEngine* raft_engine_open(const RaftEngineOptions* options) {
   RaftEngine* engine = calloc(1, sizeof(*engine));

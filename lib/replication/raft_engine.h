@@ -101,6 +101,9 @@ enum RaftEngineState {
   raft_state_leader = 3,
 };
 
+/* Whether the loaded libraft behaves like release 0.22.1. If not, no engine may be opened. */
+bool raft_engine_is_supported(void);
+
 /* Null without memory. */
 RaftEngine* raft_engine_open(const RaftEngineOptions* options);
 void raft_engine_close(RaftEngine* engine);

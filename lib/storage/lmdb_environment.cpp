@@ -13,6 +13,7 @@
 #include "peerq/base/plant.hpp"
 #include "storage/commit_record.hpp"
 #include "storage/files.hpp"
+#include "storage/lmdb_version.hpp"
 #include "storage/page_view.hpp"
 
 namespace peerq::storage {
@@ -91,6 +92,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& op
 }
 
 Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Options& options, unsigned flags) {
+  if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   MDB_env* environment = nullptr;
   int code = mdb_env_create(&environment);
   if (code != 0) return lmdb_error(code, options.folder);

@@ -14,6 +14,7 @@
 #include "storage/files.hpp"
 #include "storage/lmdb_log.hpp"
 #include "storage/lmdb_state.hpp"
+#include "storage/lmdb_version.hpp"
 #include "storage/map_plan.hpp"
 #include "storage/store_machines.hpp"
 
@@ -228,6 +229,7 @@ Result<std::string> DirectoryStore::set_aside(port::Look look) {
 Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer) {
+  if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
   if (!facts) return std::move(facts).error();
