@@ -83,7 +83,7 @@ Result<CopyTarget> CopyTarget::make(const std::string& path) {
   CopyTarget target(path, !there);
   if (auto made = directory.make_folders(); !made) return std::move(made).error();
   if (auto synced = sync_path(path); !synced) return std::move(synced).error();
-  if (auto synced = sync_path(parent_of(path)); !synced) return std::move(synced).error();
+  if (auto synced = sync_name(path); !synced) return std::move(synced).error();
   return target;
 }
 

@@ -21,6 +21,8 @@ namespace {
 
 constexpr std::uint64_t new_directory_bytes_min = 512 * 1024;
 constexpr std::uint64_t leftover_bytes_max = 1024 * 1024;
+/// The `statfs` type of every FUSE file system, and of virtiofs.
+constexpr std::uint64_t fuse_type = 0x65735546;
 constexpr std::string_view format_prefix = "peerq ";
 
 Error unsupported(const std::string& path, std::string_view what) {
@@ -33,7 +35,7 @@ Result<void> make_ancestors(const std::string& path) {
   if (path_exists(parent)) return {};
   if (auto made = make_ancestors(parent); !made) return made;
   if (auto made = make_directory(parent); !made) return made;
-  return sync_path(parent_of(parent));
+  return sync_name(parent);
 }
 
 }  // namespace
@@ -60,7 +62,7 @@ Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) con
                                    name != nullptr ? name : "unknown"));
   }
   if (facts->read_only) return unsupported(path_, "is on a read-only file system; mount it writable");
-  if (access(nearest.c_str(), R_OK | W_OK | X_OK) != 0) {
+  if (access(nearest.c_str(), (nearest == path_ ? R_OK : 0) | W_OK | X_OK) != 0) {
     return unsupported(nearest, "may not be written by this user; change its owner or mode");
   }
   if (path_exists(path_ + "/" + copying_file)) {
@@ -73,6 +75,7 @@ Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) con
   if (!found_format) return found_format.error();
   DirectoryFacts out;
   out.free_bytes = facts->free_bytes;
+  out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
   if (out.format > directory_format_newest) {
     return unsupported(path_, fmt::format("has format {}, this version knows {}; upgrade the library",
@@ -121,7 +124,7 @@ Result<void> DataDirectory::complete(std::uint32_t format) const {
     if (auto synced = sync_path(folder); !synced) return synced;
   }
   if (auto synced = sync_path(path_); !synced) return synced;
-  if (auto synced = sync_path(parent_of(path_)); !synced) return synced;
+  if (auto synced = sync_name(path_); !synced) return synced;
   return mark(format);
 }
 

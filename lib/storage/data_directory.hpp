@@ -29,6 +29,7 @@ struct DirectoryFacts {
   bool complete() const noexcept { return format != 0; }
   /// Bytes that the file system still has.
   std::uint64_t free_bytes = 0;
+  bool is_on_fuse = false;
 };
 
 /// A data directory's paths and files. **Thread** one at a time.

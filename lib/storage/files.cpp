@@ -33,6 +33,15 @@ Result<void> sync_path(const std::string& path) {
   return {};
 }
 
+Result<void> sync_name(const std::string& path) {
+  const std::string parent = parent_of(path);
+  if (faccessat(AT_FDCWD, parent.c_str(), R_OK, AT_EACCESS) == 0) return sync_path(parent);
+  // A folder can only be synced through a readable descriptor. Syncing the whole file system includes it.
+  const Descriptor file(os::open_file(path, O_RDONLY));
+  if (file.number() < 0 || syncfs(file.number()) != 0) return file_error(errno, path, "cannot be synced");
+  return {};
+}
+
 std::string parent_of(const std::string& path) {
   std::string out = path;
   while (out.size() > 1 && out.back() == '/') out.pop_back();
@@ -54,6 +63,13 @@ std::uint64_t file_size(int descriptor) {
 std::uint64_t file_size(const std::string& path) {
   struct stat facts {};
   return stat(path.c_str(), &facts) == 0 ? static_cast<std::uint64_t>(facts.st_size) : 0;
+}
+
+bool is_unlinked(int descriptor) noexcept {
+  // Not fstat: asking for timestamps makes recent kernels update the inode at the next write.
+  struct statx facts {};
+  if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &facts) != 0) return false;
+  return (facts.stx_mask & STATX_NLINK) != 0 && facts.stx_nlink == 0;
 }
 
 std::uint64_t free_bytes_of(int descriptor) {

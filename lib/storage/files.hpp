@@ -38,10 +38,16 @@ Error read_error(int code, const std::string& path);
 /// A file's or a folder's contents are on the disk on return.
 Result<void> sync_path(const std::string& path);
 
+/// The entry for `path` in its parent folder is on the disk on return, even if the parent cannot be read.
+Result<void> sync_name(const std::string& path);
+
 std::string parent_of(const std::string& path);
 bool path_exists(const std::string& path);
 std::uint64_t file_size(int descriptor);
 std::uint64_t file_size(const std::string& path);
+
+/// Whether an open file has no name left, so that its contents vanish when it is closed.
+bool is_unlinked(int descriptor) noexcept;
 
 /// Bytes that may still be written to the file system of an open file; 0 when it does not say.
 std::uint64_t free_bytes_of(int descriptor);

@@ -34,9 +34,8 @@ Result<PeerId> founder_id(const std::string& directory, port::Entropy& entropy) 
   if (auto written = write_short_file(file_in(directory), fmt::format("{}{}\n", founder_prefix, id));
       !written)
     return std::move(written).error();
-  for (const std::string& folder : {directory, parent_of(directory)}) {
-    if (auto synced = sync_path(folder); !synced) return std::move(synced).error();
-  }
+  if (auto synced = sync_path(directory); !synced) return std::move(synced).error();
+  if (auto synced = sync_name(directory); !synced) return std::move(synced).error();
   return PeerId(id);
 }
 

@@ -108,6 +108,7 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
   std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(environment, options));
   mdb_env_get_fd(environment, &opened->descriptor_);
   fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
+  opened->counts_links_ = !is_unlinked(opened->descriptor_);
   MDB_stat facts{};
   mdb_env_stat(environment, &facts);
   opened->page_size_ = facts.ms_psize;
@@ -117,6 +118,14 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
 Result<void> LmdbEnvironment::made_by_this_process() const {
   if (process_ == getpid()) return {};
   return Error(errc::forked);
+}
+
+/// Writes to a removed file succeed, but nothing of them survives a restart.
+Result<void> LmdbEnvironment::check_not_removed() const {
+  if (counts_links_ && is_unlinked(descriptor_)) {
+    return Error(errc::node_failed, folder_ + "/data.mdb was removed or replaced while it was open");
+  }
+  return dependency_ != nullptr ? dependency_->check_not_removed() : Result<void>();
 }
 
 Result<LmdbTransaction> LmdbEnvironment::begin_write() {
@@ -203,7 +212,10 @@ CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t con
   }
   if (code == 0) {
     names_end_.store(names_made_, std::memory_order_release);
-    return CommitEnd::durable;
+    auto present = check_not_removed();
+    if (present) return CommitEnd::durable;
+    error = std::move(present).error();
+    return CommitEnd::failed;
   }
   names_made_ = names_end_.load(std::memory_order_relaxed);  // LMDB took back the handles of new tables
   error = lmdb_error(code, folder_);

@@ -158,6 +158,10 @@ class LmdbEnvironment {
   /// Bytes of the pages that were freed from this commit on: what a reader of it keeps from being used again.
   Result<std::uint64_t> freed_since(std::uint64_t commit) const;
 
+  /// From now on, commits also fail if the data file of `other` was removed. Call before other threads
+  /// commit.
+  void depend_on(std::shared_ptr<const LmdbEnvironment> other) noexcept { dependency_ = std::move(other); }
+
   /// Forgets readers of processes that died.
   void check_readers() noexcept;
 
@@ -170,15 +174,19 @@ class LmdbEnvironment {
   static Result<std::shared_ptr<LmdbEnvironment>> open_with(const Options& options, unsigned flags);
   LmdbEnvironment(MDB_env* environment, const Options& options);
   Result<void> made_by_this_process() const;
+  Result<void> check_not_removed() const;
   std::string commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const;
 
   std::shared_ptr<void> keep_alive_;
   MDB_env* environment_;
   std::string folder_;
   int descriptor_ = -1;
+  /// False on a file system that reports 0 links for every file, as a FUSE driver may.
+  bool counts_links_ = false;
   int process_ = 0;
   std::uint64_t page_size_ = 4096;
   std::unique_ptr<PageGuard> guard_;
+  std::shared_ptr<const LmdbEnvironment> dependency_;
   /// By handle. The vector never grows, so that others can read it while tables are added: they know of those
   /// below `names_end_`, whoever writes of those below `names_made_`.
   std::vector<std::string> names_;

@@ -125,6 +125,7 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
                                                  }});
   if (!state) return std::move(state).error();
   state_ = std::move(*state);
+  log_->environment()->depend_on(state_->environment());
   return {};
 }
 
@@ -250,6 +251,12 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   auto store = std::make_unique<DirectoryStore>(options, file_system, *facts, std::move(*maps));
   if (auto opened = store->open(options, *facts, entropy); !opened) return std::move(opened).error();
   if (turn) turn.unlock();
+  if (facts->is_on_fuse) {
+    // Not refused: some FUSE file systems are local and safe, and the type does not tell which.
+    observer.log(LogLevel::warning, options.directory +
+                                        ": is on a FUSE file system; messages can be lost unless it honours "
+                                        "fsync and file locks and keeps memory maps coherent");
+  }
   if (const std::string limit = store->capacity_limit(); !limit.empty()) {
     observer.log(LogLevel::warning, fmt::format("{}: {}", options.directory, limit));
   }
