@@ -14,8 +14,7 @@
 #include "os/resource_limits.hpp"
 #include "peerq/node.hpp"
 #include "replication/configuration.hpp"
-#include "replication/raft_replicator.hpp"
-#include "replication/raft_version.hpp"
+#include "replication/raft_factory.hpp"
 #include "replication/single_replicator.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/body_digest.hpp"
@@ -76,7 +75,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::OpenParts
 
 Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
                        detail::OpenParts parts, const std::shared_ptr<Surroundings>& surroundings) {
-  if (auto supported = replication::check_raft_version(); !supported) return supported.error();
+  if (auto supported = replication::check_raft(); !supported) return supported.error();
   if (auto supported = storage::check_lmdb_version(); !supported) return supported.error();
   store_options.opens_damaged = true;
   auto peer = detail::PeerOpening::begin(options);
@@ -136,16 +135,11 @@ Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entrop
                                          // Each peer goes by its own copy for logins and rights.
                                          .announces_commits = id == catalog_shard};
   node::GroupPart& group = core.groups[id.value] = {};
-  port::Log& log = core.store->log();
-  const SteadyTime now = core.clock->steady();
-  auto opened = replication::RaftReplicator::open(log, options, now, group.begun);
-  if (!opened) {
-    group = {.damage = std::move(opened).error()};
-    opened = replication::RaftReplicator::open_damaged(log, options, now);
-    if (*opened == nullptr) return group.damage;
-  }
-  group.consensus = opened->get();
-  core.replicators[id.value] = std::move(*opened);
+  auto opened = replication::open_raft(core.store->log(), options, core.clock->steady(), group.begun);
+  group.damage = std::move(opened.error);
+  if (opened.replica == nullptr) return group.damage;
+  group.consensus = opened.replica.get();
+  core.replicators[id.value] = std::move(opened.replica);
   return {};
 }
 

@@ -26,23 +26,9 @@
 #include "replication/log_sizes.hpp"
 #include "replication/log_terms.hpp"
 #include "replication/raft_engine.h"
+#include "replication/raft_factory.hpp"
 
 namespace peerq::replication {
-
-struct RaftOptions {
-  ShardId shard;
-  PeerId self;
-  /// Different on each peer: who stands for election when.
-  std::uint32_t seed = 1;
-  /// At least five times as long as two beats are apart.
-  Milliseconds election_timeout{300};
-  /// How many bytes of records a message carries; one record always fits.
-  std::size_t message_bytes_max = std::size_t{1024} * 1024;
-  /// Records kept for peers that are a little behind; those that are not durable yet come on top.
-  std::size_t cache_bytes_max = std::size_t{16} * 1024 * 1024;
-  /// Followers hear at once what is committed, for one more message each; else with the next entry or beat.
-  bool announces_commits = false;
-};
 
 using port::MemberStep;
 using port::RecordsWanted;
