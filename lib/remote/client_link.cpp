@@ -165,7 +165,7 @@ void Client::dial() {
 /// Under the lock.
 std::shared_ptr<port::Connection> Client::dial(const std::string& address, std::uint64_t link) {
   return transport_for(parts_.transports, address)
-      ->dial(address, {.timeout = dial_timeout * patience()},
+      ->dial(address, {.timeout = dial_timeout * patience(), .observer = surroundings().observer},
              std::make_shared<Link>(weak_from_this(), link, parts_, surroundings().clock));
 }
 

@@ -28,7 +28,8 @@ Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& trans
     const auto self = weak.lock();
     return self == nullptr ? nullptr : self->receive(std::move(connection));
   };
-  auto listener = transport->listen(address, {}, std::move(accept));
+  auto listener =
+      transport->listen(address, {.observer = parts_.service->surroundings().observer}, std::move(accept));
   if (!listener) return std::move(listener).error();
   std::string at = (*listener)->address();
   {

@@ -21,6 +21,7 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
+#include "peerq/port/observer.hpp"
 
 namespace peerq::port {
 
@@ -142,12 +143,17 @@ struct ListenOptions {
   ConnectionLimits limits{};
   /// More than these at once wait in the system's queue, or are refused.
   std::size_t connections_max = 16'384;
+  /// Receives log lines about problems that no connection reports, such as a shortage of file descriptors or
+  /// a certificate that cannot be reloaded. May be null.
+  std::shared_ptr<Observer> observer = {};
 };
 
 struct DialOptions {
   ConnectionLimits limits{};
   /// For everything until `on_open`: names, every address, handshakes.
   std::chrono::milliseconds timeout = std::chrono::seconds(5);
+  /// As in `ListenOptions`.
+  std::shared_ptr<Observer> observer = {};
 };
 
 /// A module that makes connections. **Thread** every member from any thread.
