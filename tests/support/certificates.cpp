@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <openssl/ec.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 #include <unistd.h>
 
@@ -25,6 +26,12 @@ void add_extension(X509* certificate, X509* issuer, int kind, const std::string&
   X509_EXTENSION* const extension = X509V3_EXT_conf_nid(nullptr, &context, kind, value.c_str());
   need(extension != nullptr && X509_add_ext(certificate, extension, -1) == 1, value.c_str());
   X509_EXTENSION_free(extension);
+}
+
+EVP_PKEY* make_key(const std::string& type) {
+  if (type == "RSA") return EVP_RSA_gen(2048);
+  if (type == "ED25519") return EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519");
+  return EVP_EC_gen(type.c_str());
 }
 
 /// Without an issuer it signs itself.
@@ -76,7 +83,7 @@ Authority::Authority(const std::string& directory, const std::string& name)
 }
 
 CertificateFiles Authority::issue(const std::string& stem, const CertificateWishes& wishes) const {
-  const Owned<EVP_PKEY> key(EVP_EC_gen("P-256"), EVP_PKEY_free);
+  const Owned<EVP_PKEY> key(make_key(wishes.key_type), EVP_PKEY_free);
   const Owned<X509> certificate(make_certificate(key.get(), certificate_.get(), key_.get(), wishes, false),
                                 X509_free);
   return write_both(directory_ + "/" + stem, certificate.get(), key.get());

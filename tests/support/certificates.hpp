@@ -16,6 +16,8 @@ struct CertificateWishes {
   /// As OpenSSL writes alternative names; empty = none.
   std::string other_names = "DNS:localhost,IP:127.0.0.1,IP:::1";
   bool is_expired = false;
+  /// "RSA", "ED25519", or the name of an elliptic curve.
+  std::string key_type = "P-256";
 };
 
 /// Of a peer of a cluster.

@@ -22,6 +22,23 @@ Error unusable(const char* option, const std::string& file, const std::string& w
   return {errc::invalid_argument, fmt::format("{} {}: {}", option, file, why)};
 }
 
+/// A shortage of descriptors is temporary, and no fault of the configuration.
+bool is_descriptor_shortage(int error_number) { return error_number == EMFILE || error_number == ENFILE; }
+
+Error cannot_open(const char* option, const std::string& file, int error_number) {
+  Error error = unusable(option, file, std::generic_category().message(error_number));
+  if (is_descriptor_shortage(error_number)) error.code = errc::limit_exceeded;
+  return error;
+}
+
+/// Why OpenSSL could not load a file. Its last error would only say "system lib" for one that did not open.
+Error cannot_load(const char* option, const std::string& file) {
+  const unsigned long first = ERR_peek_error();
+  const std::string text = last_tls_text();
+  if (ERR_GET_LIB(first) == ERR_LIB_SYS) return cannot_open(option, file, ERR_GET_REASON(first));
+  return unusable(option, file, text);
+}
+
 /// What is allowed here is TLS 1.3 without resumption: no tickets, no early data.
 void restrict_protocol(SSL_CTX* context) {
   SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
@@ -35,9 +52,11 @@ void restrict_protocol(SSL_CTX* context) {
   SSL_CTX_set_default_read_buffer_len(context, std::size_t{64} * 1024);
 }
 
-Result<void> use_key(SSL_CTX* context, const std::string& file) {
+Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
+  const std::string& file = options.key_file;
+  if (file.empty()) return Error(errc::invalid_argument, "certificate_file is set, but key_file is not");
   const int opened = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
-  if (opened < 0) return unusable("key_file", file, std::generic_category().message(errno));
+  if (opened < 0) return cannot_open("key_file", file, errno);
   // Unbuffered, so that no copy of the key stays behind.
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
   struct stat status {};
@@ -49,8 +68,55 @@ Result<void> use_key(SSL_CTX* context, const std::string& file) {
   const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(
       PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr), EVP_PKEY_free);
   if (!key) return unusable("key_file", file, "no private key without a password: " + last_tls_text());
+  // SSL_CTX_use_PrivateKey compares the key only with a certificate of the same algorithm.
+  if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1) {
+    return unusable(
+        "key_file", file,
+        fmt::format("does not match certificate_file {} ({})", options.certificate_file, last_tls_text()));
+  }
   if (SSL_CTX_use_PrivateKey(context, key.get()) != 1) return unusable("key_file", file, last_tls_text());
   return {};
+}
+
+/// Answers a ClientHello in memory. OpenSSL loads keys that TLS 1.3 cannot sign with (DSA, some curves), and
+/// would fail every handshake later.
+bool can_sign_handshake(SSL_CTX* context) {
+  const SslPointer client(SSL_new(context));
+  const SslPointer server(SSL_new(context));
+  BIO* client_end = nullptr;
+  BIO* server_end = nullptr;
+  if (!client || !server || BIO_new_bio_pair(&client_end, 0, &server_end, 0) != 1) return false;
+  SSL_set_bio(client.get(), client_end, client_end);
+  SSL_set_bio(server.get(), server_end, server_end);
+  const auto waits = [](SSL* ssl, int result) {
+    const int state = SSL_get_error(ssl, result);
+    return state == SSL_ERROR_WANT_READ || state == SSL_ERROR_WANT_WRITE;
+  };
+  return waits(client.get(), SSL_connect(client.get())) && waits(server.get(), SSL_accept(server.get()));
+}
+
+Result<void> use_certificate(SSL_CTX* context, const TlsOptions& options) {
+  const std::string& file = options.certificate_file;
+  if (SSL_CTX_use_certificate_chain_file(context, file.c_str()) != 1)
+    return cannot_load("certificate_file", file);
+  if (auto used = use_key(context, options); !used) return used;
+  if (!can_sign_handshake(context))
+    return unusable("certificate_file", file, "cannot be used with TLS 1.3: " + last_tls_text());
+  return {};
+}
+
+Result<void> use_authority(SSL_CTX* context, const std::string& file) {
+  if (!file.empty()) {
+    if (SSL_CTX_load_verify_file(context, file.c_str()) != 1) return cannot_load("authority_file", file);
+    return {};
+  }
+  // OpenSSL ignores a bundle that it cannot open, and the context would trust nobody for as long as it lives.
+  errno = 0;
+  SSL_CTX_set_default_verify_paths(context);
+  const int error_number = errno;
+  if (!is_descriptor_shortage(error_number)) return {};
+  return Error(errc::limit_exceeded, "cannot load the system's certificate authorities: " +
+                                         std::generic_category().message(error_number));
 }
 
 /// The names in the certificate that the other side must show, and the one it is asked for.
@@ -71,6 +137,12 @@ Tls::Stamp Tls::Stamp::of(const std::string& file) noexcept {
 bool Tls::Stamp::operator==(const Stamp& other) const noexcept {
   return device == other.device && number == other.number && size == other.size &&
          changed.tv_sec == other.changed.tv_sec && changed.tv_nsec == other.changed.tv_nsec;
+}
+
+void Tls::log_to(const std::shared_ptr<Observer>& observer) {
+  if (!observer) return;
+  const std::lock_guard lock(mutex_);
+  observer_ = observer;
 }
 
 Result<void> Tls::check_for_listening() {
@@ -118,18 +190,36 @@ Result<std::shared_ptr<ssl_ctx_st>> Tls::context() {
   const std::lock_guard lock(mutex_);
   const Stamps stamps{Stamp::of(options_.certificate_file), Stamp::of(options_.key_file),
                       Stamp::of(options_.authority_file)};
-  const auto now = std::chrono::steady_clock::now();
-  if (context_ && (stamps == stamps_ || now < next_try_)) return context_;
+  if (!context_) {
+    auto first = read_files();
+    if (!first) return first;
+    context_ = std::move(*first);
+    stamps_ = stamps;
+  } else if (stamps == stamps_) {
+    reload_error_.clear();
+  } else if (std::chrono::steady_clock::now() >= next_try_) {
+    reload(stamps);
+  }
+  return context_;
+}
+
+void Tls::reload(const Stamps& stamps) {
   auto context = read_files();
   if (context) {
-    context_ = *context;
+    context_ = std::move(*context);
     stamps_ = stamps;
-    return context;
+    reload_error_.clear();
+    return log(LogLevel::info, "reloaded the TLS files; new connections use them");
   }
-  if (!context_) return context;
-  // Somebody may be in the middle of replacing them.
-  next_try_ = now + std::chrono::seconds(1);
-  return context_;
+  // The files may be in the middle of being replaced.
+  next_try_ = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+  if (reload_error_ == context.error().detail) return;
+  reload_error_ = context.error().detail;
+  log(LogLevel::warning, "cannot reload the TLS files, the previous ones stay in use: " + reload_error_);
+}
+
+void Tls::log(LogLevel level, const std::string& line) const {
+  if (const auto observer = observer_.lock()) observer->log(level, line);
 }
 
 Result<std::shared_ptr<ssl_ctx_st>> Tls::read_files() const {
@@ -137,19 +227,11 @@ Result<std::shared_ptr<ssl_ctx_st>> Tls::read_files() const {
   std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   if (!context) return Error(errc::limit_exceeded, last_tls_text());
   restrict_protocol(context.get());
-  const std::string& certificate = options_.certificate_file;
-  if (!certificate.empty()) {
-    if (SSL_CTX_use_certificate_chain_file(context.get(), certificate.c_str()) != 1)
-      return unusable("certificate_file", certificate, last_tls_text());
-    // Refuses a key of another certificate.
-    if (auto used = use_key(context.get(), options_.key_file); !used) return std::move(used).error();
+  if (!options_.certificate_file.empty()) {
+    if (auto used = use_certificate(context.get(), options_); !used) return std::move(used).error();
   }
-  const std::string& authority = options_.authority_file;
-  if (authority.empty()) {
-    SSL_CTX_set_default_verify_paths(context.get());
-  } else if (SSL_CTX_load_verify_file(context.get(), authority.c_str()) != 1) {
-    return unusable("authority_file", authority, last_tls_text());
-  }
+  if (auto used = use_authority(context.get(), options_.authority_file); !used)
+    return std::move(used).error();
   return context;
 }
 

@@ -24,6 +24,9 @@ class Tls {
  public:
   explicit Tls(TlsOptions options) : options_(std::move(options)) {}
 
+  /// Sets where reloads of the files are logged; null changes nothing. The observer is not kept alive.
+  void log_to(const std::shared_ptr<Observer>& observer);
+
   /// Whether a listener could begin. **Errors** invalid_argument: a file cannot be used; config_insecure.
   Result<void> check_for_listening();
 
@@ -47,8 +50,11 @@ class Tls {
   };
   using Stamps = std::array<Stamp, 3>;
 
-  /// Made of the files as they are now; of what they were before while they cannot be used.
+  /// Reloads the files if they have changed. If that fails, the previous context stays in use.
   Result<std::shared_ptr<ssl_ctx_st>> context();
+  /// Both are called with `mutex_` held.
+  void reload(const Stamps& stamps);
+  void log(LogLevel level, const std::string& line) const;
   Result<std::shared_ptr<ssl_ctx_st>> read_files() const;
 
   const TlsOptions options_;
@@ -56,6 +62,9 @@ class Tls {
   std::shared_ptr<ssl_ctx_st> context_;
   Stamps stamps_;
   std::chrono::steady_clock::time_point next_try_{};
+  std::weak_ptr<Observer> observer_;
+  /// Why the last reload failed, so that a cause is logged once; empty while the files are in use.
+  std::string reload_error_;
 };
 
 }  // namespace peerq::tcp
