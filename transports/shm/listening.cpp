@@ -1,8 +1,12 @@
 #include "listening.hpp"
 
+#include <fmt/format.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <system_error>
+#include <utility>
 
 #include "connection.hpp"
 
@@ -11,12 +15,20 @@ namespace peerq::shm {
 namespace {
 
 constexpr auto greeting_time = std::chrono::seconds(2);
-/// How long nobody is accepted after the system had no descriptors or memory.
-constexpr auto shortage_time = std::chrono::milliseconds(100);
+constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
+/// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
+constexpr auto pause_warning_interval = std::chrono::seconds(10);
 /// How many are accepted before others have their turn.
 constexpr int accepts_max = 64;
 /// More connections than these do without eventfds: with thousands, descriptors are dearer than microseconds.
 constexpr std::size_t events_max = 1'000;
+
+std::string cause_of(int error_number) {
+  std::string text = std::generic_category().message(error_number);
+  rlimit limit{};
+  if (error_number != EMFILE || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return text;
+  return fmt::format("{} (ulimit -n is {})", text, limit.rlim_cur);
+}
 
 /// A socket that was accepted and has not said anything.
 class Greeting final : public Source, public std::enable_shared_from_this<Greeting> {
@@ -77,32 +89,51 @@ void Listening::on_stop() {
 
 void Listening::watch() {
   if (!is_watched_) is_watched_ = loop_->watch(shared_from_this(), file_.socket().get(), EPOLLIN);
+  if (!is_watched_) back_off("cannot watch the socket: " + cause_of(errno));
 }
 
 void Listening::pause() {
   if (std::exchange(is_watched_, false)) loop_->forget(file_.socket().get());
 }
 
-void Listening::rest() {
-  is_resting_ = true;
+void Listening::back_off(const std::string& cause) {
+  log_pause(cause);
+  is_backing_off_ = true;
   pause();
-  loop_->set_timer(shared_from_this(), Clock::now() + shortage_time);
+  loop_->set_timer(shared_from_this(), Clock::now() + accept_retry_interval);
+}
+
+void Listening::log_pause(const std::string& cause) {
+  const auto& observer = options_.listen.observer;
+  const auto now = Clock::now();
+  if (!observer || now < next_warning_) return;
+  next_warning_ = now + pause_warning_interval;
+  is_pause_logged_ = true;
+  observer->log(LogLevel::warning, fmt::format("{}: not accepting connections: {}", options_.address, cause));
+}
+
+void Listening::log_resumption() {
+  if (std::exchange(is_pause_logged_, false))
+    options_.listen.observer->log(LogLevel::info, options_.address + ": accepting connections again");
 }
 
 void Listening::on_time() {
-  is_resting_ = false;
+  is_backing_off_ = false;
   accept_more();
 }
 
 void Listening::accept_more() {
-  if (is_ended_ || is_resting_) return;
+  if (is_ended_ || is_backing_off_) return;
   for (int i = 0; i < accepts_max; ++i) {
-    if (connections_count_ >= options_.listen.connections_max) return pause();
+    if (connections_count_ >= options_.listen.connections_max) {
+      log_pause(fmt::format("the limit of {} connections is reached", options_.listen.connections_max));
+      return pause();
+    }
     Descriptor socket(::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
     if (!socket) {
       if (errno == EAGAIN) return watch();
       if (errno == EINTR || errno == ECONNABORTED) continue;
-      return rest();
+      return back_off(cause_of(errno));
     }
     const auto peer = peer_of(socket);
     if (!peer || !options_.users.allow(*peer)) {
@@ -119,9 +150,10 @@ void Listening::admit(Descriptor socket, const Peer& peer) {
   const bool with_events = options_.users.trust(peer) && connections_count_ <= events_max;
   auto offer = make_offer(std::move(socket), options_.ring_bytes, with_events);
   if (!offer) {
-    rest();
+    back_off(offer.error().detail);
     return leave();
   }
+  log_resumption();
   const auto link = std::make_shared<Link>(loop_, options_.listen.limits);
   auto handler = ask_acceptor(link, offer->wire.socket);
   if (handler == nullptr) {

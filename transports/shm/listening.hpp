@@ -4,6 +4,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 
 #include "link.hpp"
 #include "socket_file.hpp"
@@ -11,13 +12,16 @@
 
 namespace peerq::shm {
 
-/// Accepts sockets and makes links of those that greet.
+/// Accepts sockets and makes links of those that greet. It pauses, and logs why, at the connection limit and
+/// when the system runs out of file descriptors or memory.
 class Listening final : public Source, public std::enable_shared_from_this<Listening> {
  public:
   struct Options {
     port::ListenOptions listen;
     std::size_t ring_bytes;
     Users users;
+    /// For log lines.
+    std::string address;
   };
 
   Listening(std::shared_ptr<Loop> loop, Options options, SocketFile file, port::Acceptor acceptor)
@@ -44,7 +48,10 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
  private:
   void watch();
   void pause();
-  void rest();
+  /// Pauses for a moment, because the system does not signal the end of a shortage.
+  void back_off(const std::string& cause);
+  void log_pause(const std::string& cause);
+  void log_resumption();
   /// Null when it refuses, which the other side is told, and when nobody listens any more.
   std::shared_ptr<port::ConnectionHandler> ask_acceptor(const std::shared_ptr<Link>& link,
                                                         const Descriptor& socket);
@@ -55,8 +62,10 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   // The loop's thread's:
   std::size_t connections_count_ = 0;
   bool is_watched_ = false;
-  /// The system had no descriptors or memory.
-  bool is_resting_ = false;
+  bool is_backing_off_ = false;
+  /// A pause was logged, and no connection has been made since.
+  bool is_pause_logged_ = false;
+  Clock::time_point next_warning_{};
   bool is_ended_ = false;
 
   SocketFile file_;

@@ -1,5 +1,8 @@
 #include "listener.hpp"
 
+#include <fmt/format.h>
+#include <sys/resource.h>
+
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/post.hpp>
@@ -11,6 +14,31 @@
 #include "socket.hpp"
 
 namespace peerq::tcp {
+
+namespace {
+
+constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
+/// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
+constexpr auto pause_warning_interval = std::chrono::seconds(10);
+
+std::string cause_of(const boost::system::error_code& error) {
+  rlimit limit{};
+  if (error.value() != EMFILE || ::getrlimit(RLIMIT_NOFILE, &limit) != 0) return error.message();
+  return fmt::format("{} (ulimit -n is {})", error.message(), limit.rlim_cur);
+}
+
+errc code_of_listen_error(const boost::system::error_code& error) {
+  switch (error.value()) {
+    case EADDRINUSE: return errc::in_use;
+    case EMFILE:
+    case ENFILE:
+    case ENOBUFS:
+    case ENOMEM: return errc::limit_exceeded;
+    default: return errc::invalid_argument;
+  }
+}
+
+}  // namespace
 
 Listening::Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor)
     : loop_(std::move(loop)),
@@ -32,32 +60,61 @@ Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   if (!error && endpoint.address().is_v6()) socket_.set_option(boost::asio::ip::v6_only(false), error);
   if (!error) socket_.bind(endpoint, error);
   if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
-  if (!error) return socket_.local_endpoint();
-  return Error(error.value() == EADDRINUSE ? errc::in_use : errc::invalid_argument, error.message());
+  if (error) return Error(code_of_listen_error(error), cause_of(error));
+  const Endpoint bound = socket_.local_endpoint();
+  address_ = text_of(options_.is_tls, bound);
+  return bound;
 }
 
 void Listening::accept_next() {
-  if (is_accepting_ || connections_count_ >= options_.connections_max) return;
+  if (is_waiting_) return;
+  if (connections_count_ >= options_.connections_max) {
+    if (is_warning_due())
+      log_pause(fmt::format("the limit of {} connections is reached", options_.connections_max));
+    return;
+  }
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return;
-  is_accepting_ = true;
+  is_waiting_ = true;
   socket_.async_accept(from_, [self = shared_from_this()](const auto& error, Link::Socket socket) {
     self->accepted(error, std::move(socket));
   });
 }
 
 void Listening::accepted(const boost::system::error_code& error, Link::Socket socket) {
-  is_accepting_ = false;
+  is_waiting_ = false;
   if (error == boost::asio::error::operation_aborted) return;
-  if (error) return pause();
+  if (error) return pause(error);
+  log_resumption();
   welcome(std::move(socket));
   accept_next();
 }
 
-/// There are no descriptors or no memory: others must end something first.
-void Listening::pause() {
-  pause_.expires_after(std::chrono::milliseconds(100));
-  pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) { self->accept_next(); });
+/// The system does not signal the end of a shortage, so the listener polls.
+void Listening::pause(const boost::system::error_code& error) {
+  if (is_warning_due()) log_pause(cause_of(error));
+  is_waiting_ = true;
+  pause_.expires_after(accept_retry_interval);
+  pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
+    self->is_waiting_ = false;
+    self->accept_next();
+  });
+}
+
+bool Listening::is_warning_due() const {
+  return options_.observer && std::chrono::steady_clock::now() >= next_warning_;
+}
+
+void Listening::log_pause(const std::string& cause) {
+  next_warning_ = std::chrono::steady_clock::now() + pause_warning_interval;
+  is_pause_logged_ = true;
+  options_.observer->log(LogLevel::warning,
+                         fmt::format("{}: not accepting connections: {}", address_, cause));
+}
+
+void Listening::log_resumption() {
+  if (std::exchange(is_pause_logged_, false))
+    options_.observer->log(LogLevel::info, address_ + ": accepting connections again");
 }
 
 void Listening::welcome(Link::Socket socket) {

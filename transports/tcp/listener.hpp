@@ -1,8 +1,10 @@
 #pragma once
-// A port that is listened on. Connections are accepted as long as there is room for them.
+// A listening TCP socket. It pauses, and logs why, at the connection limit and when the system runs out of
+// file descriptors or memory. New connections wait in the kernel's backlog meanwhile.
 
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -25,11 +27,13 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
     /// But for the address.
     Link::Options link;
     std::function<Result<std::unique_ptr<Stream>>(int socket)> make_stream;
+    /// May be null.
+    std::shared_ptr<Observer> observer;
   };
 
   Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
 
-  /// Returns where. **Errors** in_use, invalid_argument.
+  /// Returns the bound endpoint. **Errors** in_use, invalid_argument, limit_exceeded.
   Result<Endpoint> listen(const Endpoint& endpoint);
   /// On the loop's thread, after `listen`.
   void accept_next();
@@ -41,11 +45,16 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
  private:
   void accepted(const boost::system::error_code& error, Link::Socket socket);
   void welcome(Link::Socket socket);
-  void pause();
+  void pause(const boost::system::error_code& error);
+  bool is_warning_due() const;
+  void log_pause(const std::string& cause);
+  void log_resumption();
   std::shared_ptr<void> take_place();
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;
+  /// For log lines; set by `listen`.
+  std::string address_;
 
   /// Held while the acceptor runs, and over `socket_`.
   std::mutex mutex_;
@@ -57,7 +66,11 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   boost::asio::steady_timer pause_;
   Endpoint from_;
   std::size_t connections_count_ = 0;
-  bool is_accepting_ = false;
+  /// An accept or a pause is pending. There is never more than one of them.
+  bool is_waiting_ = false;
+  /// A pause was logged, and no connection has been accepted since.
+  bool is_pause_logged_ = false;
+  std::chrono::steady_clock::time_point next_warning_{};
 };
 
 }  // namespace peerq::tcp
