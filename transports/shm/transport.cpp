@@ -49,8 +49,9 @@ class ShmTransport final : public port::Transport {
     auto file = SocketFile::make(*path, !users_.others.empty());
     if (!file) return file.error();
     loop_->start();
-    auto listening = std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_},
-                                                 std::move(*file), std::move(acceptor));
+    auto listening =
+        std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
+                                    std::move(*file), std::move(acceptor));
     loop_->post([listening] { listening->accept_more(); });
     return std::unique_ptr<port::Listener>(std::make_unique<ShmListener>(address, std::move(listening)));
   }

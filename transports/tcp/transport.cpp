@@ -72,6 +72,7 @@ class TcpTransport final : public port::Transport {
     const auto link =
         std::make_shared<Link>(loop_, Link::Options{options.limits, address, options_.closing_time});
     link->set_handler(std::move(handler));
+    tls_->log_to(options.observer);
     loop_->add(link);
     const auto timeout = std::max(options.timeout, std::chrono::milliseconds(1));
     boost::asio::post(loop_->context(), [=, dialler = dialler_] { dialler->dial(link, address, timeout); });
@@ -122,10 +123,12 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
     return Error(errc::invalid_argument,
                  fmt::format("{}: listen on an address in numbers; 0.0.0.0 and [::] stand for all", address));
   if (const auto allowed = check_listening(*parsed, *host); !allowed) return allowed.error();
+  if (parsed->is_tls) tls_->log_to(options.observer);
 
   Listening::Options listening_options;
   listening_options.is_tls = parsed->is_tls;
   listening_options.connections_max = options.connections_max;
+  listening_options.observer = options.observer;
   listening_options.keepalive_time = options_.keepalive_time;
   listening_options.link = {
       options.limits, {}, options_.closing_time, options_.first_byte_time, options_.handshake_time};
