@@ -20,6 +20,8 @@ Result<void> check_time(std::string_view field, WallTime time) {
 
 class SystemCalendar final : public port::Calendar {
  public:
+  SystemCalendar() { zones_.preload(); }
+
   Result<void> check(std::span<const DeliveryWindow> windows) const override {
     const auto resolved = resolve(windows, zones_);
     return resolved ? Result<void>() : resolved.error();

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <mutex>
 #include <stdexcept>
+#include <system_error>
 
 #include "peerq/base/limits.hpp"
 
@@ -68,8 +70,18 @@ SysTime last_instant(const date::time_zone& zone, LocalMinutes time) {
   return first_instant(zone, time);
 }
 
+void Zones::preload() const {
+  const std::lock_guard lock(reading());
+  try {
+    database_();
+  } catch (const std::runtime_error&) {
+    // A node needs no zones until a schedule or a window does; `find` reports the error then.
+  }
+}
+
 Result<const date::time_zone*> Zones::find(std::string_view field, std::string_view name) const {
   const std::lock_guard lock(reading());
+  errno = 0;
   try {
     const date::tzdb& database = database_();
     if (database.zones.empty()) return unusable("is empty");
@@ -86,6 +98,9 @@ Result<const date::time_zone*> Zones::find(std::string_view field, std::string_v
     (void)zone->get_info(date::sys_seconds());  // reads its file
     return zone;
   } catch (const std::runtime_error& error) {
+    if (const int code = errno; code == EMFILE || code == ENFILE)
+      return Error(errc::limit_exceeded,
+                   "cannot read the zone database: " + std::generic_category().message(code));
     std::string_view why = error.what();
     return unusable(fmt::format("cannot be read ({})", why.substr(0, why.find('\n'))));
   }

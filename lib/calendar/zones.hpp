@@ -44,9 +44,13 @@ class Zones {
 
   explicit Zones(Database database = &date::get_tzdb) : database_(database) {}
 
+  /// Lists the zones now. The date library lists them once per process and skips directories that it cannot
+  /// open, so a first use during a shortage of file descriptors would leave the list empty for good.
+  void preload() const;
+
   /// The zone of exactly this name, read: no later use of it fails. It lives as long as the process.
   /// **Errors** `invalid_argument` for an unknown name, with `field` in front; `not_supported` without a
-  /// database.
+  /// database; `limit_exceeded` when there is no file descriptor to read the zone with.
   Result<const date::time_zone*> find(std::string_view field, std::string_view name) const;
 
  private:
