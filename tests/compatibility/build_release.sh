@@ -1,0 +1,29 @@
+#!/bin/sh
+# Builds the released commit from git history, with program/ added to it as an example.
+# Usage: build_release.sh DIRECTORY
+# Afterwards DIRECTORY holds the sources, and DIRECTORY/build/release/bin has peerq and example_compatibility.
+set -eu
+release=fba3c0e
+here=$(cd "$(dirname "$0")" && pwd)
+root=$(cd "$here/../.." && pwd)
+mkdir -p "$1"
+cd "$1"
+
+history() { git -c safe.directory="$root" -C "$root" "$@"; }
+
+if [ ! -e "unpacked-$release" ]; then
+  if ! history cat-file -e "$release^{commit}" 2>/dev/null; then
+    echo "the released commit $release is not in the git history of $root; use a full clone" >&2
+    exit 1
+  fi
+  history archive -o "$PWD/sources.tar" $release
+  tar -xf sources.tar
+  rm sources.tar
+  : >"unpacked-$release"
+fi
+rm -rf examples/compatibility
+cp -pR "$here/program" examples/compatibility
+
+export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$PWD"
+cmake --preset release -DPEERQ_BUILD_TESTS=OFF -DPEERQ_BUILD_BENCHMARKS=OFF
+cmake --build build/release -j "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}" -t peerq_peerq example_compatibility

@@ -1,0 +1,168 @@
+#include "load.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <filesystem>
+#include <thread>
+#include <vector>
+
+namespace compatibility {
+
+namespace {
+
+using namespace peerq;
+using namespace std::chrono_literals;
+
+constexpr std::size_t group_count = 3;
+
+/// Numbered messages go through a FIFO queue. A transaction moves each to a second queue, where every seventh
+/// is rejected once and comes back by a redrive. Each public member is run by one thread, over and over.
+class Load {
+ public:
+  Load(QueueService& service, const std::string& prefix)
+      : service_(service),
+        prefix_(prefix),
+        ordered_(service.create_queue(prefix + "ordered", {.type = QueueType::fifo, .visibility_timeout = 1h})
+                     .value()),
+        work_(service
+                  .create_queue(prefix + "work",
+                                {.visibility_timeout = 1h, .dead_letter_queue = prefix + "dead"})
+                  .value()),
+        dead_(service.open_queue(prefix + "dead").value()) {
+    service.add_user(prefix + "user").value();
+  }
+
+  void produce() {
+    const std::size_t number = sent_++;
+    check("send", ordered_.send(std::to_string(number), {.group_id = std::to_string(number % group_count)}));
+    std::this_thread::sleep_for(5ms);
+  }
+
+  void forward() {
+    const auto batch = ordered_.receive({.max_messages = 10, .wait = 200ms});
+    if (!check("receive", batch) || batch->empty()) return;
+    Transaction transaction;
+    for (const Delivery& one : *batch) {
+      const std::size_t number = std::stoull(std::string(one.body()));
+      std::size_t& next = next_in_group_[number % group_count];
+      if (number / group_count != next) ++reordered_;
+      next = number / group_count + 1;
+      transaction.erase(one).send(work_, std::string(one.body()));
+    }
+    check("transact", service_.transact(transaction));
+  }
+
+  void consume() {
+    const auto batch = work_.receive({.max_messages = 10, .wait = 200ms});
+    if (!check("receive", batch)) return;
+    for (const Delivery& one : *batch) {
+      const std::size_t number = std::stoull(std::string(one.body()));
+      if (number % 7 == 0 && one.failure().history.empty()) {
+        check("reject", one.reject("first attempt"));
+      } else if (check("erase", one.erase())) {
+        times_done_.resize(std::max(times_done_.size(), number + 1));
+        if (times_done_[number]++ == 0)
+          ++done_;
+        else
+          ++duplicates_;
+      }
+    }
+  }
+
+  void redrive() {
+    const auto status = dead_.redrive_status();
+    if (check("redrive_status", status) && (!*status || (*status)->finished))
+      check("redrive", dead_.redrive({.rate = 200}));
+    std::this_thread::sleep_for(200ms);
+  }
+
+  void change_catalog() {
+    const std::string name = prefix_ + "temporary";
+    change_queue("create_queue", [&] { return service_.create_queue(name); });
+    change_queue("update_queue", [&] { return service_.update_queue(name, {.max_receives = 5}); });
+    check("grant", service_.grant(prefix_ + "user", name, Right::send));
+    check("revoke", service_.revoke(prefix_ + "user", name, Right::send));
+    change_queue(
+        "delete_queue", [&] { return service_.delete_queue(name); }, errc::queue_not_found);
+    std::this_thread::sleep_for(50ms);
+  }
+
+  bool is_drained() const { return done_ >= sent_; }
+
+  void print_summary() const {
+    fmt::print("calls {} repeated {} failed {} lost {} duplicates {} reordered {}\n", calls_.load(),
+               repeated_, failed_.load(), sent_ - done_, duplicates_, reordered_);
+  }
+
+ private:
+  template <class T>
+  bool check(const char* call, const Result<T>& result) {
+    ++calls_;
+    if (result) return true;
+    ++failed_;
+    fmt::print("{} failed: {}\n", call, result.error().text());
+    std::fflush(stdout);
+    return false;
+  }
+
+  /// A change of a queue takes an entry in two logs. A leader of the release that hands over between them
+  /// answers `outcome_unknown`, so such a call is made once more. `if_done` then means that the first one
+  /// worked.
+  template <class Call>
+  void change_queue(const char* name, Call call, errc if_done = errc::ok) {
+    auto result = call();
+    if (!result && result.error() == errc::outcome_unknown) {
+      ++repeated_;
+      result = call();
+      if (!result && result.error() == if_done) return;
+    }
+    check(name, result);
+  }
+
+  QueueService& service_;
+  const std::string prefix_;
+  const Queue ordered_;
+  const Queue work_;
+  const Queue dead_;
+  std::atomic<std::uint64_t> calls_ = 0;
+  std::atomic<std::uint64_t> failed_ = 0;
+  std::atomic<std::size_t> sent_ = 0;
+  std::atomic<std::size_t> done_ = 0;
+  std::vector<std::size_t> next_in_group_ = std::vector<std::size_t>(group_count);
+  std::size_t repeated_ = 0;
+  std::size_t reordered_ = 0;
+  std::vector<int> times_done_;
+  std::size_t duplicates_ = 0;
+};
+
+std::jthread repeat(Load& load, void (Load::*step)()) {
+  return std::jthread([&load, step](const std::stop_token& stop) {
+    while (!stop.stop_requested()) (load.*step)();
+  });
+}
+
+}  // namespace
+
+void run_load(QueueService& service, const std::string& prefix, const std::string& stop_file) {
+  Load load(service, prefix);
+  {
+    const std::jthread consumers[] = {repeat(load, &Load::forward), repeat(load, &Load::consume),
+                                      repeat(load, &Load::redrive)};
+    {
+      const std::jthread producers[] = {repeat(load, &Load::produce), repeat(load, &Load::change_catalog)};
+      while (!std::filesystem::exists(stop_file)) std::this_thread::sleep_for(50ms);
+    }
+    // What has not arrived by then is counted as lost.
+    const auto deadline = std::chrono::steady_clock::now() + 2min;
+    while (!load.is_drained() && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::sleep_for(50ms);
+  }
+  load.print_summary();
+}
+
+}  // namespace compatibility

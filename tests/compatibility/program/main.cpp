@@ -1,0 +1,72 @@
+// The program of the compatibility tests. It is built against both the released and the current library, so
+// it uses only the public API of the release.
+
+#include <fmt/format.h>
+
+#include <exception>
+#include <peerq/client.hpp>
+#include <string>
+#include <vector>
+
+#include "content.hpp"
+#include "directories.hpp"
+#include "listing.hpp"
+#include "load.hpp"
+
+namespace compatibility {
+
+namespace {
+
+constexpr const char* usage = R"(usage, in a working directory:
+  write node|cluster       write a golden directory
+  read node|cluster        print its content and behaviour
+  tour PREFIX ADDRESS...   create the same content through a server, and print it
+  load PREFIX ADDRESS...   keep servers busy until the file "stop" exists
+Clients log in as "admin" with the file admin.key, and trust authority.crt.
+)";
+
+peerq::Client connect_as_admin(const std::vector<std::string>& addresses) {
+  const peerq::ClientOptions options{.credentials = {.user = "admin", .key_file = "admin.key"},
+                                     .tls = {.authority_file = "authority.crt"}};
+  return peerq::Client::connect(addresses, options).value();
+}
+
+/// False for wrong usage.
+bool run_command(const std::vector<std::string>& words) {
+  using Words = std::vector<std::string>;
+  if (words == Words{"write", "node"}) write_node();
+  if (words == Words{"write", "cluster"}) write_cluster();
+  if (words == Words{"read", "node"}) {
+    read_node();
+  } else if (words == Words{"read", "cluster"}) {
+    read_cluster();
+  } else if (words.size() >= 3 && words[0] == "tour") {
+    peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
+    populate(client, words[1]);
+    print_listing(client, words[1]);
+    print_behaviour(client, words[1]);
+    client.close().value();
+  } else if (words.size() >= 3 && words[0] == "load") {
+    peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
+    run_load(client, words[1], "stop");
+    client.close().value();
+  } else {
+    return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+}  // namespace compatibility
+
+int main(int count, char** arguments) {
+  try {
+    if (compatibility::run_command({arguments + 1, arguments + count})) return 0;
+    fmt::print(stderr, "{}", compatibility::usage);
+    return 2;
+  } catch (const std::exception& error) {
+    fmt::print(stderr, "{}\n", error.what());
+    return 1;
+  }
+}
