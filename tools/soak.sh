@@ -21,6 +21,15 @@ soak_options() {
   echo "$given"
 }
 
+# The programs that soak_upgrade starts: those of this tree, and those of the released commit.
+build_both_versions() {
+  build release peerq_peerq compatibility
+  echo "run: building the released commit" >&2
+  export PEERQ_RELEASED="$builds/released"
+  logged "$PEERQ_RELEASED.log" flock "$PEERQ_RELEASED.lock" \
+    "$root/tests/compatibility/build_release.sh" "$PEERQ_RELEASED"
+}
+
 run_soak() {
   only= && quick= && options=
   while [ $# -gt 0 ]; do
@@ -43,6 +52,7 @@ run_soak() {
     *) soak_names | grep -qxF -- "$only" || wrong_usage "soak: unknown name $only" ;;
   esac
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
+  [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
   case "$only: $options " in
     kill:* | sim:*) ;;
     *" --peers "*) wrong_usage "only kill and sim take --peers" ;;
@@ -59,6 +69,7 @@ soak_only() {
   [ -z "$quick" ] || column=3
   [ "$only" != fuzz ] || need clang
   build "$preset" "soak_$only" peerq_preloads
+  [ "$only" != upgrade ] || build_both_versions
   options=$(soak_options "$options" "$(soak_amount "$only" $column)")
   exec "$root/tools/soak_one.sh" "$(bin_dir "$preset")" "$only" $options
 }
@@ -79,7 +90,7 @@ soak_quick() {
   directory=$builds/soak_quick
   mkdir -p "$directory"
   for name in $(soak_names); do
-    [ "$name" != fuzz ] || continue # the unit tests replay its corpus
+    case $(soak_amount "$name" 3) in *--*) ;; *) continue ;; esac
     printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
       "$name" "$root/tools/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 3)"
     echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2 COST 1000)"
@@ -95,6 +106,7 @@ soak_long() {
   build release peerq_soak peerq_preloads
   build plants peerq_soak peerq_preloads
   build fuzz soak_fuzz
+  build_both_versions
   results=$(mktemp -d)
   {
     for name in $(soak_names); do

@@ -1,0 +1,100 @@
+// The release and this version together: the client of each against the server of the other, and rolling
+// upgrades of a cluster under load.
+
+#include <fmt/format.h>
+
+#include <filesystem>
+#include <stdexcept>
+
+#include "rolling_upgrade.hpp"
+#include "stage.hpp"
+#include "support/crash/process.hpp"
+#include "support/crash/soak_program.hpp"
+#include "support/net/local_peers.hpp"
+#include "support/paths.hpp"
+
+namespace peerq::upgrade {
+
+namespace {
+
+/// What a client prints when it goes through the API against a new, empty server.
+std::string tour(const std::string& directory, const Version& client, const Version& server,
+                 const std::string& scheme) {
+  const Stage stage(fmt::format("{}/{}_client_{}_server_{}", directory, client.name, server.name, scheme));
+  const std::string address =
+      scheme == "shm" ? stage.local_address("tour") : scheme + "://127.0.0.1:" + test::free_port();
+  Child serving(stage.directory(), "server", stage.serve_command(server, "data", address));
+  stage.add_admin("data");
+  std::string output = Child(stage.directory(), "client", {client.client, "tour", "tour.", address}).finish();
+  serving.stop();
+  return output;
+}
+
+/// Every mix of versions must print what the release prints alone.
+void run_tours(const std::string& directory, const Version& released, const Version& current,
+               std::uint64_t& tours) {
+  const std::string expected = tour(directory, released, released, "tcp");
+  for (const char* scheme : {"shm", "tcp", "tls"}) {
+    for (const auto& [client, server] : {std::pair(released, current), std::pair(current, released)}) {
+      if (tour(directory, client, server, scheme) != expected) {
+        throw std::runtime_error(fmt::format(
+            "the {} client and the {} server differ from the release over {}; compare the files client.log",
+            client.name, server.name, scheme));
+      }
+      ++tours;
+    }
+  }
+}
+
+int run(int count, char** arguments) {
+  crash::SoakProgram program(
+      "upgrade", "Runs the release and this version against each other, and upgrades a cluster under load.");
+  std::uint64_t cycles = 1;
+  std::string release_dir;
+  program.options()
+      .add_option("--cycles", cycles, "how many clusters are upgraded")
+      ->check(CLI::PositiveNumber);
+  program.options()
+      .add_option("--released", release_dir,
+                  "where tests/compatibility/build_release.sh has built the release")
+      ->envname("PEERQ_RELEASED")
+      ->required()
+      ->check(CLI::ExistingDirectory);
+  if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
+  const std::string programs = std::filesystem::absolute(release_dir).string() + "/build/release/bin/";
+  const Version released{"released", programs + "peerq", programs + "example_compatibility"};
+  const Version current{"current", test::program_dir() + "peerq", test::program_dir() + "compatibility"};
+
+  crash::ScratchDirectory scratch("upgrade", crash::ScratchDirectory::Where::disk);
+  Counts counts;
+  std::uint64_t tours = 0;
+  std::uint64_t done = 0;
+  std::uint64_t violations = 0;
+  try {
+    run_tours(scratch.path(), released, current, tours);
+    for (; done < cycles && violations == 0; ++done) {
+      program.progress(fmt::format("{} cycles", done));
+      const Stage stage(scratch.path() + "/cluster");
+      run_rolling_upgrade(stage, released, current, program.seed() + done, counts);
+      violations = counts.failed + counts.lost + counts.duplicates + counts.reordered;
+      if (violations == 0) std::filesystem::remove_all(stage.directory());
+    }
+  } catch (const std::exception& error) {
+    program.say(fmt::format("upgrade: {}", error.what()));
+    ++violations;
+  }
+  if (violations != 0 && scratch.keep()) program.say("upgrade: logs and data are kept in " + scratch.path());
+  const std::string words = fmt::format(
+      "tours {} cycles {} upgraded_peers {} snapshots {} calls {} repeated {} failed {} lost {} duplicates {} reordered {}",
+      tours, done, counts.upgraded_peers, counts.snapshots, counts.calls, counts.repeated, counts.failed,
+      counts.lost, counts.duplicates, counts.reordered);
+  return program.finish(words, violations, done == cycles);
+}
+
+}  // namespace
+
+}  // namespace peerq::upgrade
+
+int main(int count, char** arguments) {
+  return peerq::crash::run_soak("upgrade", peerq::upgrade::run, count, arguments);
+}

@@ -1,0 +1,216 @@
+#include "rolling_upgrade.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <signal.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <list>
+#include <optional>
+#include <random>
+#include <sstream>
+#include <stdexcept>
+#include <thread>
+
+#include "support/net/local_peers.hpp"
+
+namespace peerq::upgrade {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t peer_count = 3;
+/// How long the load runs with each choice of leader.
+constexpr auto time_per_leader = 2s;
+/// Well above the 16 MiB of log that a leader keeps for a follower that is away.
+constexpr int ballast_mebibytes = 48;
+
+std::string name_of_peer(std::size_t peer) { return fmt::format("peer{}", peer + 1); }
+
+/// The cluster, and what its operator does to it.
+class Cluster {
+ public:
+  Cluster(const Stage& stage, const Version& version) : stage_(stage) {
+    for (std::size_t peer = 0; peer < peer_count; ++peer)
+      addresses_.push_back("tcp://127.0.0.1:" + test::free_port());
+    for (std::size_t peer = 0; peer < peer_count; ++peer) launch(peer, version);
+    stage.add_admin(name_of_peer(0));
+    for (const std::string& address : addresses_) {
+      wait_until(address + " knows the user", [&] { return stage.connect_as_admin({address}).has_value(); });
+    }
+    admin_ = stage.connect_as_admin(addresses_).value();
+  }
+
+  const std::vector<std::string>& addresses() const noexcept { return addresses_; }
+
+  void lead_with(std::size_t peer) {
+    const std::uint64_t id = status_of(peer).id;
+    wait_until(name_of_peer(peer) + " leads", [&] { return admin_->transfer_leadership(id).has_value(); });
+  }
+
+  void take_down(std::size_t peer) {
+    const std::uint64_t id = status_of(peer).id;
+    wait_until(name_of_peer(peer) + " is drained", [&] { return admin_->drain_peer(id).has_value(); });
+    wait_until("another peer leads", [&] {
+      const auto peers = admin_->cluster_status().value().peers;
+      return std::any_of(peers.begin(), peers.end(),
+                         [id](const PeerStatus& one) { return one.serves && one.id != id; });
+    });
+    processes_.at(peer)->stop();
+  }
+
+  void bring_up(std::size_t peer, const Version& version) {
+    const std::uint64_t target = admin_->cluster_status().value().applied;
+    launch(peer, version);
+    admin_->drain_peer(status_of(peer).id, false).value();
+    wait_until(name_of_peer(peer) + " has caught up", [&] { return status_of(peer).applied > target; });
+  }
+
+  /// Writes so much that a peer that is down will need a snapshot. Part of it stays, and so is in the
+  /// snapshot.
+  void outrun_absent_peer() {
+    const Queue ballast =
+        admin_->create_queue("ballast", {.max_messages = 40, .overflow = Overflow::drop_oldest}).value();
+    const std::string body(std::size_t{128} * 1024, 'b');
+    for (int i = 0; i < ballast_mebibytes * 8; ++i) ballast.send(body).value();
+  }
+
+  /// A directory gets format 4 with its first snapshot.
+  bool has_installed_snapshot(std::size_t peer) const {
+    std::string format;
+    std::getline(std::ifstream(directory_of(peer) + "/FORMAT"), format);
+    return format != "peerq 3";
+  }
+
+  /// Needs a cluster without load.
+  void check_that_peers_agree() {
+    std::vector<PeerStatus> peers;
+    wait_until("all peers have applied the same entries", [&] {
+      peers = admin_->cluster_status().value().peers;
+      return std::all_of(peers.begin(), peers.end(), [&](const PeerStatus& one) {
+        return one.applied && one.digest && one.applied == peers.front().applied;
+      });
+    });
+    for (const PeerStatus& one : peers) {
+      if (one.digest != peers.front().digest || one.stage != PeerStage::member)
+        throw std::runtime_error(
+            fmt::format("{} differs from {} at entry {}", one.address, peers.front().address, *one.applied));
+    }
+    // A peer that found itself differing has been rebuilt by now, and has left a copy of its files.
+    for (std::size_t peer = 0; peer < peer_count; ++peer) {
+      if (std::filesystem::exists(directory_of(peer) + "/damaged-1"))
+        throw std::runtime_error(name_of_peer(peer) + " had to be rebuilt");
+    }
+  }
+
+  void stop_and_check_files() {
+    admin_->close().value();
+    for (auto& process : processes_) process->stop();
+    for (std::size_t peer = 0; peer < peer_count; ++peer) {
+      if (inspect(directory_of(peer), {.check = true}).value().damage_count != 0)
+        throw std::runtime_error(directory_of(peer) + " is corrupt");
+    }
+  }
+
+ private:
+  std::string directory_of(std::size_t peer) const { return stage_.directory() + "/" + name_of_peer(peer); }
+
+  void launch(std::size_t peer, const Version& version) {
+    auto command = stage_.serve_command(version, name_of_peer(peer), addresses_[peer]);
+    // Little memory makes checkpoints frequent.
+    command.insert(command.end(), {"--peer", fmt::to_string(fmt::join(addresses_, ",")), "--cluster-key-file",
+                                   "cluster.key", "--memory", "4MiB"});
+    processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command));
+  }
+
+  PeerStatus status_of(std::size_t peer) {
+    for (const PeerStatus& one : admin_->cluster_status().value().peers) {
+      if (one.address == addresses_[peer]) return one;
+    }
+    throw std::runtime_error(name_of_peer(peer) + " is not a member");
+  }
+
+  const Stage& stage_;
+  std::vector<std::string> addresses_;
+  std::array<std::optional<Child>, peer_count> processes_;
+  std::optional<Client> admin_;
+};
+
+/// Reads a load client's last line, "calls N repeated N failed N lost N duplicates N reordered N".
+void add_summary(const std::string& output, Counts& counts) {
+  std::istringstream line(output.substr(output.rfind('\n', output.size() - 2) + 1));
+  for (std::uint64_t* count : {&counts.calls, &counts.repeated, &counts.failed, &counts.lost,
+                               &counts.duplicates, &counts.reordered}) {
+    std::string word;
+    std::uint64_t value = 0;
+    if (!(line >> word >> value)) throw std::runtime_error("a load client printed no summary: " + output);
+    *count += value;
+  }
+}
+
+/// Lets each peer lead under load, and then compares the peers while the clients are frozen.
+void exercise(Cluster& cluster, const std::list<Child>& clients) {
+  for (std::size_t peer = 0; peer < peer_count; ++peer) {
+    cluster.lead_with(peer);
+    std::this_thread::sleep_for(time_per_leader);
+  }
+  for (const Child& client : clients) client.signal(SIGSTOP);
+  cluster.check_that_peers_agree();
+  for (const Child& client : clients) client.signal(SIGCONT);
+}
+
+/// Restarts `peer` so far behind `leader` that it needs a snapshot.
+void restart_behind(Cluster& cluster, std::size_t peer, const Version& version, std::size_t leader) {
+  cluster.lead_with(leader);
+  cluster.take_down(peer);
+  cluster.outrun_absent_peer();
+  cluster.bring_up(peer, version);
+  if (!cluster.has_installed_snapshot(peer))
+    throw std::runtime_error(name_of_peer(peer) + " caught up without a snapshot");
+}
+
+}  // namespace
+
+void run_rolling_upgrade(const Stage& stage, const Version& released, const Version& current,
+                         std::uint64_t seed, Counts& counts) {
+  std::array<std::size_t, peer_count> order{0, 1, 2};
+  std::shuffle(order.begin(), order.end(), std::mt19937_64(seed));
+  const auto [first, second, third] = order;
+
+  Cluster cluster(stage, released);
+  std::list<Child> clients;
+  for (const Version* version : {&released, &current}) {
+    std::vector<std::string> command{version->client, "load", version->name + "."};
+    command.insert(command.end(), cluster.addresses().begin(), cluster.addresses().end());
+    clients.emplace_back(stage.directory(), version->name + "_client", std::move(command));
+  }
+  exercise(cluster, clients);
+
+  // The first peer is upgraded with a snapshot of the release, and then sends one to a peer of the release.
+  restart_behind(cluster, first, current, third);
+  ++counts.upgraded_peers;
+  restart_behind(cluster, second, released, first);
+  counts.snapshots += 2;
+  exercise(cluster, clients);
+
+  // The others are taken down while they lead.
+  for (const std::size_t peer : {second, third}) {
+    cluster.lead_with(peer);
+    cluster.take_down(peer);
+    cluster.bring_up(peer, current);
+    ++counts.upgraded_peers;
+    exercise(cluster, clients);
+  }
+
+  std::ofstream(stage.directory() + "/stop").close();
+  for (Child& client : clients) add_summary(client.finish(), counts);
+  cluster.check_that_peers_agree();
+  cluster.stop_and_check_files();
+}
+
+}  // namespace peerq::upgrade

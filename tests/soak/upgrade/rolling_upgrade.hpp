@@ -1,0 +1,29 @@
+#pragma once
+// Upgrades a cluster of three processes peer by peer, as docs/operations.md describes it, while a client of
+// each version keeps it busy.
+
+#include <cstdint>
+
+#include "stage.hpp"
+
+namespace peerq::upgrade {
+
+struct Counts {
+  std::uint64_t upgraded_peers = 0;
+  /// Installed from a leader of the other version.
+  std::uint64_t snapshots = 0;
+  std::uint64_t calls = 0;
+  /// Creations, updates and deletions of queues that were made again after `outcome_unknown`.
+  std::uint64_t repeated = 0;
+  std::uint64_t failed = 0;
+  std::uint64_t lost = 0;
+  std::uint64_t duplicates = 0;
+  std::uint64_t reordered = 0;
+};
+
+/// Adds to `counts`. Throws when a process fails, peers disagree, or a step does not finish. `seed` decides
+/// the order of the peers.
+void run_rolling_upgrade(const Stage& stage, const Version& released, const Version& current,
+                         std::uint64_t seed, Counts& counts);
+
+}  // namespace peerq::upgrade

@@ -1,0 +1,63 @@
+#pragma once
+// Servers and clients of two versions, as processes that share a working directory.
+
+#include <sys/types.h>
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "peerq/client.hpp"
+
+namespace peerq::upgrade {
+
+/// The programs of one version.
+struct Version {
+  std::string name;
+  std::string tool;
+  /// tests/compatibility/program.
+  std::string client;
+};
+
+/// A child process, killed with its object. Its output is appended to `<name>.log` in its directory.
+class Child {
+ public:
+  Child(const std::string& directory, const std::string& name, std::vector<std::string> command);
+  Child(const Child&) = delete;
+  Child& operator=(const Child&) = delete;
+  ~Child();
+
+  void signal(int number) const;
+  /// Waits for the end and returns the output. Throws unless the exit status is 0.
+  std::string finish();
+  /// Sends SIGTERM first.
+  void stop();
+
+ private:
+  const std::string log_;
+  pid_t process_ = 0;
+};
+
+/// A new directory with the keys and certificates that servers and clients need.
+class Stage {
+ public:
+  explicit Stage(std::string directory);
+
+  const std::string& directory() const noexcept { return directory_; }
+  /// `peerq serve` on the data directory `name`. It also listens at `local_address(name)`.
+  std::vector<std::string> serve_command(const Version& version, const std::string& name,
+                                         const std::string& address) const;
+  std::string local_address(const std::string& name) const;
+  /// Waits for the server, and adds the user that clients log in as.
+  void add_admin(const std::string& name) const;
+  Result<Client> connect_as_admin(const std::vector<std::string>& addresses) const;
+
+ private:
+  const std::string directory_;
+  std::string admin_key_;
+};
+
+/// Polls `condition`; throws after two minutes.
+void wait_until(const std::string& what, const std::function<bool()>& condition);
+
+}  // namespace peerq::upgrade
