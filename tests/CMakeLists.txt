@@ -31,6 +31,7 @@ if(PEERQ_SANITIZE MATCHES "fuzzer")
 endif()
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PEERQ_SANITIZE
     AND NOT PEERQ_PLANTS)
+  add_subdirectory(compatibility)
   add_subdirectory(house)
   add_subdirectory(packaging)
   if(PEERQ_BUILD_TOOLS)
