@@ -468,7 +468,9 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   port::Answer answer;
   answer.number = number;
   answer.error = std::move(request.error);
-  answer.reply = std::move(request.reply);
+  // A failed receive may hold grants whose bodies were never read, and the node may still be writing its
+  // reply.
+  if (request.kind != Kind::receive || answer.error.code == errc::ok) answer.reply = std::move(request.reply);
   answer.stamped_at = request.stamped_at;
   answer.stamped_lease = request.stamped_lease;
   if (answer.error.code != errc::ok) return answer;

@@ -29,6 +29,7 @@ void give_up(node::Service& service, std::shared_ptr<node::Request> target, bool
 }
 
 std::size_t granted_bytes(const node::Request& receive) {
+  if (receive.error.code != errc::ok) return 0;  // its answer carries no messages
   std::size_t bytes = 0;
   for (const auto& grant : receive.reply.grants) bytes += grant.payload.bytes.size();
   return bytes;
