@@ -27,8 +27,8 @@ using namespace std::chrono_literals;
 constexpr std::size_t peer_count = 3;
 /// How long the load runs with each choice of leader.
 constexpr auto time_per_leader = 2s;
-/// Well above the 16 MiB of log that a leader keeps for a follower that is away.
-constexpr int ballast_mebibytes = 48;
+/// A leader writes a checkpoint, and trims its log, after 64 MiB at the latest.
+constexpr int ballast_mebibytes = 80;
 
 std::string name_of_peer(std::size_t peer) { return fmt::format("peer{}", peer + 1); }
 
@@ -122,9 +122,8 @@ class Cluster {
 
   void launch(std::size_t peer, const Version& version) {
     auto command = stage_.serve_command(version, name_of_peer(peer), addresses_[peer]);
-    // Little memory makes checkpoints frequent.
     command.insert(command.end(), {"--peer", fmt::to_string(fmt::join(addresses_, ",")), "--cluster-key-file",
-                                   "cluster.key", "--memory", "4MiB"});
+                                   "cluster.key"});
     processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command));
   }
 
