@@ -1,5 +1,7 @@
 #include "listener.hpp"
 
+#include <fmt/format.h>
+
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/post.hpp>
@@ -12,6 +14,14 @@
 #include "socket.hpp"
 
 namespace peerq::tcp {
+
+namespace {
+
+constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
+/// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
+constexpr auto pause_warning_interval = std::chrono::seconds(10);
+
+}  // namespace
 
 Listening::Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor)
     : loop_(std::move(loop)),
@@ -33,16 +43,24 @@ Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   if (!error && endpoint.address().is_v6()) socket_.set_option(boost::asio::ip::v6_only(false), error);
   if (!error) socket_.bind(endpoint, error);
   if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
-  if (!error) return socket_.local_endpoint();
   if (os::is_resource_error(error.value())) return os::shortage(error.value());
-  return Error(error.value() == EADDRINUSE ? errc::in_use : errc::invalid_argument, error.message());
+  if (error)
+    return Error(error.value() == EADDRINUSE ? errc::in_use : errc::invalid_argument, error.message());
+  const Endpoint bound = socket_.local_endpoint();
+  address_ = text_of(options_.is_tls, bound);
+  return bound;
 }
 
 void Listening::accept_next() {
-  if (is_accepting_ || connections_count_ >= options_.connections_max) return;
+  if (is_waiting_) return;
+  if (connections_count_ >= options_.connections_max) {
+    if (is_warning_due())
+      log_pause(fmt::format("the limit of {} connections is reached", options_.connections_max));
+    return;
+  }
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return;
-  is_accepting_ = true;
+  is_waiting_ = true;
   socket_.async_wait(Link::Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
     Link::Socket socket(self->loop_->context());
     if (!error) error = self->accept(socket);
@@ -57,18 +75,40 @@ boost::system::error_code Listening::accept(Link::Socket& socket) {
 }
 
 void Listening::accepted(const boost::system::error_code& error, Link::Socket socket) {
-  is_accepting_ = false;
+  is_waiting_ = false;
   if (error == boost::asio::error::operation_aborted) return;
   if (error == boost::asio::error::would_block) return accept_next();
-  if (error) return pause();
+  if (error) return pause(error);
+  log_resumption();
   welcome(std::move(socket));
   accept_next();
 }
 
-/// There are no descriptors or no memory: others must end something first.
-void Listening::pause() {
-  pause_.expires_after(std::chrono::milliseconds(100));
-  pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) { self->accept_next(); });
+/// The system does not signal the end of a shortage, so the listener polls.
+void Listening::pause(const boost::system::error_code& error) {
+  if (is_warning_due()) log_pause(os::error_text(error.value()));
+  is_waiting_ = true;
+  pause_.expires_after(accept_retry_interval);
+  pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
+    self->is_waiting_ = false;
+    self->accept_next();
+  });
+}
+
+bool Listening::is_warning_due() const {
+  return options_.observer && std::chrono::steady_clock::now() >= next_warning_;
+}
+
+void Listening::log_pause(const std::string& cause) {
+  next_warning_ = std::chrono::steady_clock::now() + pause_warning_interval;
+  is_pause_logged_ = true;
+  options_.observer->log(LogLevel::warning,
+                         fmt::format("{}: not accepting connections: {}", address_, cause));
+}
+
+void Listening::log_resumption() {
+  if (std::exchange(is_pause_logged_, false))
+    options_.observer->log(LogLevel::info, address_ + ": accepting connections again");
 }
 
 void Listening::welcome(Link::Socket socket) {
