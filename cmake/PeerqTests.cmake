@@ -53,7 +53,7 @@ endfunction()
 #
 # WAYS: the values of PEERQ_TEST_WAY. A test case tagged [ways] is registered for each of them, one tagged
 # [cluster] for each but `node`, unless it is tagged [not_<way>]. Most rules do not depend on the transport,
-# so outside USUAL_WAYS only cases tagged [transport] run by default; the others get the label `matrix`.
+# so outside USUAL_WAYS only cases tagged [every_way] run by default; the others get the label `matrix`.
 function(peerq_test_suite name)
   cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS" "WAYS;USUAL_WAYS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
@@ -134,8 +134,8 @@ function(peerq_discover_way name way timeout usual_ways)
     set(spec "[${tag}]~[not_${way}]")
     set(properties PROPERTIES TIMEOUT ${timeout} PROCESSORS ${halves} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
     if(NOT way IN_LIST usual_ways)
-      peerq_discover(${name} "${kind} ${way}: " "${spec}~[transport]" ${properties} LABELS matrix)
-      string(APPEND spec "[transport]")
+      peerq_discover(${name} "${kind} ${way}: " "${spec}~[every_way]" ${properties} LABELS matrix)
+      string(APPEND spec "[every_way]")
     endif()
     peerq_discover(${name} "${kind} ${way}: " "${spec}" ${properties} LABELS ${name})
   endforeach()

@@ -49,6 +49,7 @@ run_soak() {
     '') [ -z "$options" ] || wrong_usage "these options need --only" ;;
     partition | steady) wrong_usage "this version has no soak $only" ;;
     planted) [ -z "$plant$options" ] || wrong_usage "--only planted tries every bug, without options" ;;
+    matrix | separate) [ -z "$plant$options$quick" ] || wrong_usage "--only $only takes no options" ;;
     *) soak_names | grep -qxF -- "$only" || wrong_usage "soak: unknown name $only" ;;
   esac
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
@@ -58,7 +59,7 @@ run_soak() {
     *" --peers "*) wrong_usage "only kill and sim take --peers" ;;
   esac
   need build test
-  if [ "$only" = planted ]; then soak_planted; fi
+  case $only in planted | matrix | separate) "soak_$only"; exit ;; esac
   if [ -n "$only" ]; then soak_only; fi
   if [ -n "$quick" ]; then soak_quick; else soak_long; fi
 }
@@ -79,24 +80,33 @@ soak_planted() {
   exec "$root/tools/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# Thread sanitizer, built by the second compiler, and a short run of every program, closed by one summary of
-# ctest.
+# The tests that ./run test --all leaves out: every API and cluster test on every transport, and one more
+# build inside another project.
+soak_matrix() {
+  build release
+  run_ctest "$(tree_of release)" -L '^matrix$'
+}
+
+# Compiles every source and every header by itself: a unity group can hide a missing include.
+soak_separate() {
+  need bench examples
+  build separate all peerq_soak peerq_headers
+  echo "separate: every source and header compiles by itself"
+}
+
+# A short run of every program, closed by one ctest summary.
 soak_quick() {
   [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
-  need clang
   build release peerq_soak peerq_preloads
-  # What is run below, and no more: from cold that takes ten minutes.
-  build tsan peerq_unit peerq_conformance peerq_integration peerq_preloads
   directory=$builds/soak_quick
   mkdir -p "$directory"
   for name in $(soak_names); do
     case $(soak_amount "$name" 3) in *--*) ;; *) continue ;; esac
     printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
       "$name" "$root/tools/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 3)"
-    echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2 COST 1000)"
-  done >"$directory/extra.cmake"
-  ctest_of "$directory" "$(tree_of tsan)" \
-    -R '^(soak |tsan (unit|conformance|integration): )'
+    echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2)"
+  done >"$directory/CTestTestfile.cmake"
+  run_ctest "$directory"
 }
 
 # The long programme, two at a time, and a table of the last lines.
@@ -126,6 +136,11 @@ soak_long() {
     esac
     [ $verdict = held ] || { status=1; cp "$results/$name" "$builds/soak_$name.log"; }
     printf '%-8s %-7s %s\n' "$name" $verdict "$last"
+  done
+  for name in matrix separate; do
+    verdict=held
+    "$root/run" soak --only $name >"$builds/soak_$name.log" 2>&1 || { verdict=FAILED; status=1; }
+    printf '%-8s %-7s %s\n' "$name" $verdict "$(tail -n 1 "$builds/soak_$name.log")"
   done
   rm -rf "$results"
   exit $status

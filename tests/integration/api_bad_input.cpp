@@ -182,7 +182,8 @@ TEST_CASE("operations on groups are checked at the bound and one past it", "[api
   CHECK(lines.list_groups().error() == errc::queue_deleted);
 }
 
-TEST_CASE("messages outside the limits are refused with the limit (S13)", "[api][bad-input][ways]") {
+TEST_CASE("messages outside the limits are refused with the limit (S13)",
+          "[api][bad-input][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders", {.max_message_size = 100}).value();
   CHECK(queue.send(std::string(100, 'x')));
@@ -285,7 +286,7 @@ TEST_CASE("a message that a queue cannot take is told the limit", "[api][bad-inp
 }
 
 TEST_CASE("forged, cut and foreign receipts are refused, the message untouched (S59)",
-          "[api][bad-input][ways]") {
+          "[api][bad-input][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   auto other = opened.node.create_queue("other").value();

@@ -114,7 +114,7 @@ TEST_CASE("api blocked: deleting the queue ends the wait at once (S7)", "[api][w
   CHECK(third.get().error() == errc::queue_deleted);
 }
 
-TEST_CASE("api blocked: closing the node ends the wait at once", "[api][ways]") {
+TEST_CASE("api blocked: closing the node ends the wait at once", "[api][ways][every_way]") {
   Blocking opened;
   REQUIRE(opened.queue.send(std::vector<Message>(2)));
   auto again = opened.later("3");
@@ -227,7 +227,8 @@ TEST_CASE("api blocked: a transaction waits for nothing and overtakes nobody (S7
   CHECK_THAT(error.text(), ContainsSubstring("bytes"));
 }
 
-TEST_CASE("api blocked: many senders through a small queue lose and repeat nothing", "[api][ways]") {
+TEST_CASE("api blocked: many senders through a small queue lose and repeat nothing",
+          "[api][ways][every_way]") {
   for (const auto durability : {Durability::sync, Durability::memory}) {
     Blocking opened;
     opened.options.durability = durability;

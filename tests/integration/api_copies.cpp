@@ -55,7 +55,7 @@ struct Copies {
 const std::map<std::string, Copies, std::less<>> copies_most = {
     {"node", {3, 0}}, {"inproc", {4, 1}}, {"shm", {5, 2}}, {"tcp", {3, 0}}, {"tls", {7, 4}}};
 
-TEST_CASE("api copies: a body is copied no more often than its way takes", "[api][ways]") {
+TEST_CASE("api copies: a body is copied no more often than its way takes", "[api][ways][every_way]") {
   const char* const way = std::getenv("PEERQ_TEST_WAY");  // NOLINT(concurrency-mt-unsafe)
   const Copies& most = copies_most.at(way == nullptr ? "node" : way);
   Opened opened;

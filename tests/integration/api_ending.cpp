@@ -161,7 +161,7 @@ TEST_CASE("api node: a completion handler may destroy its node", "[api]") {
 }
 
 TEST_CASE("close gives back all that is unfinished at once, not one after the other (S56)",
-          "[api][consumer][ways]") {
+          "[api][consumer][ways][every_way]") {
   constexpr int handlers = 20;
   const FaultsUntilEnd end;
   Opened opened;

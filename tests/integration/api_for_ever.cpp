@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 constexpr Milliseconds for_ever = Milliseconds::max();
 
-TEST_CASE("a receive may wait for ever", "[api][ways]") {
+TEST_CASE("a receive may wait for ever", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   auto sent = soon([&] { return queue.send("late"); });

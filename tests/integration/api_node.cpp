@@ -13,7 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("what is sent is received once, and deleted for good", "[api][ways]") {
+TEST_CASE("what is sent is received once, and deleted for good", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   const auto sent = queue.send("hello").value();
@@ -32,7 +32,8 @@ TEST_CASE("what is sent is received once, and deleted for good", "[api][ways]") 
   CHECK(statistics.deleted == 1);
 }
 
-TEST_CASE("acknowledged messages, leases and receipts survive close and open (S12, S59)", "[api][ways]") {
+TEST_CASE("acknowledged messages, leases and receipts survive close and open (S12, S59)",
+          "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders", {.max_receives = 3}).value();
   for (int i = 0; i < 100; ++i) REQUIRE(queue.send("message " + std::to_string(i)));
@@ -63,7 +64,7 @@ TEST_CASE("api node: a node destroyed without close loses nothing acknowledged (
   CHECK(node.open_queue("orders").value().receive().value().at(0).body() == "kept");
 }
 
-TEST_CASE("a waiting receiver gets a message sent by another thread (S22)", "[api][ways]") {
+TEST_CASE("a waiting receiver gets a message sent by another thread (S22)", "[api][ways][every_way]") {
   Opened opened;
   for (const auto durability : {Durability::sync, Durability::interval, Durability::memory}) {
     auto queue =
@@ -87,7 +88,7 @@ TEST_CASE("an empty wait ends at its deadline with success (S22)", "[api][ways]"
   CHECK(std::chrono::steady_clock::now() - begin >= 100ms);
 }
 
-TEST_CASE("a stop token ends a waiting receive with cancelled", "[api][ways]") {
+TEST_CASE("a stop token ends a waiting receive with cancelled", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   std::stop_source stop;
@@ -133,7 +134,8 @@ TEST_CASE(
   CHECK(got.failure().attempts == 2);
 }
 
-TEST_CASE("a batch gives a result for each message; atomic is all or nothing (S14)", "[api][ways]") {
+TEST_CASE("a batch gives a result for each message; atomic is all or nothing (S14)",
+          "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders", {.max_message_size = 10, .max_messages = 3}).value();
   const std::vector<Message> mixed{{"ok", {}}, {"much too large", {}}, {"fine", {}}};
@@ -297,7 +299,7 @@ TEST_CASE("peek, list and get show messages without leasing them (S28)", "[api][
   CHECK(queue.peek(10).value().size() == 4);
 }
 
-TEST_CASE("peek and list find what follows thousands of other messages (S28)", "[api][ways]") {
+TEST_CASE("peek and list find what follows thousands of other messages (S28)", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   const std::vector<Message> later(1'000, Message{"later", {.delay = 1h}});
@@ -338,7 +340,7 @@ TEST_CASE("purge is one point; parked messages are kicked (S8, S37, S67)", "[api
   CHECK(queue.receive().value().empty());
 }
 
-TEST_CASE("after close every call says closed", "[api][ways]") {
+TEST_CASE("after close every call says closed", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   REQUIRE(opened.node.close());

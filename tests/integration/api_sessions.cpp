@@ -33,7 +33,8 @@ struct InSession : Opened {
   Queue in(std::uint64_t number) const { return queue.in(session.request(number)); }
 };
 
-TEST_CASE("api sessions: a send under one number is made once, also after a restart (S18)", "[api][ways]") {
+TEST_CASE("api sessions: a send under one number is made once, also after a restart (S18)",
+          "[api][ways][every_way]") {
   InSession opened;
   const auto first = opened.in(1).send("order").value();
   CHECK(opened.in(1).send("order").value().id == first.id);
@@ -340,7 +341,7 @@ TEST_CASE("api sessions: a session that has ended makes nothing (S18)", "[api][w
   CHECK(opened.queue.statistics().value().sent == 1);
 }
 
-TEST_CASE("api sessions: sends of a session are applied in call order (S61)", "[api][ways]") {
+TEST_CASE("api sessions: sends of a session are applied in call order (S61)", "[api][ways][every_way]") {
   InSession opened;
   constexpr std::uint64_t sends = 200;
   std::promise<void> all;

@@ -22,7 +22,7 @@ auto duration_of(const auto& call) {
 }
 
 TEST_CASE("api timeouts: calls of a handle take the time that it says, unless they say another",
-          "[api][ways]") {
+          "[api][ways][every_way]") {
   Opened opened;
   const Queue full =
       opened.node.create_queue("full", {.max_messages = 0, .overflow = Overflow::block}).value();

@@ -16,7 +16,7 @@
 namespace peerq::test {
 namespace {
 
-TEST_CASE("api users: users and their rights are there after a restart", "[api][ways]") {
+TEST_CASE("api users: users and their rights are there after a restart", "[api][ways][every_way]") {
   Opened opened;
   const std::string key = create_login_key(opened.directory.inside("key")).value();
   CHECK(public_key_of(opened.directory.inside("key")).value() == key);

@@ -21,7 +21,7 @@ namespace peerq::test {
 using namespace std::chrono_literals;
 
 TEST_CASE("a queue made at one peer is sent to at another and received from at the third (S49)",
-          "[cluster][transport]") {
+          "[cluster][every_way]") {
   Clustered cluster;
   cluster.open();
   for (std::size_t i = 0; i < 3; ++i) {
@@ -63,7 +63,7 @@ TEST_CASE("a receiver waits on while the leader closes, and gets what is sent th
   CHECK(next_body(cluster.node(sending).open_queue("orders").value()) == "again");
 }
 
-TEST_CASE("what was acknowledged outlives the leader, and is sent once (S18, S48)", "[cluster][transport]") {
+TEST_CASE("what was acknowledged outlives the leader, and is sent once (S18, S48)", "[cluster][every_way]") {
   Clustered cluster;
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("orders"));
@@ -162,7 +162,7 @@ TEST_CASE("with no majority a peer still shows what it has, to its clients too (
   CHECK(client.close());
 }
 
-TEST_CASE("a client may be given any peer's address, and finds the next one", "[cluster][transport]") {
+TEST_CASE("a client may be given any peer's address, and finds the next one", "[cluster][every_way]") {
   Clustered cluster;
   cluster.open();
   cluster.admit_client();
@@ -218,7 +218,7 @@ TEST_CASE("a receive that another peer serves can be cancelled, and its peer clo
 
 // Inside one process nobody is asked for a key.
 TEST_CASE("a founder with another key is turned away, and all say so",
-          "[cluster][transport][not_inproc][not_shm]") {
+          "[cluster][every_way][not_inproc][not_shm]") {
   Clustered cluster;
   const std::string other_key = cluster.directory().inside("other.key");
   REQUIRE(create_login_key(other_key));

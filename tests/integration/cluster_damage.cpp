@@ -60,7 +60,7 @@ void damage_row(const std::string& path, const std::string& table) {
 }  // namespace
 
 TEST_CASE("a peer with a damaged shard is rebuilt from the others, and keeps what was damaged (S55)",
-          "[cluster][transport]") {
+          "[cluster][every_way]") {
   Clustered cluster;
   cluster.open();
   const Queue queue = cluster.node(0).create_queue("orders").value();

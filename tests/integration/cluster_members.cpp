@@ -48,7 +48,7 @@ void forget_catalogs_log(Clustered& cluster, std::size_t peer) {
 }  // namespace
 
 TEST_CASE("a fourth peer joins by its own options, and one that began the cluster leaves (S52)",
-          "[cluster][transport]") {
+          "[cluster][every_way]") {
   Clustered cluster(4, 3);
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
@@ -107,7 +107,7 @@ TEST_CASE("a peer that has left says so to clients that know no other one", "[cl
   CHECK(settles(cluster, (removed + 1) % 3, 2));
 }
 
-TEST_CASE("who was not added is not let in, and is told so", "[cluster][transport]") {
+TEST_CASE("who was not added is not let in, and is told so", "[cluster][every_way]") {
   Clustered cluster(2, 1);
   cluster.open();
   auto options = cluster.options(1);
@@ -161,7 +161,7 @@ TEST_CASE("a node begins no cluster while it has a queue that no other peer woul
 }
 
 TEST_CASE("a peer that lost its directory is replaced by a new one at the same address (S51)",
-          "[cluster][transport]") {
+          "[cluster][every_way]") {
   Clustered cluster;
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
