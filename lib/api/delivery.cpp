@@ -36,6 +36,7 @@ std::chrono::system_clock::time_point Delivery::sent_at() const noexcept {
 }
 
 std::string Delivery::receipt() const {
+  state_->note(detail::OwnSettlement::receipt);
   const auto& node = *state_->queue->node;
   return node.sealer().seal({.queue = state_->queue->id,
                              .lease = state_->lease,

@@ -178,7 +178,19 @@ struct GroupLease {
   std::atomic<std::int64_t> deadline_ns{0};
 };
 
-/// Behind `Delivery`. Constant but for the deadline, which extends move.
+/// How the holder of a delivery tried to settle it, whether or not that succeeded. Of several attempts the
+/// highest value counts.
+enum class OwnSettlement : std::uint8_t {
+  none,
+  receipt,  ///< It took the receipt, with which any process can settle the message.
+  erase,
+  transaction,
+  reject,
+  release,
+  nack,
+};
+
+/// Behind `Delivery`. Constant except for the deadline and `own_settlement`.
 struct DeliveryState {
   std::shared_ptr<const QueueHandle> queue;
   SharedBytes message;
@@ -198,6 +210,14 @@ struct DeliveryState {
   Failure failure;
   /// What the receive was granted.
   Milliseconds lease_length{0};
+  /// Tells a consumer that its handler may have settled the message.
+  std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
+
+  void note(OwnSettlement attempt) noexcept {
+    OwnSettlement seen = own_settlement.load();
+    while (seen < attempt && !own_settlement.compare_exchange_weak(seen, attempt)) {
+    }
+  }
 
   /// By this process's clock, never later than the log's.
   SteadyTime deadline() const noexcept {

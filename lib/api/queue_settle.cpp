@@ -22,6 +22,27 @@ void note_extended(DeliveryState& delivery, const node::Request& request, const 
   delivery.set_deadline(request.stamped_at + Milliseconds(item.granted_ms));
 }
 
+OwnSettlement attempt_of(const SettleWhat& what) {
+  switch (what.verb) {
+    case engine::Verb::erase: return OwnSettlement::erase;
+    case engine::Verb::reject: return OwnSettlement::reject;
+    case engine::Verb::release: return OwnSettlement::release;
+    case engine::Verb::nack: return OwnSettlement::nack;
+    case engine::Verb::extend: break;
+  }
+  return what.value_ms == 0 ? OwnSettlement::nack : OwnSettlement::none;  // S35
+}
+
+void note_attempt(std::span<const Delivery> deliveries, OwnSettlement attempt) {
+  for (const auto& delivery : deliveries) Access::state(delivery)->note(attempt);
+}
+
+/// A nack with invalid options still says that the messages must not be deleted.
+Error check_nack_of(std::span<const Delivery> deliveries, const NackOptions& options) {
+  note_attempt(deliveries, OwnSettlement::nack);
+  return check_nack(options);
+}
+
 }  // namespace
 
 std::shared_ptr<node::SettleRequest> settle_request(const QueueHandle& queue, const SettleWhat& what) {
@@ -41,6 +62,7 @@ void add_lease(node::SettleRequest& request, const SettleWhat& what, engine::Lea
 
 Result<engine::ItemReply> settle_delivery(const Delivery& delivery, const SettleWhat& what) {
   const auto& state = Access::state(delivery);
+  state->note(attempt_of(what));
   auto request = settle_request(*state->queue, what);
   add_lease(*request, what, state->lease, state->epoch, state->seal);
   state->queue->node->call(request, state->queue->timeout);
@@ -83,6 +105,7 @@ Result<engine::ItemReply> settle_receipt(const QueueHandle& queue, std::string_v
 Result<std::shared_ptr<node::SettleRequest>> batch_request(const QueueHandle& queue,
                                                            std::span<const Delivery> deliveries,
                                                            const SettleWhat& what) {
+  note_attempt(deliveries, attempt_of(what));
   if (Error error = check_batch(deliveries.size(), "deliveries"); error.code != errc::ok) return error;
   auto request = settle_request(queue, what);
   request->items.reserve(deliveries.size());
@@ -160,6 +183,7 @@ template <class T>
 void settle_async(const Delivery& delivery, const SettleWhat& what, UniqueFunction<void(Result<T>)> answer,
                   RunOn where, T (*map)(const engine::ItemReply&)) {
   const auto& state = Access::state(delivery);
+  state->note(attempt_of(what));
   auto request = settle_request(*state->queue, what);
   add_lease(*request, what, state->lease, state->epoch, state->seal);
   // The reason is the request's own now; `verb` is all that the answer needs.
@@ -193,7 +217,7 @@ Result<Deleted> Delivery::erase() const {
 }
 
 Result<Returned> Delivery::nack(const NackOptions& options) const {
-  if (Error error = check_nack(options); error.code != errc::ok) return error;
+  if (Error error = check_nack_of({this, 1}, options); error.code != errc::ok) return error;
   return mapped(settle_delivery(*this, nack_what(options)), returned_of);
 }
 
@@ -216,7 +240,7 @@ Result<std::vector<Result<Deleted>>> Queue::erase(std::span<const Delivery> deli
 
 Result<std::vector<Result<Returned>>> Queue::nack(std::span<const Delivery> deliveries,
                                                   const NackOptions& options) const {
-  if (Error error = check_nack(options); error.code != errc::ok) return error;
+  if (Error error = check_nack_of(deliveries, options); error.code != errc::ok) return error;
   return settle_batch(*handle_, deliveries, nack_what(options), returned_of);
 }
 
@@ -264,7 +288,7 @@ void Queue::erase_async(const Delivery& delivery, UniqueFunction<void(Result<Del
 
 void Queue::nack_async(const Delivery& delivery, const NackOptions& options,
                        UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
-  if (Error error = check_nack(options); error.code != errc::ok)
+  if (Error error = check_nack_of({&delivery, 1}, options); error.code != errc::ok)
     return handle_->node->refuse(std::move(answer), std::move(error), where);
   settle_async(delivery, nack_what(options), std::move(answer), where, returned_of);
 }
@@ -296,7 +320,7 @@ void Queue::erase_async(std::span<const Delivery> deliveries,
 void Queue::nack_async(std::span<const Delivery> deliveries, const NackOptions& options,
                        UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
                        RunOn where) const {
-  if (Error error = check_nack(options); error.code != errc::ok)
+  if (Error error = check_nack_of(deliveries, options); error.code != errc::ok)
     return handle_->node->refuse(std::move(answer), std::move(error), where);
   settle_batch_async(*handle_, deliveries, nack_what(options), std::move(answer), where, returned_of);
 }

@@ -111,6 +111,9 @@ Error add_sends(const NodeState& node, const Transaction& transaction, BuiltTran
 
 Result<BuiltTransaction> make(const NodeState& node, const Transaction& transaction,
                               const TransactOptions& options) {
+  for (const auto& erase : Access::erases(transaction)) {
+    Access::state(erase.delivery)->note(detail::OwnSettlement::transaction);
+  }
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
   if (Error error = check_size(transaction); error.code != errc::ok) return error;
   for (const auto& send : Access::sends(transaction)) {
