@@ -7,12 +7,16 @@
 // (With g++ 12 give names to the options of a `co_await` expression: it destroys such temporaries twice, GCC
 // bug 99576.) Each completes with one `Result<...>`, on the handler's associated executor. A receive that
 // waits, and a request, obey the handler's cancellation slot as they do a stop token.
+//
+// A `Consumer`'s handler may return `boost::asio::awaitable<T>`. Up to `concurrency` such coroutines run at
+// once, each on its own strand: of the executor bound with `boost::asio::bind_executor`, else of
+// `ConsumerOptions::executor`, else of one thread that the consumer starts. A bound executor must outlive the
+// consumer and has work until it stops. Stopping a handler's token also cancels what the coroutine awaits.
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <memory>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -145,17 +149,15 @@ auto async_done(const Queue& queue, std::string receipt, std::string result, Att
       std::forward<Token>(token));
 }
 
+/// `Consumer::stop_async`. The consumer must exist until the operation has started.
+template <class Token>
+auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {
+  return detail::initiate<void>(
+      [&consumer, grace](auto answer) { consumer.stop_async(grace, std::move(answer)); },
+      std::forward<Token>(token));
+}
+
 // Settling: `which` is a Delivery, or a std::vector<Delivery>, which gives a result each.
-
-namespace detail {
-
-template <class T, class Which>
-using Settled = std::conditional_t<std::is_same_v<Which, Delivery>, T, std::vector<Result<T>>>;
-
-template <class Which>
-concept Deliveries = std::is_same_v<Which, Delivery> || std::is_same_v<Which, std::vector<Delivery>>;
-
-}  // namespace detail
 
 /// `Delivery::erase`, `Queue::erase`.
 template <detail::Deliveries Which, class Token>

@@ -1,19 +1,33 @@
 #pragma once
-// How an asynchronous call becomes an operation of Asio's: what peerq/asio.hpp is made of.
+// The implementation of peerq/asio.hpp: asynchronous calls as Asio operations, coroutines as handlers.
 
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/associated_executor.hpp>
 #include <boost/asio/async_result.hpp>
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/cancellation_type.hpp>
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
 #include <boost/asio/system_executor.hpp>
+#include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
 #include <stop_token>
+#include <thread>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
+#include "peerq/consumer.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq {
@@ -84,6 +98,166 @@ auto initiate_stoppable(Options options, Start start, Token&& token) {
       },
       token);
 }
+
+template <class T, class Which>
+using Settled = std::conditional_t<std::is_same_v<Which, Delivery>, T, std::vector<Result<T>>>;
+
+template <class Which>
+concept Deliveries = std::is_same_v<Which, Delivery> || std::is_same_v<Which, std::vector<Delivery>>;
+
+#ifdef BOOST_ASIO_HAS_CO_AWAIT
+
+/// `ConsumerOptions::executor` as an Asio executor. Timers and sockets use `context`.
+class TaskExecutor {
+ public:
+  TaskExecutor(std::function<void(Task)> post, const std::shared_ptr<boost::asio::io_context>& context)
+      : post_(std::make_shared<std::function<void(Task)>>(std::move(post))),
+        context_(context.get()),
+        owner_(context) {}
+
+  boost::asio::execution_context& query(boost::asio::execution::context_t) const noexcept {
+    return *context_;
+  }
+  static constexpr auto query(boost::asio::execution::blocking_t) noexcept {
+    return boost::asio::execution::blocking_t::never;
+  }
+
+  template <class Function>
+  void execute(Function function) const {
+    // A strand uses its context until the task returns, which may be after the consumer is destroyed.
+    struct Work {
+      std::shared_ptr<boost::asio::io_context> context;
+      Function function;
+      void operator()() { function(); }
+    };
+    (*post_)(Work{owner_.lock(), std::move(function)});
+  }
+
+  bool operator==(const TaskExecutor& other) const noexcept { return post_ == other.post_; }
+
+ private:
+  std::shared_ptr<std::function<void(Task)>> post_;
+  boost::asio::io_context* context_;
+  std::weak_ptr<boost::asio::io_context> owner_;
+};
+
+class AsioHost final : public CoroutineHost {
+ public:
+  /// `bound` is the handler's associated executor, or empty.
+  explicit AsioHost(boost::asio::any_io_executor bound) : executor_(std::move(bound)) {}
+
+  Task start(std::function<void(Task)>& executor) override {
+    Task loop;
+    if (executor_) {
+      work_ = boost::asio::prefer(executor_, boost::asio::execution::outstanding_work_t::tracked);
+    } else {
+      context_ = std::make_shared<boost::asio::io_context>();
+      executor_ = context_->get_executor();
+      if (executor) executor_ = TaskExecutor(std::move(executor), context_);
+      loop = [context = context_] {
+        const auto work = boost::asio::make_work_guard(*context);
+        context->run();
+      };
+    }
+    executor = [target = executor_](Task task) { boost::asio::post(target, std::move(task)); };
+    return loop;
+  }
+
+  bool can_resume() const override {
+    const std::lock_guard lock(mutex_);
+    if (threads_.contains(std::this_thread::get_id())) return false;
+    // The scheduler behind both io_context and thread_pool; the latter has no public `stopped()`.
+    using Scheduler = boost::asio::detail::io_context_impl;
+    auto& context = boost::asio::query(executor_, boost::asio::execution::context);
+    return !boost::asio::has_service<Scheduler>(context) ||
+           !boost::asio::use_service<Scheduler>(context).stopped();
+  }
+
+  void stop() override {
+    const std::lock_guard lock(mutex_);
+    work_ = nullptr;
+    if (context_ != nullptr) context_->stop();
+  }
+
+  /// A strand for a new coroutine. **Thread** one of the executor's.
+  auto make_strand() {
+    const std::lock_guard lock(mutex_);
+    threads_.insert(std::this_thread::get_id());
+    return boost::asio::make_strand(executor_);
+  }
+
+ private:
+  /// Null if the handler is bound to an executor.
+  std::shared_ptr<boost::asio::io_context> context_;
+  boost::asio::any_io_executor executor_;
+  mutable std::mutex mutex_;
+  boost::asio::any_io_executor work_;
+  /// The threads known to run the executor.
+  std::set<std::thread::id> threads_;
+};
+
+/// Runs a handler that is an Asio coroutine.
+template <class Form, class F, class T>
+class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
+ public:
+  static constexpr bool is_supported = is_eager<T>();
+
+  explicit Runner(F handler)
+      : host_(std::make_shared<AsioHost>(
+            boost::asio::get_associated_executor(handler, boost::asio::any_io_executor()))),
+        handler_(std::move(handler)) {}
+
+  void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
+    const auto strand = host_->make_strand();
+    const auto call = std::make_shared<Call>();
+    auto ended = [call, finish = std::move(finish)](std::exception_ptr exception, Verdict verdict) {
+      call->on_stop.reset();
+      finish(exception ? Verdict{.exception = std::move(exception)} : std::move(verdict));
+    };
+    const auto cancel = [strand, weak = std::weak_ptr(call)] {
+      boost::asio::post(strand, [weak] {
+        const auto live = weak.lock();
+        if (live != nullptr && live->on_stop) live->signal.emit(boost::asio::cancellation_type::terminal);
+      });
+    };
+    boost::asio::dispatch(strand, [=, this, ended = std::move(ended)]() mutable {
+      call->on_stop.emplace(stop, cancel);
+      boost::asio::co_spawn(strand, handle(delivery, stop),
+                            boost::asio::bind_cancellation_slot(call->signal.slot(), std::move(ended)));
+    });
+  }
+  bool is_interruptible() const noexcept override { return true; }
+  std::shared_ptr<CoroutineHost> host() const override { return host_; }
+
+ private:
+  /// Used on the coroutine's strand only.
+  struct Call {
+    boost::asio::cancellation_signal signal;
+    /// Empty once the coroutine has ended.
+    std::optional<std::stop_callback<std::function<void()>>> on_stop;
+  };
+
+  /// Its frame keeps alive the arguments that the handler takes by reference.
+  boost::asio::awaitable<Verdict> handle(Delivery delivery, std::stop_token stop) {
+    const auto value = Form::decode(delivery);
+    Verdict verdict;
+    if (!value) {
+      verdict.outcome = reject(std::string(Form::undecodable));
+    } else if constexpr (std::is_void_v<T>) {
+      co_await Form::call(handler_, *value, delivery, stop);
+    } else {
+      T returned = co_await Form::call(handler_, *value, delivery, stop);
+      verdict = verdict_of(std::move(returned));
+    }
+    co_return verdict;
+  }
+
+  /// Outlives the handler, which may own sockets and timers of the host's context.
+  std::shared_ptr<AsioHost> host_;
+  F handler_;
+};
+
+#endif  // BOOST_ASIO_HAS_CO_AWAIT
 
 }  // namespace detail
 

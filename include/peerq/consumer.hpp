@@ -6,11 +6,11 @@
 #include <functional>
 #include <memory>
 #include <stop_token>
-#include <string>
-#include <type_traits>
 #include <utility>
 
 #include "peerq/base/export.hpp"
+#include "peerq/handler.hpp"
+#include "peerq/handler.ipp"
 #include "peerq/queue.hpp"
 
 namespace peerq {
@@ -18,38 +18,6 @@ namespace peerq {
 namespace detail {
 class ConsumerState;
 }  // namespace detail
-
-/// What a handler says about its message.
-struct Outcome {
-  enum class Kind : std::uint8_t { done, retry, reject, release };
-  Kind kind = Kind::done;
-  /// retry: how long to wait; negative = the queue's retry policy.
-  Milliseconds delay{-1};
-  std::string reason = {};
-  /// done: for who waits for the outcome of the request (S77).
-  std::string result = {};
-};
-
-/// Processed: delete the message.
-inline const Outcome done{};
-/// Processed, with a result for who waits for it (S77).
-inline Outcome done_with(std::string result) {
-  return {Outcome::Kind::done, Milliseconds(-1), {}, std::move(result)};
-}
-/// Give it back, not counted.
-inline const Outcome release{.kind = Outcome::Kind::release};
-/// Failed: try again after the queue's retry policy.
-inline Outcome retry(std::string reason = {}) {
-  return {Outcome::Kind::retry, Milliseconds(-1), std::move(reason)};
-}
-/// Failed: try again after `delay`.
-inline Outcome retry_in(Milliseconds delay, std::string reason = {}) {
-  return {Outcome::Kind::retry, delay, std::move(reason)};
-}
-/// Cannot succeed: to the dead-letter queue now.
-inline Outcome reject(std::string reason = {}) {
-  return {Outcome::Kind::reject, Milliseconds(-1), std::move(reason)};
-}
 
 struct ConsumerOptions {
   /// Handlers that run at once. 1 to 1,024. In a FIFO queue: groups that are worked on at once.
@@ -79,6 +47,11 @@ struct ConsumerStatistics {
 /// could be extended (S65): another consumer may then have the message. An exception that leaves the handler
 /// counts as `retry(what())`. The handler must not destroy or stop its own consumer.
 ///
+/// A message is deleted only if its handler succeeded; `Outcome` lists what each return type means. If the
+/// handler settles the message itself (nack, release, reject, delete or a transaction), that stands whatever
+/// it returns. A handler that takes the token and returns nothing after the token was stopped may not have
+/// finished, so its message is returned to the queue; return `done` to delete it all the same.
+///
 /// Of a group of a FIFO queue one message is handled at a time, in order (S42): the next one when the delete
 /// or reject of the one before is durable. When a message is retried or released, when its lease is lost or
 /// it cannot be settled, those received behind it in its group are not handled: they go back, uncounted, and
@@ -88,13 +61,18 @@ class PEERQ_API Consumer {
  public:
   using Handler = std::function<Outcome(const Delivery&, std::stop_token)>;
 
-  /// Starts at once. `handler` takes (delivery, stop token) or (delivery) and returns an Outcome, or nothing
-  /// (done).
+  /// Starts at once. `handler` takes (const Delivery&, std::stop_token) or (const Delivery&). It may be an
+  /// Asio coroutine; see peerq/asio.hpp.
   template <class F>
+    requires detail::HandlerOf<F, detail::DeliveryForm<F>>
   Consumer(const Queue& queue, ConsumerOptions options, F handler)
-      : Consumer(Adapted{}, queue, std::move(options), adapt(std::move(handler))) {}
+      : Consumer(std::make_unique<detail::Runner<detail::DeliveryForm<F>, F>>(std::move(handler)), queue,
+                 std::move(options)) {}
   template <class F>
+    requires detail::HandlerOf<F, detail::DeliveryForm<F>>
   Consumer(const Queue& queue, F handler) : Consumer(queue, ConsumerOptions{}, std::move(handler)) {}
+  /// For peerq's own adapters, such as `TypedQueue::consume`.
+  Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue, ConsumerOptions options);
 
   /// Stops receiving, tells running handlers to stop, waits for them, releases what was not handled. Does
   /// nothing in a fork of the process, as does `stop`.
@@ -105,6 +83,9 @@ class PEERQ_API Consumer {
   /// Stops receiving; handlers may finish until `grace` has passed, then their tokens are stopped; waits for
   /// them. What was received and not begun is released. May be called twice.
   void stop(Milliseconds grace = std::chrono::seconds(30));
+  /// As `stop`, but returns at once. `answer` is called on the node's callback lane when every handler has
+  /// ended and every message is settled. **Errors** forked.
+  void stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer);
 
   ConsumerStatistics statistics() const;
 
@@ -114,32 +95,6 @@ class PEERQ_API Consumer {
   Result<void> status() const;
 
  private:
-  struct Adapted {};
-  Consumer(Adapted, const Queue& queue, ConsumerOptions options, Handler handler);
-
-  template <class F>
-  static Handler adapt(F handler) {
-    if constexpr (std::is_invocable_r_v<Outcome, F&, const Delivery&, std::stop_token>) {
-      return Handler(std::move(handler));
-    } else if constexpr (std::is_invocable_v<F&, const Delivery&, std::stop_token>) {
-      return [handler = std::move(handler)](const Delivery& delivery, std::stop_token stop) mutable {
-        handler(delivery, std::move(stop));
-        return done;
-      };
-    } else if constexpr (std::is_invocable_r_v<Outcome, F&, const Delivery&>) {
-      return [handler = std::move(handler)](const Delivery& delivery, const std::stop_token&) mutable {
-        return handler(delivery);
-      };
-    } else {
-      static_assert(std::is_invocable_v<F&, const Delivery&>,
-                    "a handler takes (const Delivery&[, std::stop_token])");
-      return [handler = std::move(handler)](const Delivery& delivery, const std::stop_token&) mutable {
-        handler(delivery);
-        return done;
-      };
-    }
-  }
-
   std::shared_ptr<detail::ConsumerState> state_;
 };
 

@@ -2,6 +2,8 @@
 // A queue of values of one type: a codec turns them into bytes and back. Header only, over the public API.
 
 #include <concepts>
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -32,12 +34,37 @@ struct TypedDelivery {
   Delivery delivery;
 };
 
+namespace detail {
+
+inline constexpr std::string_view undecodable_body = "the body is not what this queue's codec expects";
+
+/// Calls handlers of decoded values; see `DeliveryForm`.
+template <class T, class Codec, class F>
+struct TypedForm {
+  static constexpr bool takes_token = std::is_invocable_v<F&, const T&, const Delivery&, std::stop_token>;
+  static constexpr std::string_view undecodable = undecodable_body;
+
+  static std::optional<T> decode(const Delivery& delivery) { return Codec::decode(delivery.body()); }
+
+  static decltype(auto) call(F& handler, const T& value, const Delivery& delivery, std::stop_token& stop)
+    requires takes_token || std::is_invocable_v<F&, const T&>
+  {
+    if constexpr (takes_token) {
+      return std::invoke(handler, value, delivery, std::move(stop));
+    } else {
+      return std::invoke(handler, value);
+    }
+  }
+};
+
+}  // namespace detail
+
 /// A queue whose bodies are `T`s. What cannot be decoded is rejected (dead-lettered, or parked), never shown.
 /// **Thread** any.
 template <class T, MessageCodec<T> Codec>
 class TypedQueue {
  public:
-  static constexpr std::string_view undecodable = "the body is not what this queue's codec expects";
+  static constexpr std::string_view undecodable = detail::undecodable_body;
 
   explicit TypedQueue(Queue queue) : queue_(std::move(queue)) {}
 
@@ -67,34 +94,16 @@ class TypedQueue {
     return out;
   }
 
-  /// A consumer whose handler takes (const T&, const Delivery&, std::stop_token) or (const T&), and returns
-  /// an Outcome or nothing.
+  /// A consumer whose handler takes (const T&, const Delivery&, std::stop_token) or (const T&). It may return
+  /// whatever the handler of a `Consumer` may.
   template <class F>
+    requires detail::HandlerOf<F, detail::TypedForm<T, Codec, F>>
   Consumer consume(ConsumerOptions options, F handler) const {
-    auto decoded = [handler = std::move(handler)](const Delivery& delivery,
-                                                  std::stop_token stop) mutable -> Outcome {
-      const auto value = Codec::decode(delivery.body());
-      if (!value) return reject(std::string(undecodable));
-      if constexpr (std::is_invocable_v<F&, const T&, const Delivery&, std::stop_token>) {
-        return outcome_of(handler, *value, delivery, std::move(stop));
-      } else {
-        return outcome_of(handler, *value);
-      }
-    };
-    return Consumer(queue_, std::move(options), std::move(decoded));
+    using Runner = detail::Runner<detail::TypedForm<T, Codec, F>, F>;
+    return Consumer(std::make_unique<Runner>(std::move(handler)), queue_, std::move(options));
   }
 
  private:
-  template <class F, class... Arguments>
-  static Outcome outcome_of(F& handler, Arguments&&... arguments) {
-    if constexpr (std::is_void_v<std::invoke_result_t<F&, Arguments...>>) {
-      handler(std::forward<Arguments>(arguments)...);
-      return done;
-    } else {
-      return handler(std::forward<Arguments>(arguments)...);
-    }
-  }
-
   Queue queue_;
 };
 

@@ -7,8 +7,9 @@
 
 namespace peerq {
 
-Consumer::Consumer(Adapted, const Queue& queue, ConsumerOptions options, Handler handler) {
-  state_ = std::make_shared<detail::ConsumerState>(queue, std::move(options), std::move(handler));
+Consumer::Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue,
+                   ConsumerOptions options) {
+  state_ = std::make_shared<detail::ConsumerState>(queue, std::move(options), std::move(runner));
   state_->start();
 }
 
@@ -25,6 +26,10 @@ Consumer& Consumer::operator=(Consumer&& other) noexcept {
 Consumer::~Consumer() { detail::ConsumerState::destroy(std::move(state_)); }
 
 void Consumer::stop(Milliseconds grace) { state_->stop(detail::deadline_after(state_->now(), grace)); }
+
+void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer) {
+  state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));
+}
 
 Result<void> Consumer::status() const { return state_->status(); }
 

@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "api/arguments.hpp"
+#include "api/consumer_callbacks.hpp"
 
 namespace peerq::detail {
 
@@ -43,10 +44,12 @@ bool is_final(errc code) {
 
 }  // namespace
 
-ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options, Consumer::Handler handler)
+ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
+                             std::shared_ptr<HandlerRunner> runner)
     : queue_(queue),
       options_(std::move(options)),
-      handler_(std::move(handler)),
+      runner_(std::move(runner)),
+      host_(runner_->host()),
       node_(Access::handle(queue)->node) {}
 
 Error ConsumerState::check_options() const {
@@ -67,8 +70,9 @@ Error ConsumerState::check_options() const {
 void ConsumerState::start() {
   if (ended_ = check_options(); ended_.code != errc::ok) return report(ended_);
   if (node_->forked()) return report(ended_ = Error(errc::forked));
-  if (!options_.executor) {
-    Error error = start_threads();
+  Task loop = host_ == nullptr ? Task() : host_->start(options_.executor);
+  if (loop || !options_.executor) {
+    Error error = start_threads(std::move(loop));
     if (threads_.empty()) ended_ = error;
     if (error.code != errc::ok) report(error);
     if (threads_.empty()) return;
@@ -78,9 +82,10 @@ void ConsumerState::start() {
 }
 
 /// As many as the system gives.
-Error ConsumerState::start_threads() {
+Error ConsumerState::start_threads(Task loop) {
   threads_.reserve(options_.concurrency);
   try {
+    if (loop) return threads_.emplace_back(std::move(loop)), Error();
     while (threads_.size() < options_.concurrency) threads_.emplace_back([this] { thread_main(); });
   } catch (const std::system_error& error) {
     return {errc::limit_exceeded, "threads: " + std::to_string(threads_.size()) + " of " +
@@ -150,7 +155,7 @@ void ConsumerState::received(std::size_t asked, Result<std::vector<Delivery>> re
       again = ended_.code == errc::ok && !stopping_;
     }
   }
-  changed_.notify_all();
+  notify();
   if (!result && result.error().code != errc::cancelled) report(result.error());
   if (!result && again) {
     const SteadyTime at = node_->core().clock().steady() + receive_retry;
@@ -180,10 +185,7 @@ void ConsumerState::dispatch() {
       held = turns_.take();
       ++running_;
     }
-    options_.executor([self = shared_from_this(), held] {
-      self->run_one(held);
-      self->dispatch();
-    });
+    options_.executor([self = shared_from_this(), held] { self->run_one(held); });
   }
 }
 
@@ -202,78 +204,83 @@ void ConsumerState::thread_main() {
 }
 
 void ConsumerState::run_one(const HeldPtr& held) {
-  const Outcome outcome = handle(held);
-  settle(held, outcome);
+  const auto finish = [self = shared_from_this(), held](const Verdict& verdict) {
+    self->finished(held, verdict);
+  };
+  try {
+    runner_->run(held->delivery, held->lost.get_token(), finish);
+  } catch (...) {
+    finish({.exception = std::current_exception()});
+  }
+}
+
+void ConsumerState::finished(const HeldPtr& held, const Verdict& verdict) {
+  Interruption interruption = Interruption::none;
+  if (runner_->is_interruptible() && held->lost.stop_requested()) {
+    const std::lock_guard lock(mutex_);
+    interruption = stopping_ ? Interruption::consumer_stopped : Interruption::lease_lost;
+  }
+  const Decision decision = decide(held->delivery, verdict, interruption, host_ != nullptr);
+  settle(held, decision);
   {
     const std::lock_guard lock(mutex_);
     --running_;
     ++statistics_.handled;
-    if (outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::reject) ++statistics_.failed;
+    if (decision.failed) ++statistics_.failed;
   }
-  changed_.notify_all();
+  turn_came();
   receive_more();
 }
 
-Outcome ConsumerState::handle(const HeldPtr& held) {
-  try {
-    return handler_(held->delivery, held->lost.get_token());
-  } catch (const std::exception& error) {
-    return retry(error.what());
-  } catch (...) {
-    return retry("an exception of unknown type");
-  }
-}
-
-void ConsumerState::settle(const HeldPtr& held, const Outcome& outcome) {
-  const bool returns = outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::release;
+void ConsumerState::settle(const HeldPtr& held, const Decision& decision) {
   HeldPtr behind;
   {
     const std::lock_guard lock(mutex_);
     held->settled = true;
     ++settling_;
     // They return with it, uncounted (S44).
-    if (const auto dropped = returns ? drop_lease_of(*held) : std::vector<HeldPtr>(); !dropped.empty()) {
-      behind = dropped.front();
-    }
+    const auto dropped = decision.returns_message() ? drop_lease_of(*held) : std::vector<HeldPtr>();
+    if (!dropped.empty()) behind = dropped.front();
   }
-  const auto deleted = [self = shared_from_this(), held](const Result<Deleted>& result) {
-    self->settled(held, result ? Error() : result.error(), nullptr, result && result->already_gone);
-  };
-  const auto returned = [self = shared_from_this(), held, behind](const Result<Returned>& result) {
-    self->settled(held, result ? Error() : result.error(), behind, false);
-  };
-  switch (outcome.kind) {
-    case Outcome::Kind::done:
-      if (!outcome.result.empty()) return queue_.done_async(held->delivery, outcome.result, {}, deleted);
-      return queue_.erase_async(held->delivery, deleted);
-    case Outcome::Kind::retry: {
-      NackOptions options{.delay = {}, .reason = outcome.reason};
-      if (outcome.delay >= Milliseconds(0)) options.delay = outcome.delay;
-      return queue_.nack_async(held->delivery, options, returned);
-    }
-    case Outcome::Kind::reject: return queue_.reject_async(held->delivery, outcome.reason, deleted);
-    case Outcome::Kind::release: return queue_.release_async(held->delivery, returned);
-  }
+  carry_out(queue_, held->delivery, decision,
+            [self = shared_from_this(), held, behind](const Settlement& result) {
+              self->settled(held, result, behind);
+            });
 }
 
-/// `behind` is the first of its group that was dropped with it. What failed to be settled, or was another's
-/// to delete, comes again, and before those behind it.
-void ConsumerState::settled(const HeldPtr& held, const Error& error, HeldPtr behind, bool was_gone) {
-  const bool failed = error.code != errc::ok;
-  const bool over = was_gone && deadline_of(held->delivery) <= node_->core().clock().steady();
+/// `behind` is the first later message of its group that was dropped with it.
+void ConsumerState::settled(const HeldPtr& held, const Settlement& settlement, HeldPtr behind) {
   {
     const std::lock_guard lock(mutex_);
     held_.erase(held);
-    --settling_;
-    if (failed || over) {
+    if (settlement.fate != MessageFate::removed) {
       if (const auto dropped = drop_lease_of(*held); !dropped.empty()) behind = dropped.front();
     }
     turns_.left(*held);
   }
-  if ((failed || over) && behind != nullptr) give_back(behind);
+  if (settlement.fate != MessageFate::returned && behind != nullptr) give_back(behind);
+  if (settlement.error.code != errc::ok) report(settlement.error);
+  {
+    const std::lock_guard lock(mutex_);
+    --settling_;
+  }
   turn_came();
-  if (failed) report(error);
   receive_more();
+}
+
+/// Wakes waiting threads, and completes the stop once nothing is in flight.
+void ConsumerState::notify() {
+  changed_.notify_all();
+  std::vector<UniqueFunction<void(Result<void>)>> answers;
+  {
+    const std::lock_guard lock(mutex_);
+    if (!stopping_ || running_ + settling_ + receives_ > 0 || !held_.empty()) return;
+    answers.swap(stop_answers_);
+  }
+  for (auto& answer : answers) {
+    run_on_callback_lane(*node_, [answer = std::move(answer)]() mutable { answer({}); });
+  }
+  if (host_ != nullptr) host_->stop();
 }
 
 /// Under the lock: what shares the lease and was not begun is not held any more.
@@ -294,12 +301,12 @@ void ConsumerState::give_back(const HeldPtr& held) {
       const std::lock_guard lock(self->mutex_);
       --self->settling_;
     }
-    self->changed_.notify_all();
+    self->notify();
   });
 }
 
 void ConsumerState::turn_came() {
-  changed_.notify_all();
+  notify();
   dispatch();
 }
 
@@ -444,7 +451,7 @@ void ConsumerState::begin_stop() {
     stop = stop_receive_;
   }
   stop.request_stop();
-  changed_.notify_all();
+  notify();
   release_unbegun();
 }
 
@@ -463,7 +470,7 @@ void ConsumerState::release_unbegun() {
       }
     }
   }
-  for (const auto& held : first) settle(held, release);
+  for (const auto& held : first) settle(held, {.outcome = release});
 }
 
 bool ConsumerState::wait_for_handlers(SteadyTime until) {
@@ -503,6 +510,19 @@ void ConsumerState::stop(SteadyTime until) {
     wait_for_handlers(SteadyTime::never());
   }
   join();
+}
+
+void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer) {
+  if (node_->forked()) return answer(errc::forked);
+  {
+    const std::lock_guard lock(mutex_);
+    stop_answers_.push_back(std::move(answer));
+  }
+  begin_stop();
+  const auto interrupt = [weak = weak_from_this()](node::Request&) {
+    if (const auto self = weak.lock()) self->stop_tokens();
+  };
+  if (until != SteadyTime::never()) node_->call_at(until, interrupt, RunOn::callback_lane);
 }
 
 void ConsumerState::end_for_node(SteadyTime until) {

@@ -18,6 +18,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "api/consumer_settlement.hpp"
 #include "api/consumer_turns.hpp"
 #include "api/node_state.hpp"
 #include "peerq/consumer.hpp"
@@ -27,13 +28,14 @@ namespace peerq::detail {
 /// **Thread** any.
 class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
  public:
-  ConsumerState(const Queue& queue, ConsumerOptions options, Consumer::Handler handler);
+  ConsumerState(const Queue& queue, ConsumerOptions options, std::shared_ptr<HandlerRunner> runner);
 
   void start();
   /// No more receives; what waits is released.
   void begin_stop();
   /// Waits for the handlers until `until`, then stops their tokens, then waits for them without limit.
   void stop(SteadyTime until);
+  void stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer);
   /// For a node that closes: as `stop`, but after `until` leases of running handlers are given back and
   /// nobody waits, for the handlers or for that.
   void end_for_node(SteadyTime until);
@@ -53,15 +55,16 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   };
 
   Error check_options() const;
-  Error start_threads();
+  Error start_threads(Task loop);
   void receive_more();
   bool begin_receive();
   void received(std::size_t asked, Result<std::vector<Delivery>> result);
   void dispatch();
   void run_one(const HeldPtr& held);
-  Outcome handle(const HeldPtr& held);
-  void settle(const HeldPtr& held, const Outcome& outcome);
-  void settled(const HeldPtr& held, const Error& error, HeldPtr behind, bool was_gone);
+  void finished(const HeldPtr& held, const Verdict& verdict);
+  void settle(const HeldPtr& held, const Decision& decision);
+  void settled(const HeldPtr& held, const Settlement& settlement, HeldPtr behind);
+  void notify();
   std::vector<HeldPtr> drop_lease_of(const Held& held);
   void give_back(const HeldPtr& held);
   void turn_came();
@@ -83,8 +86,9 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   std::size_t wanted() const;
 
   const Queue queue_;
-  const ConsumerOptions options_;
-  const Consumer::Handler handler_;
+  ConsumerOptions options_;
+  const std::shared_ptr<HandlerRunner> runner_;
+  const std::shared_ptr<CoroutineHost> host_;
   const std::shared_ptr<NodeState> node_;
 
   mutable std::mutex mutex_;
@@ -100,6 +104,7 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   /// No look is to come earlier.
   SteadyTime armed_at_ = SteadyTime::never();
   std::stop_source stop_receive_;
+  std::vector<UniqueFunction<void(Result<void>)>> stop_answers_;
   ConsumerStatistics statistics_;
   Error ended_;
   std::vector<std::thread> threads_;

@@ -1,0 +1,58 @@
+#pragma once
+// What a consumer's handler returns, and what that means for its message.
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "peerq/base/time.hpp"
+
+namespace peerq {
+
+/// How the consumer settles the message that a handler was given.
+///
+/// A handler may also return:
+///
+/// | type | success (`done`) | failure (`retry`) |
+/// | --- | --- | --- |
+/// | `void` | it returns | it takes a stop token, and the token was stopped |
+/// | `bool` | true | false |
+/// | `Error`, `errc`, `std::error_code`, `std::exception_ptr`, or an `optional` of one | no error | an error
+/// | | `Result<T>`, `std::optional<T>`, `std::expected<T, E>` | a value, read by this table | no value | | a
+/// container of `Result`s | all succeeded | one failed | | a status type with `bool ok()` | true | false | |
+/// `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
+///
+/// Other values, such as numbers, count as `void`. Other types that stand for work not yet done (coroutines,
+/// senders, callables) do not compile.
+struct Outcome {
+  enum class Kind : std::uint8_t { done, retry, reject, release };
+  Kind kind = Kind::done;
+  /// For `retry`: how long to wait. Negative: see `retry()`.
+  Milliseconds delay{-1};
+  std::string reason = {};
+  /// For `done`: the result for a caller that waits for the outcome of the request (S77).
+  std::string result = {};
+};
+
+/// Processed: delete the message.
+inline const Outcome done{};
+/// Processed: delete the message and pass `result` to the requester (S77).
+inline Outcome done_with(std::string result) {
+  return {Outcome::Kind::done, Milliseconds(-1), {}, std::move(result)};
+}
+/// Return the message to the queue without counting the attempt.
+inline const Outcome release{.kind = Outcome::Kind::release};
+/// Failed: try again according to the queue's retry policy.
+inline Outcome retry(std::string reason = {}) {
+  return {Outcome::Kind::retry, Milliseconds(-1), std::move(reason)};
+}
+/// Failed: try again after `delay`.
+inline Outcome retry_in(Milliseconds delay, std::string reason = {}) {
+  return {Outcome::Kind::retry, delay, std::move(reason)};
+}
+/// Cannot succeed: move the message to the dead-letter queue now.
+inline Outcome reject(std::string reason = {}) {
+  return {Outcome::Kind::reject, Milliseconds(-1), std::move(reason)};
+}
+
+}  // namespace peerq

@@ -1,0 +1,257 @@
+#pragma once
+// Adapts every form of handler to the one interface that a consumer runs. Not part of the API.
+
+#include <concepts>
+#include <coroutine>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <type_traits>
+#include <utility>
+
+#include "peerq/base/errc.hpp"
+#include "peerq/base/unique_function.hpp"
+#include "peerq/delivery.hpp"
+#include "peerq/handler.hpp"
+
+namespace peerq::detail {
+
+/// How a handler ended. Both fields are empty if it returned without saying whether it succeeded.
+struct Verdict {
+  std::optional<Outcome> outcome = {};
+  std::exception_ptr exception = {};
+};
+
+// Return types; see the table at `Outcome`.
+
+template <class R>
+concept ErrorValue = std::same_as<R, Error> || std::same_as<R, std::exception_ptr> ||
+                     std::convertible_to<R, std::error_code> || std::convertible_to<R, std::error_condition>;
+
+template <class R>
+concept FutureValue = requires(R& future) {
+  future.valid();
+  future.wait();
+  future.get();
+};
+
+template <class R>
+concept MaybeValue = requires(R& maybe) {
+  { maybe.has_value() } -> std::same_as<bool>;
+  maybe.value();
+};
+
+template <class R>
+concept ResultValue = MaybeValue<R> && requires(R& result) { result.error(); };
+
+template <class R>
+concept ResultList =
+    requires(R& list) { requires ResultValue<std::remove_cvref_t<decltype(*list.begin())>>; };
+
+template <class R>
+concept StatusValue = requires(R& status) {
+  { status.ok() } -> std::same_as<bool>;
+};
+
+struct AnyCallback {
+  template <class... Arguments>
+  void operator()(Arguments&&...) const {}
+};
+
+/// Work that runs only when it is awaited, started or called.
+template <class R>
+concept LazyValue =
+    requires { typename std::coroutine_traits<R>::promise_type; } ||
+    requires(R& awaiter) { awaiter.await_ready(); } || requires { std::declval<R>().operator co_await(); } ||
+    requires { operator co_await(std::declval<R>()); } || requires { typename R::sender_concept; } ||
+    requires { typename R::is_sender; } || std::is_invocable_v<R> || std::is_invocable_v<R, AnyCallback>;
+
+/// Whether returning a `Returned` means that the handler's work has run, or can be waited for.
+template <class Returned>
+constexpr bool is_eager() {
+  using R = std::remove_cvref_t<Returned>;
+  if constexpr (std::is_void_v<R> || std::is_convertible_v<Returned, Outcome>) {
+    return true;
+  } else if constexpr (FutureValue<R>) {
+    return is_eager<decltype(std::declval<R&>().get())>();
+  } else if constexpr (MaybeValue<R>) {
+    return is_eager<decltype(std::declval<R&>().value())>();
+  } else {
+    return !LazyValue<R>;
+  }
+}
+
+template <class E>
+std::string describe_error(const E& error) {
+  if constexpr (std::is_convertible_v<E, Error>) {
+    return Error(error).text();
+  } else if constexpr (std::is_convertible_v<E, std::error_code>) {
+    return static_cast<std::error_code>(error).message();
+  } else if constexpr (std::is_convertible_v<E, std::error_condition>) {
+    return static_cast<std::error_condition>(error).message();
+  } else if constexpr (std::is_convertible_v<E, std::string_view>) {
+    return std::string(std::string_view(error));
+  } else {
+    return "the handler returned an error";
+  }
+}
+
+template <ErrorValue E>
+Verdict verdict_of_error(const E& error) {
+  bool failed = false;
+  if constexpr (std::is_same_v<E, std::exception_ptr>) {
+    if (error) return {.exception = error};
+  } else if constexpr (std::is_same_v<E, Error>) {
+    failed = error.code != errc::ok;
+  } else if constexpr (std::is_enum_v<E>) {
+    failed = error != E{};
+  } else {
+    failed = static_cast<bool>(error);
+  }
+  return {failed ? retry(describe_error(error)) : done};
+}
+
+template <class Call>
+Verdict verdict_of_call(Call call);
+
+template <class M>
+Verdict verdict_of_maybe(M& maybe) {
+  if (maybe.has_value()) {
+    Verdict verdict = verdict_of_call([&]() -> decltype(auto) { return maybe.value(); });
+    if (!verdict.outcome && !verdict.exception) verdict.outcome = done;
+    return verdict;
+  }
+  if constexpr (ResultValue<M>) {
+    return {retry(describe_error(maybe.error()))};
+  } else if constexpr (ErrorValue<std::remove_cvref_t<decltype(maybe.value())>>) {
+    return {done};
+  } else {
+    return {retry("the handler returned no value")};
+  }
+}
+
+template <class Returned>
+Verdict verdict_of([[maybe_unused]] Returned&& value) {
+  using R = std::remove_cvref_t<Returned>;
+  if constexpr (std::is_convertible_v<Returned, Outcome>) {
+    Outcome outcome = std::forward<Returned>(value);
+    return {std::move(outcome)};
+  } else if constexpr (std::is_same_v<R, Outcome::Kind>) {
+    return {Outcome{.kind = value}};
+  } else if constexpr (std::is_same_v<R, bool>) {
+    return {value ? done : retry("the handler returned false")};
+  } else if constexpr (ErrorValue<R>) {
+    return verdict_of_error(value);
+  } else if constexpr (FutureValue<R>) {
+    if (!value.valid()) return {retry("the handler returned an empty future")};
+    return verdict_of_call([&]() -> decltype(auto) { return value.get(); });
+  } else if constexpr (MaybeValue<R>) {
+    return verdict_of_maybe(value);
+  } else if constexpr (ResultList<R>) {
+    for (const auto& result : value) {
+      if (!result.has_value()) return {retry(describe_error(result.error()))};
+    }
+    return {done};
+  } else if constexpr (StatusValue<R>) {
+    return {value.ok() ? done : retry("the handler returned a status that is not ok")};
+  } else {
+    return {};
+  }
+}
+
+template <class Call>
+Verdict verdict_of_call(Call call) {
+  if constexpr (std::is_void_v<decltype(call())>) {
+    call();
+    return {};
+  } else {
+    return verdict_of(call());
+  }
+}
+
+/// The Asio executor on which a consumer's coroutine handlers run. **Thread** any.
+class CoroutineHost {
+ public:
+  virtual ~CoroutineHost() = default;
+  /// Replaces `executor`, which is `ConsumerOptions::executor`, by one that posts to this host. Returns an
+  /// event loop that needs a thread until `stop`, or an empty task.
+  virtual Task start(std::function<void(Task)>& executor) = 0;
+  /// False if suspended coroutines would not resume while the calling thread blocks.
+  virtual bool can_resume() const = 0;
+  /// No coroutine is running and none will start.
+  virtual void stop() = 0;
+};
+
+/// A handler of any form. **Thread** any; several calls may run at once.
+class HandlerRunner {
+ public:
+  using Finish = std::function<void(Verdict)>;
+
+  virtual ~HandlerRunner() = default;
+  /// Calls `finish` when the handler has ended, which for a coroutine is after this returns. May throw what
+  /// the handler throws instead.
+  virtual void run(const Delivery& delivery, std::stop_token stop, Finish finish) = 0;
+  /// Whether a stopped token can make the handler end early.
+  virtual bool is_interruptible() const noexcept = 0;
+  /// Null unless the handler is a coroutine.
+  virtual std::shared_ptr<CoroutineHost> host() const { return nullptr; }
+};
+
+/// Says how a handler is called: `decode` makes its argument, and `call` passes it on together with the stop
+/// token if `takes_token`. This form is for handlers of deliveries; peerq/typed.hpp has another.
+template <class F>
+struct DeliveryForm {
+  static constexpr bool takes_token = std::is_invocable_v<F&, const Delivery&, std::stop_token>;
+  static constexpr std::string_view undecodable = {};
+
+  static const Delivery* decode(const Delivery& delivery) { return &delivery; }
+
+  static decltype(auto) call(F& handler, const Delivery& delivery, const Delivery&, std::stop_token& stop)
+    requires takes_token || std::is_invocable_v<F&, const Delivery&>
+  {
+    if constexpr (takes_token) {
+      return std::invoke(handler, delivery, std::move(stop));
+    } else {
+      return std::invoke(handler, delivery);
+    }
+  }
+};
+
+template <class Form, class F>
+using HandlerResult = decltype(Form::call(std::declval<F&>(), *Form::decode(std::declval<const Delivery&>()),
+                                          std::declval<const Delivery&>(), std::declval<std::stop_token&>()));
+
+/// Runs handlers that return an `R`. Specialized for coroutines in peerq/asio.ipp.
+template <class Form, class F, class R = HandlerResult<Form, F>>
+class Runner final : public HandlerRunner {
+ public:
+  static constexpr bool is_supported = is_eager<R>();
+
+  explicit Runner(F handler) : handler_(std::move(handler)) {}
+
+  void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
+    Verdict verdict = handle(delivery, stop);
+    finish(std::move(verdict));
+  }
+  bool is_interruptible() const noexcept override { return Form::takes_token; }
+
+ private:
+  Verdict handle(const Delivery& delivery, std::stop_token& stop) {
+    const auto value = Form::decode(delivery);
+    if (!value) return {reject(std::string(Form::undecodable))};
+    return verdict_of_call([&]() -> decltype(auto) { return Form::call(handler_, *value, delivery, stop); });
+  }
+
+  F handler_;
+};
+
+template <class F, class Form>
+concept HandlerOf =
+    Runner<Form, F>::is_supported;  // Lazy return types never run. For Asio's, include peerq/asio.hpp.
+
+}  // namespace peerq::detail

@@ -1,0 +1,43 @@
+#pragma once
+// Settles one message of a consumer after its handler has ended.
+
+#include "api/node_state.hpp"
+#include "peerq/consumer.hpp"
+
+namespace peerq::detail {
+
+/// Why a handler may have ended before its work was done.
+enum class Interruption : std::uint8_t { none, lease_lost, consumer_stopped };
+
+struct Decision {
+  /// Applies unless the handler has settled the message itself.
+  Outcome outcome;
+  OwnSettlement own = OwnSettlement::none;
+  /// Counts in `ConsumerStatistics::failed`.
+  bool failed = false;
+
+  /// Whether the message is expected to return to the queue, and its FIFO successors with it (S44).
+  bool returns_message() const noexcept;
+};
+
+/// The outcome is `done` only if the handler succeeded and did not try to keep the message.
+Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption interruption,
+                bool is_coroutine);
+
+/// What became of a message. This decides about the later messages of its FIFO group (S44).
+enum class MessageFate : std::uint8_t {
+  removed,   ///< Deleted or dead-lettered; its successors are still leased.
+  returned,  ///< Back in the queue with its successors.
+  unknown,   ///< It may be delivered again; its successors must be released.
+};
+
+struct Settlement {
+  MessageFate fate = MessageFate::unknown;
+  Error error = {};
+};
+
+/// Does not block. Calls `answer` once.
+void carry_out(const Queue& queue, const Delivery& delivery, const Decision& decision,
+               UniqueFunction<void(const Settlement&)> answer);
+
+}  // namespace peerq::detail
