@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "peerq/base/time.hpp"
+#include "peerq/request.hpp"  // first, or -Wshadow objects to its `OutcomeKind::done`
 
 namespace peerq {
 
