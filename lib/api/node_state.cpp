@@ -11,6 +11,7 @@
 #include "api/consumer_state.hpp"
 #include "api/deadline.hpp"
 #include "node/completion.hpp"
+#include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
 
@@ -164,12 +165,15 @@ bool NodeState::end(SteadyTime until) noexcept {
 bool NodeState::end_elsewhere(SteadyTime until) {
   std::promise<void> promise;
   const auto ended = promise.get_future();
-  std::thread([self = shared_from_this(), promise = std::move(promise)]() mutable {
-    self->core().quiet(SteadyTime::never());
-    self->shut();
-    self.reset();
-    promise.set_value();
-  }).detach();
+  {
+    const port::SignalsBlocked blocked;
+    std::thread([self = shared_from_this(), promise = std::move(promise)]() mutable {
+      self->core().quiet(SteadyTime::never());
+      self->shut();
+      self.reset();
+      promise.set_value();
+    }).detach();
+  }
   if (until == SteadyTime::never()) return ended.wait(), true;
   const auto left = std::max(until - core().clock().steady(), std::chrono::nanoseconds(0));
   return ended.wait_for(left) == std::future_status::ready;

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "peerq/base/limits.hpp"
+#include "peerq/port/signals.hpp"
 
 namespace peerq::security {
 
@@ -79,6 +80,7 @@ class ThreadAuthenticator final : public port::Authenticator {
  public:
   explicit ThreadAuthenticator(std::shared_ptr<const port::Credentials> credentials)
       : credentials_(std::move(credentials)), checks_(std::make_shared<PasswordChecks>(credentials_)) {
+    const port::SignalsBlocked blocked;
     for (auto& thread : threads_)
       thread = std::jthread([checks = checks_](const std::stop_token& end) { checks->work(end); });
   }
