@@ -166,6 +166,7 @@ class AsioHost final : public CoroutineHost {
   bool can_resume() const override {
     const std::lock_guard lock(mutex_);
     if (threads_.contains(std::this_thread::get_id())) return false;
+    if (stopped_) return true;  // the executor may be gone, or was never set
     // The scheduler behind both io_context and thread_pool; the latter has no public `stopped()`.
     using Scheduler = boost::asio::detail::io_context_impl;
     auto& context = boost::asio::query(executor_, boost::asio::execution::context);
@@ -175,6 +176,7 @@ class AsioHost final : public CoroutineHost {
 
   void stop() override {
     const std::lock_guard lock(mutex_);
+    stopped_ = true;
     work_ = nullptr;
     if (context_ != nullptr) context_->stop();
   }
@@ -192,6 +194,7 @@ class AsioHost final : public CoroutineHost {
   boost::asio::any_io_executor executor_;
   mutable std::mutex mutex_;
   boost::asio::any_io_executor work_;
+  bool stopped_ = false;
   /// The threads known to run the executor.
   std::set<std::thread::id> threads_;
 };

@@ -23,15 +23,19 @@ struct ConsumerOptions {
   /// Handlers that run at once. 1 to 1,024. In a FIFO queue: groups that are worked on at once.
   std::uint32_t concurrency = 1;
   /// Messages received ahead, beyond those being handled; their leases are extended too. 0 to 1,000. In a
-  /// FIFO queue most of them are the next ones of the groups in hand, which wait there for their turn.
+  /// FIFO queue most of them are the next messages of the groups being handled. Prefetching is suspended
+  /// while messages are on their last attempt (`max_receives`), so that a crash cannot dead-letter them
+  /// unhandled.
   std::uint32_t prefetch = 0;
   /// Left out: the queue's visibility timeout.
   std::optional<Milliseconds> visibility_timeout = {};
   /// Extend leases while a handler runs, at half their time, by their own length.
   bool extend = true;
-  /// Runs handlers; empty = threads of the consumer's own. Must run each task once, on any thread.
+  /// Runs handlers; empty = the consumer starts its own threads. Must run each task once, on any thread. It
+  /// is called on the node's callback lane; if it throws, the consumer ends with limit_exceeded.
   std::function<void(Task)> executor = {};
-  /// Told about errors of receiving and settling; may be empty. **Thread** any, one at a time.
+  /// Receives errors of receiving and settling; may be empty. Failures of the handler, and exceptions that
+  /// leave this function, go to the observer's log. **Thread** any, one call at a time.
   std::function<void(const Error&)> on_error = {};
 };
 
@@ -45,7 +49,7 @@ struct ConsumerStatistics {
 ///
 /// The handler gets the delivery and a token that is stopped when the lease is lost, or will be before it
 /// could be extended (S65): another consumer may then have the message. An exception that leaves the handler
-/// counts as `retry(what())`. The handler must not destroy or stop its own consumer.
+/// counts as `retry(what())`.
 ///
 /// A message is deleted only if its handler succeeded; `Outcome` lists what each return type means. If the
 /// handler settles the message itself (nack, release, reject, delete or a transaction), that stands whatever
@@ -74,14 +78,22 @@ class PEERQ_API Consumer {
   /// For peerq's own adapters, such as `TypedQueue::consume`.
   Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue, ConsumerOptions options);
 
-  /// Stops receiving, tells running handlers to stop, waits for them, releases what was not handled. Does
-  /// nothing in a fork of the process, as does `stop`.
+  /// As `stop` with no grace period. Does nothing in a fork of the process, as does `stop`.
+  ///
+  /// In a callback of the node or of this consumer it waits at most 5 s for handlers on other threads, which
+  /// may depend on the caller; use `stop_async` first if they can take longer. It cannot wait for coroutines
+  /// whose executor is stopped or runs on the calling thread: it cancels them and releases their messages.
   ~Consumer();
   Consumer(Consumer&&) noexcept;
   Consumer& operator=(Consumer&&) noexcept;
 
-  /// Stops receiving; handlers may finish until `grace` has passed, then their tokens are stopped; waits for
-  /// them. What was received and not begun is released. May be called twice.
+  /// Stops receiving and releases the messages that no handler has. Running handlers may finish until `grace`
+  /// has passed; then their tokens are stopped. Returns when they have ended and their messages are settled.
+  /// May be called more than once.
+  ///
+  /// Where waiting for the handlers could deadlock, they finish in the background instead: in this consumer's
+  /// own handler, `on_error` or stop callback, in a callback of the node, or on the executor of its
+  /// coroutines.
   void stop(Milliseconds grace = std::chrono::seconds(30));
   /// As `stop`, but returns at once. `answer` is called on the node's callback lane when every handler has
   /// ended and every message is settled. **Errors** forked.

@@ -43,7 +43,8 @@ inline Outcome done_with(std::string result) {
 }
 /// Return the message to the queue without counting the attempt.
 inline const Outcome release{.kind = Outcome::Kind::release};
-/// Failed: try again according to the queue's retry policy.
+/// Failed: try again according to the queue's retry policy. If that has no `base`, as by default, the
+/// consumer uses 100 ms, so that a failing message does not hold up the others.
 inline Outcome retry(std::string reason = {}) {
   return {Outcome::Kind::retry, Milliseconds(-1), std::move(reason)};
 }

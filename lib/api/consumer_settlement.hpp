@@ -15,9 +15,6 @@ struct Decision {
   OwnSettlement own = OwnSettlement::none;
   /// Counts in `ConsumerStatistics::failed`.
   bool failed = false;
-
-  /// Whether the message is expected to return to the queue, and its FIFO successors with it (S44).
-  bool returns_message() const noexcept;
 };
 
 /// The outcome is `done` only if the handler succeeded and did not try to keep the message.
@@ -36,8 +33,18 @@ struct Settlement {
   Error error = {};
 };
 
-/// Does not block. Calls `answer` once.
+/// Does not block. Calls `answer` once, on any thread.
 void carry_out(const Queue& queue, const Delivery& delivery, const Decision& decision,
                UniqueFunction<void(const Settlement&)> answer);
+
+/// `Queue::options` without blocking. Calls `answer` once, on any thread.
+void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer);
+
+/// The error says that the lease no longer exists.
+bool has_lease_ended(errc code);
+/// A consumer cannot continue after this error.
+bool ends_consumer(errc code);
+
+std::string text_of_exception(const std::exception_ptr& exception);
 
 }  // namespace peerq::detail

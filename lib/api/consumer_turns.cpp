@@ -47,15 +47,17 @@ std::vector<HeldPtr> ConsumerTurns::drop_lease_of(const Held& held) {
   return out;
 }
 
-std::vector<HeldPtr> ConsumerTurns::drop_all() {
-  std::vector<HeldPtr> out(ready_.begin(), ready_.end());
-  ready_.clear();
-  for (auto at = groups_.begin(); at != groups_.end();) {
-    Group& group = at->second;
+std::vector<HeldPtr> ConsumerTurns::drop_waiting(std::size_t keep) {
+  const auto first = ready_.begin() + static_cast<std::ptrdiff_t>(std::min(keep, ready_.size()));
+  std::vector<HeldPtr> out(first, ready_.end());
+  for (auto& [name, group] : groups_) {
     out.insert(out.end(), group.waiting.begin(), group.waiting.end());
     group.waiting.clear();
-    at = group.current->begun ? std::next(at) : groups_.erase(at);
   }
+  for (auto head = first; head != ready_.end(); ++head) {
+    if (const auto group = group_of(**head); group != groups_.end()) groups_.erase(group);
+  }
+  ready_.erase(first, ready_.end());
   return out;
 }
 

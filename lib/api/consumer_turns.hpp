@@ -1,6 +1,6 @@
 #pragma once
-// Of the messages that a consumer holds: whose turn it is. Without order, whoever came first. Of a group of a
-// FIFO queue one at a time, in order (S42): the next one's turn comes when the one before has left.
+// The order in which a consumer handles the messages that it holds: in order of arrival, and within a FIFO
+// group one at a time (S42).
 
 #include <cstddef>
 #include <deque>
@@ -15,7 +15,7 @@
 
 namespace peerq::detail {
 
-/// How a lease is looked after.
+/// The state of the extensions of one lease.
 struct LeaseCare {
   bool extending = false;
   /// No extension before this: the last one failed, or gave all that `max_lease_time` allows.
@@ -32,10 +32,18 @@ struct Held {
   const LeaseCare& care() const noexcept { return shared_care == nullptr ? own_care : *shared_care; }
 
   Delivery delivery;
-  std::stop_source lost;
-  /// A handler has it.
+  /// The source of the handler's stop token.
+  std::stop_source stop;
+
+  // Guarded by the pipeline's mutex.
+  /// A handler has taken it.
   bool begun = false;
+  /// It is being settled or released.
   bool settled = false;
+  bool lost = false;
+
+  // Guarded by the lease keeper's mutex.
+  bool loss_reported = false;
   LeaseCare own_care;
   std::shared_ptr<LeaseCare> shared_care;
 };
@@ -46,15 +54,16 @@ class ConsumerTurns {
  public:
   /// Received; those of a group in their order.
   void add(HeldPtr held);
-  bool empty() const noexcept { return ready_.empty(); }
+  /// How many could be taken now.
+  std::size_t ready() const noexcept { return ready_.size(); }
   /// The next to be handled. There is one.
   HeldPtr take();
   /// It was handled and has left: the next of its group is up.
   void left(const Held& held);
   /// Takes out what shares `held`'s lease and was not begun; in order.
   std::vector<HeldPtr> drop_lease_of(const Held& held);
-  /// Takes out everything that was not begun; those of one lease in order.
-  std::vector<HeldPtr> drop_all();
+  /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
+  std::vector<HeldPtr> drop_waiting(std::size_t keep);
   /// Groups of which something is held.
   std::size_t groups() const noexcept { return groups_.size(); }
 

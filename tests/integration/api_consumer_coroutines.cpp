@@ -113,6 +113,41 @@ TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and k
   CHECK(async_stop(consumer, 10ms, asio::use_future).get());
 }
 
+TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][consumer][asio][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  asio::io_context io;
+  std::optional<Consumer> consumer;
+  std::function<void()> meanwhile = [&] { io.stop(); };
+  const auto handler = [&](const Delivery&) -> asio::awaitable<void> {
+    asio::post(io, meanwhile);
+    co_await suspend_for(1h);
+  };
+  consumer.emplace(queue, asio::bind_executor(io, handler));
+  SECTION("on the executor's thread") {
+    meanwhile = [&] { consumer.reset(); };
+    io.run();
+  }
+  SECTION("after the executor was stopped") {
+    std::thread([&] { io.run(); }).join();
+    consumer->stop();
+    consumer.reset();
+  }
+  const auto again = queue.receive({.wait = 10s}).value();
+  REQUIRE(again.size() == 1);
+  CHECK(again.front().receive_count() == 1);
+}
+
+TEST_CASE("a consumer of coroutines with invalid options says so and can be stopped",
+          "[api][consumer][asio]") {
+  Opened opened;
+  Consumer consumer(opened.node.create_queue("jobs").value(), {.concurrency = 0},
+                    [](const Delivery&) { return suspend_for(1ms); });
+  CHECK(consumer.status().error() == errc::invalid_argument);
+  CHECK(async_stop(consumer, 1min, asio::use_future).get());
+}
+
 TEST_CASE("Asio's other lazy types do not compile as a handler's result", "[api][consumer][asio]") {
   using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::deferred));
   using Nested = asio::awaitable<asio::awaitable<void>>;

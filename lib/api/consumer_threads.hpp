@@ -1,0 +1,43 @@
+#pragma once
+// The threads on which a consumer without an executor runs its handlers.
+
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "peerq/base/errc.hpp"
+#include "peerq/base/unique_function.hpp"
+
+namespace peerq::detail {
+
+/// A fixed pool; a task wakes one thread. **Thread** any.
+class HandlerThreads : public std::enable_shared_from_this<HandlerThreads> {
+ public:
+  /// Starts as many of `count` threads as the system allows. **Errors** limit_exceeded if that is fewer.
+  Error start(std::size_t count);
+  bool empty() const;
+  void post(Task task);
+  /// The threads exit when no task is left.
+  void stop();
+  /// After `stop`: waits for all threads except the calling one.
+  void join();
+  /// After `stop`: lets the threads exit on their own.
+  void detach();
+
+ private:
+  /// Blocks. Empty when the thread should exit.
+  Task next_task();
+  std::vector<std::thread> take_threads();
+
+  mutable std::mutex mutex_;
+  std::condition_variable has_work_;
+  std::deque<Task> tasks_;
+  bool stopping_ = false;
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace peerq::detail
