@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
-#include <csignal>
 #include <string>
 #include <system_error>
 #include <thread>
 #include <utility>
 
+#include "peerq/port/signals.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/system_clock.hpp"
 #include "runtime/task_queue.hpp"
@@ -19,14 +19,6 @@
 namespace peerq::runtime {
 
 namespace {
-
-/// The signals that a thread can be spared; those that its own faults raise stay.
-sigset_t signals_of_others() noexcept {
-  sigset_t set;
-  sigfillset(&set);
-  for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT}) sigdelset(&set, own);
-  return set;
-}
 
 /// One lane on one thread, which sleeps when there is nothing to do. Without a thread tasks only wait.
 class LaneThread {
@@ -53,18 +45,14 @@ class LaneThread {
   void start() {
     auto expected = State::idle;
     if (state_.load() != expected || !state_.compare_exchange_strong(expected, State::starting)) return;
-    const sigset_t blocked = signals_of_others();
-    sigset_t before;
-    pthread_sigmask(SIG_SETMASK, &blocked, &before);
+    const port::SignalsBlocked blocked;
     try {
       thread_ = std::thread([this] { run(); });
       become(State::started);
     } catch (...) {
       become(State::idle);
-      pthread_sigmask(SIG_SETMASK, &before, nullptr);
       throw;
     }
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
   }
 
   /// The running task ends, then the thread.

@@ -4,11 +4,12 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <csignal>
 #include <mutex>
 #include <thread>
 #include <utility>
 #include <vector>
+
+#include "peerq/port/signals.hpp"
 
 namespace peerq::inproc {
 
@@ -49,27 +50,11 @@ class ExecutorLane final : public Lane {
   std::shared_ptr<port::Executor> executor_;
 };
 
-/// The signals that a thread can be spared; those that its own faults raise stay.
-sigset_t signals_of_the_host() noexcept {
-  sigset_t set;
-  sigfillset(&set);
-  for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT}) sigdelset(&set, own);
-  return set;
-}
-
 class ThreadLane final : public Lane {
  public:
   ThreadLane() {
-    const sigset_t blocked = signals_of_the_host();
-    sigset_t before;
-    pthread_sigmask(SIG_SETMASK, &blocked, &before);
-    try {
-      thread_ = std::thread([this] { run(); });
-    } catch (...) {
-      pthread_sigmask(SIG_SETMASK, &before, nullptr);
-      throw;
-    }
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    const port::SignalsBlocked blocked;
+    thread_ = std::thread([this] { run(); });
   }
   ~ThreadLane() override { finish(); }
   ThreadLane(const ThreadLane&) = delete;

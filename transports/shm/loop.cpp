@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <csignal>
 #include <system_error>
 
 #include "peerq/base/assert.hpp"
+#include "peerq/port/signals.hpp"
 
 namespace peerq::shm {
 
@@ -20,14 +20,6 @@ namespace {
 constexpr std::size_t spinning_max = 4;
 /// How long a busy thread may leave events alone.
 constexpr auto events_interval = std::chrono::microseconds(50);
-
-/// The signals that a thread can be spared; those that its own faults raise stay.
-sigset_t signals_of_others() noexcept {
-  sigset_t set;
-  sigfillset(&set);
-  for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT}) sigdelset(&set, own);
-  return set;
-}
 
 Descriptor checked(int descriptor) {
   if (descriptor < 0) throw std::system_error(errno, std::generic_category(), "peerq: shm transport");
@@ -48,16 +40,8 @@ Loop::Loop()
 void Loop::start() {
   const std::lock_guard lock(mutex_);
   if (thread_.joinable()) return;
-  const sigset_t blocked = signals_of_others();
-  sigset_t before;
-  pthread_sigmask(SIG_SETMASK, &blocked, &before);
-  try {
-    thread_ = std::thread([this] { run(); });
-  } catch (...) {
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    throw;
-  }
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  const port::SignalsBlocked blocked;
+  thread_ = std::thread([this] { run(); });
 }
 
 void Loop::stop() {

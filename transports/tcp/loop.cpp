@@ -3,29 +3,19 @@
 #include <pthread.h>
 
 #include <boost/asio/post.hpp>
-#include <csignal>
 #include <utility>
+
+#include "peerq/port/signals.hpp"
 
 namespace peerq::tcp {
 
 std::thread start_thread(const char* name, Task run) {
-  sigset_t blocked;
-  sigset_t before;
-  sigfillset(&blocked);
-  for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT}) sigdelset(&blocked, own);
-  pthread_sigmask(SIG_SETMASK, &blocked, &before);
-  try {
-    // An exception that leaves a handler ends the process: nothing above this frame could answer for it.
-    std::thread thread([name, run = std::move(run)]() mutable noexcept {
-      pthread_setname_np(pthread_self(), name);
-      run();
-    });
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    return thread;
-  } catch (...) {
-    pthread_sigmask(SIG_SETMASK, &before, nullptr);
-    throw;
-  }
+  const port::SignalsBlocked blocked;
+  // An exception that leaves a handler ends the process: nothing above this frame could answer for it.
+  return std::thread([name, run = std::move(run)]() mutable noexcept {
+    pthread_setname_np(pthread_self(), name);
+    run();
+  });
 }
 
 void Loop::add(std::shared_ptr<Member> member) {
