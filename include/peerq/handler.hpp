@@ -18,10 +18,11 @@ namespace peerq {
 /// | --- | --- | --- |
 /// | `void` | it returns | it takes a stop token, and the token was stopped |
 /// | `bool` | true | false |
-/// | `Error`, `errc`, `std::error_code`, `std::exception_ptr`, or an `optional` of one | no error | an error
-/// | | `Result<T>`, `std::optional<T>`, `std::expected<T, E>` | a value, read by this table | no value | | a
-/// container of `Result`s | all succeeded | one failed | | a status type with `bool ok()` | true | false | |
-/// `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
+/// | `Error`, `errc`, `std::error_code`, `std::exception_ptr`, also in an `optional` | no error | an error |
+/// | `Result<T>`, `std::optional<T>`, `std::expected<T, E>` | a value, read by this table | no value |
+/// | a container of `Result`s | all succeeded | one failed |
+/// | a status type with `bool ok()` | true | false |
+/// | `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
 ///
 /// Other values, such as numbers, count as `void`. Other types that stand for work not yet done (coroutines,
 /// senders, callables) do not compile.
