@@ -117,7 +117,9 @@ struct QueueStatistics {
   /// Of a dead-letter queue: left it by a redrive. `sent` + `arrived` are what is there and all that left.
   std::uint64_t redriven = 0;
 
-  /// Age of the oldest message that is ready, else of the oldest there is; none when empty.
+  /// How long the longest-waiting ready message has been due: since it arrived in this queue or its last
+  /// delay (of the send, or of a retry) ended. If none is ready, the same for messages that are in flight or
+  /// parked. Zero if all messages are delayed; none when the queue is empty.
   std::optional<Milliseconds> oldest_age = {};
   bool paused = false;
   /// Deliveries wait because `max_in_flight` is reached (S24).

@@ -49,7 +49,8 @@ struct Depth {
 /// A queue's exact counters at one point of its log.
 struct QueueFacts {
   QueueRow counters;
-  /// First send time of the oldest message that is ready, else of the oldest live one; none when empty.
+  /// When the longest-waiting ready message became due in this queue; if none is ready, the same for the
+  /// other messages. In the future if all are delayed; none when the queue is empty.
   std::optional<WallTime> oldest;
   /// Deliveries wait because of the in-flight cap (S24), or the pause.
   bool at_in_flight_cap = false;

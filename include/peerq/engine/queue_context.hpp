@@ -74,7 +74,7 @@ struct QueueContext {
   std::array<LaneContext, limits::lane_count> lanes;
   /// Bit n: lane n exists.
   std::uint16_t lanes_present = 0;
-  LowerBound<AgedRow> aged;
+  mutable LowerBound<AgedRow> aged;
   std::array<LowerBound<RankRow>, limits::priority_count> ranks;
   LowerBound<DeduplicationEndRow> deduplication_ends;
   mutable GroupHeads heads;

@@ -8,6 +8,14 @@
 namespace peerq::engine {
 inline namespace v1 {
 
+namespace detail {
+
+inline void keep_earliest(std::optional<WallTime>& earliest, std::optional<WallTime> time) noexcept {
+  if (time && (!earliest || *time < *earliest)) earliest = time;
+}
+
+}  // namespace detail
+
 template <Tables T>
 NextDue QueueEngine<T>::next_due() const {
   NextDue due;
@@ -143,20 +151,38 @@ Result<QueueFacts> QueueEngine<T>::facts(QueueId id, Stamps now) const {
   return facts;
 }
 
-/// First send time of the oldest ready message, else of the oldest live one; oldest by place in its lane.
+/// When the longest-waiting ready message became due in this queue. If none is ready, the same for the other
+/// messages; for a delayed one that time is in the future. Every scan is bounded, so behind very many parked
+/// or delayed messages the result can be later than the exact one.
 template <Tables T>
 std::optional<WallTime> QueueEngine<T>::oldest(const QueueContext& queue) const {
   std::optional<WallTime> out;
-  const auto consider = [&](std::optional<WallTime> sent) {
-    if (sent && (!out || *sent < *out)) out = sent;
-  };
   for (std::uint8_t number = 0; number < limits::lane_count; ++number) {
-    if (queue.has_lane(number)) consider(oldest_ready(queue, number));
+    if (queue.has_lane(number)) detail::keep_earliest(out, oldest_ready(queue, number));
+  }
+  // Messages with different delays do not become due in the order of their lane, but AgedRow is in that
+  // order.
+  const AgedRow::Key last{QueueId{queue.id.value + 1}, WallTime{}, Sequence{0}};
+  auto aged = queue.row.ready > 0 ? queue.aged.first(*tables_, {queue.id, WallTime{}, Sequence{0}}, last)
+                                  : std::nullopt;
+  for (std::size_t looks = 0; aged && looks < limits::receive_skip_budget; ++looks) {
+    const AgedRow::Key key = aged->key;
+    if (out && *out <= key.base) break;
+    if (exists(queue, key.sequence) && need_message({queue.id, key.sequence}).state == MessageState::ready)
+      return key.base;
+    aged = first_between<AgedRow>({queue.id, key.base, key.sequence.next()}, last);
   }
   if (out) return out;
+  const bool only_delayed = queue.row.in_flight + queue.row.parked == 0;
   for (std::uint8_t number = 0; number < limits::lane_count; ++number) {
     if (!queue.has_lane(number)) continue;
-    if (const auto found = first_message(queue, number)) consider(found->row.first_sent);
+    const MessageKey end{queue.id, Sequence::make(number, queue.lanes[number].row.next)};
+    auto found = first_message(queue, number);
+    for (std::size_t looks = 0; found && looks < limits::receive_skip_budget; ++looks) {
+      detail::keep_earliest(out, found->row.retention_base());
+      if (only_delayed || found->row.state != MessageState::delayed) break;
+      found = first_between<MessageRow>({queue.id, found->key.sequence.next()}, end);
+    }
   }
   return out;
 }
@@ -175,7 +201,8 @@ std::optional<WallTime> QueueEngine<T>::oldest_ready(const QueueContext& queue, 
   const LaneContext& lane = queue.lanes[number];
   std::optional<WallTime> out;
   const Sequence returned = first_returned(queue, lane, number);
-  if (returned < Sequence::make(number, lane.row.next)) out = need_message({queue.id, returned}).first_sent;
+  if (returned < Sequence::make(number, lane.row.next))
+    out = need_message({queue.id, returned}).retention_base();
   // Those that came back to a group stand among the others: there the walk begins at the first of all.
   const bool grouped = number == limits::group_lane;
   MessageKey key{queue.id, Sequence::make(number, lane.row.cursor)};
@@ -189,8 +216,8 @@ std::optional<WallTime> QueueEngine<T>::oldest_ready(const QueueContext& queue, 
     const auto found = first_between<MessageRow>(key, {queue.id, end});
     if (!found) break;
     if (found->row.state == MessageState::fresh || (grouped && found->row.state == MessageState::ready)) {
-      if (!out || found->row.first_sent < *out) out = found->row.first_sent;
-      break;
+      detail::keep_earliest(out, found->row.retention_base());
+      if (found->row.due.ms == 0) break;  // never delayed, so the messages behind it became due later
     }
     key.sequence = found->key.sequence.next();
   }

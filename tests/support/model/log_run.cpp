@@ -193,17 +193,15 @@ class LogRun {
     fail(fmt::format("deliverable of q{}: model {}, system {}", queue.value & 0xffffffff, mine, other));
   }
 
-  /// By first send, or the first of any lane, which differ where messages were dead-lettered. Unclear while
-  /// some wait to be swept.
+  /// Exact if a message is ready; otherwise the first message of a lane is accepted too. Not compared while
+  /// expired messages wait to be swept.
   bool oldest_allowed(QueueId queue, const engine::QueueFacts& mine, const engine::QueueFacts& other) {
     const bool wait = std::min(model_.next_due().wall, maker_.next_expiry()) <= model_.now.wall;
     if (mine.oldest == other.oldest || wait) return true;
-    if (!mine.oldest || !other.oldest) return false;
+    if (!mine.oldest || !other.oldest || mine.counters.ready > 0) return false;
     std::map<int, WallTime> firsts;
-    for (const auto& message : list(model_, queue)) {
-      if (message.state == engine::MessageState::ready || mine.counters.ready == 0)
-        firsts.try_emplace(message.sequence.lane(), message.first_sent);
-    }
+    for (const auto& message : list(model_, queue))
+      firsts.try_emplace(message.sequence.lane(), std::max(message.arrived, message.due));
     return *other.oldest >= *mine.oldest && std::any_of(firsts.begin(), firsts.end(), [&](const auto& first) {
       return *other.oldest <= first.second;
     });

@@ -29,7 +29,8 @@ engine::QueueFacts facts(const ModelQueue& queue) {
   facts.at_in_flight_cap = queue.at_cap();
   for (const auto& [position, m] : queue.messages) {
     if (m.state != MessageState::ready && facts.counters.ready > 0) continue;
-    facts.oldest = std::min(facts.oldest.value_or(m.first_sent), m.first_sent);
+    const WallTime due = std::max(m.arrived, m.due);
+    facts.oldest = std::min(facts.oldest.value_or(due), due);
   }
   return facts;
 }
