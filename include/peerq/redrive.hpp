@@ -19,9 +19,9 @@ struct RedriveOptions {
   std::string source = {};
   /// Only what was dead-lettered for one of these; empty = all.
   std::vector<FailureCause> causes = {};
-  /// Messages a second at most; 0 = as fast as it goes.
+  /// Messages moved per second at most; 0 = no limit. Skipped and failed messages do not count.
   std::uint32_t rate = 0;
-  /// 0 = all that are there now.
+  /// Messages moved at most; 0 = all that are there now. Skipped and failed messages do not count.
   std::uint64_t max_messages = 0;
 };
 

@@ -71,7 +71,6 @@ bool Core::may_cut(const Shard& shard) const {
 bool Core::cut(Shard& shard) {
   EntryUnderWay entry;
   auto& header = entry.header;
-  if (shard.group != nullptr) header.version = shard.entry_version;
   header.stamps = shard.stamper->stamp();
   header.proposer = parts_.store->identity().peer;
   header.expiry_halted = clock_suspect_;
@@ -89,6 +88,8 @@ bool Core::cut(Shard& shard) {
   }
   shard.tick_now = false;
   shard.stamped_at = now_;
+  header.version = engine::version_needed(shard.commands);
+  if (shard.group != nullptr) header.version = std::min(header.version, shard.entry_version);
   // What is never written is applied as it is.
   if (shard.keep != Keep::memory) entry.bytes = parts_.codec->encode_entry(header, shard.commands);
   port::ReplicatorUpdate update;

@@ -146,7 +146,7 @@ struct Shard {
   port::ClusterView leaders_view;
   SteadyTime view_told_at;
   Comparison comparison;
-  /// Of the entries that are made for all peers. Only rises.
+  /// The newest entry version that all peers read. Only rises.
   std::uint16_t entry_version = 0;
 
   Waiters waiters;

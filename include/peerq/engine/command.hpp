@@ -21,7 +21,11 @@ namespace peerq::engine {
 inline namespace v1 {
 
 /// The state machine's own version: rules change only under a higher one. A higher one is refused (S53).
-inline constexpr std::uint16_t entry_version = 3;
+inline constexpr std::uint16_t entry_version = 4;
+/// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
+inline constexpr std::uint16_t entry_version_base = 3;
+/// From this version on, a redrive is refunded for a message that its target refuses.
+inline constexpr std::uint16_t entry_version_refunds = 4;
 
 /// Which versions the peers of a cluster read: who leads writes the newest one that all of them do.
 struct EntryVersions {
@@ -40,7 +44,7 @@ inline Error check_entry_version(std::uint16_t version, std::uint16_t newest = e
 
 /// What every entry begins with.
 struct EntryHeader {
-  std::uint16_t version = entry_version;
+  std::uint16_t version = entry_version_base;
   Stamps stamps;
   PeerId proposer;
   /// The proposer's wall clock is suspect: time-to-live and retention stand still (S64).
@@ -425,6 +429,15 @@ struct Command {
   Origin origin;
   CommandBody body;
 };
+
+/// The lowest entry version under which these commands follow the current rules.
+inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
+  for (const Command& command : commands) {
+    const auto* moved = std::get_if<Moved>(&command.body);
+    if (moved != nullptr && moved->refused != errc::ok) return entry_version_refunds;
+  }
+  return entry_version_base;
+}
 
 /// A decoded entry: views into `bytes`.
 struct EntryView {

@@ -158,6 +158,14 @@ void QueueEngine<T>::come_back(QueueContext& queue, MovingRow moving, errc refus
       --redrive->moved;
       ++redrive->failed;
       redrive->last_error = refused;
+      if (!redrive->finished && header_.version >= entry_version_refunds) {
+        // The message counts against neither max_messages nor the rate. The next refill caps the bucket.
+        ++redrive->left;
+        if (redrive->rate != 0) redrive->bucket.units += token_units;
+        tables_->template erase<GroupTimerRow>({redrive->timer, queue.id, redrive_timer});
+        arm_redrive(queue, *redrive, lease_now());
+        more_due_ = true;
+      }
       tables_->template update<RedriveRow>(QueueKey{queue.id}, *redrive);
     }
   }

@@ -51,6 +51,8 @@ void LogMaker::begin(Dice& dice) {
   now.wall = std::max(before, std::min(now.wall, WallTime{std::max(run, expiry).ms - 1}));
   header_.expiry_halted = header_.expiry_halted ? dice.chance(60) : dice.chance(3);
   header_.reclaim_rests = dice.chance(20);
+  // Both versions occur in one log. Derived from the time, so that a seed decides the same as without it.
+  header_.version = now.lease.us / 1000 % 3 == 0 ? engine::entry_version_base : engine::entry_version;
 }
 
 WallTime LogMaker::next_run(bool where_oldest_drops) const {

@@ -10,6 +10,9 @@ namespace peerq::model {
 struct ModelTasks : ModelCommands {
   using ModelCommands::run;
 
+  /// Of the entry that is being applied.
+  std::uint16_t version = 0;
+
   // Between shards (S41), and back (S39, S72-S74).
 
   void run(const Moved& moved) {
@@ -29,8 +32,15 @@ struct ModelTasks : ModelCommands {
       --queue.redrive->moved;
       ++queue.redrive->failed;
       queue.redrive->last_error = moved.refused;
+      if (version >= 4 && !queue.redrive->finished) refund(*queue.redrive);
     }
     put(queue, m);
+  }
+
+  void refund(ModelRedrive& redrive) const {
+    ++redrive.left;
+    redrive.tokens.units += ModelBucket::token;
+    redrive.next = now.lease;
   }
 
   void run(const Arrive& a) {

@@ -15,6 +15,7 @@ struct ReferenceModel : ModelTasks {
   Effects apply(const EntryView& entry) {
     effects = {};
     now = entry.header.stamps;
+    version = entry.header.version;
     halted = entry.header.expiry_halted;
     for (std::function<void()> next = [] {}; next;) {
       next();

@@ -9,6 +9,7 @@ void Shard::restart() { engine_ = std::make_unique<QueueEngine<NaiveTables>>(tab
 
 std::vector<Reply> Shard::apply(std::vector<Command> commands) {
   EntryView entry;
+  entry.header.version = version;
   entry.header.stamps = now;
   entry.header.expiry_halted = halted;
   entry.header.storage_full = full;

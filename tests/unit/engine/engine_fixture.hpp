@@ -134,6 +134,7 @@ class Shard {
 
   NaiveTables tables;
   Stamps now{LeaseTime{1'000'000}, WallTime{1'700'000'000'000}};
+  std::uint16_t version = entry_version;
   bool halted = false;
   bool full = false;
   /// From the first full disk on.

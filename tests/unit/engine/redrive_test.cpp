@@ -161,6 +161,26 @@ TEST_CASE("S39 a redrive moves at most as many as it is told, and more than an e
   CHECK(shard.counters(failed).ready == 100);
 }
 
+TEST_CASE("S53 S73 a refused message is refunded from entry version 4 on, and not in older entries") {
+  for (const bool refunds : {false, true}) {
+    Redriven shard;
+    shard.version = refunds ? 4 : 3;
+    for (int i = 0; i < 3; ++i) shard.reject_one("m");
+    shard.redrive({.target = elsewhere, .rate = 1, .max_messages = 2});
+    shard.tick();
+    const RedriveRow before = shard.task();
+    const auto moving = shard.engine().moving(failed, 10);
+    REQUIRE(moving.size() == 1);
+    shard.apply(Moved{failed, elsewhere, moving.front().key.transfer, errc::queue_deleted});
+    CHECK(shard.task().failed == 1);
+    CHECK(shard.task().left == (refunds ? 2 : 1));
+    CHECK(shard.task().bucket.units == (refunds ? token_units : 0));
+    CHECK(shard.task().timer == (refunds ? shard.now.lease : before.timer));
+    shard.tick();
+    CHECK(shard.counters(failed).moving == (refunds ? 1 : 0));
+  }
+}
+
 TEST_CASE("S73 a message sent straight to a dead-letter queue is skipped and counted") {
   Redriven shard;
   shard.send(failed, "straight");
