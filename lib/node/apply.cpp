@@ -148,6 +148,10 @@ void Core::deliver_reply(Shard& shard, const std::shared_ptr<Request>& request, 
     return session_applied(shard, std::static_pointer_cast<SessionRequest>(request));
   if (request->stage == Stage::finished) return;  // its deadline passed: the outcome was reported as unknown
   if (is_answered_by_state(request->kind)) return admit(request);  // it has waited for this entry
+  if (std::exchange(request->guard.skipped, false)) {
+    Error refusal = check_guard(*request, parts_.store->catalog());
+    return refusal.code == errc::ok ? admit(request) : finish(request, std::move(refusal));
+  }
   if (request->kind == Kind::move) return move_applied(std::static_pointer_cast<MoveRequest>(request));
   if (request->reply.code != errc::ok) return finish(request, error_of(*request));
   if (Error other = check_repeated(*request); other.code != errc::ok)

@@ -115,6 +115,8 @@ void Core::add_pending(Shard& shard, EntryUnderWay& entry) {
     auto request = shard.pending.take_first();
     bytes += request->pending_bytes;
     request->stage = Stage::proposed;
+    if (shard.id == catalog_shard)
+      request->guard.skipped = !may_propose_change(*request, parts_.store->catalog(), shard, entry);
     shard.commands.push_back({origin_of(*request), command_of(*request)});
     entry.requests.push_back(std::move(request));
   }

@@ -92,7 +92,7 @@ engine::Origin origin_of(const Request& request) {
 
 engine::CommandBody command_of(const Request& request) {
   if (request.answered) return engine::Tick{};  // its origin is all that counts
-  if (is_answered_by_state(request.kind)) return engine::Tick{};
+  if (is_answered_by_state(request.kind) || request.guard.skipped) return engine::Tick{};
   switch (request.kind) {
     case Kind::send: {
       const auto& send = static_cast<const SendRequest&>(request);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "node/batch_parts.hpp"
+#include "node/catalog_guard.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
@@ -150,6 +151,7 @@ struct Request {
   bool inline_done = false;
   /// Its session has its outcome: nothing but that is asked for.
   bool answered = false;
+  CatalogGuard guard;
   QueueId queue;
   ShardId shard;
   /// What it will take in an entry, roughly, and its place among those that wait for one.
@@ -193,7 +195,7 @@ struct Request {
   /// As it was when it came: for another core, after this one made nothing of it.
   virtual void renew() {
     stage = Stage::fresh;
-    answered = false;
+    answered = guard.skipped = false;
     reply = {};
   }
 };

@@ -207,6 +207,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
                       transact ? transaction_of(static_cast<const node::TransactRequest&>(request), room)
                                : node::command_of(request)};
   call.proofs = room.proofs;
+  call.expected_version = request.guard.expected_version;
+  call.repeated = request.guard.repeated;
   return call;
 }
 

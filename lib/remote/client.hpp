@@ -143,6 +143,7 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
     PeerId leader;
     /// It let this client in: nothing new is asked before it is taken.
     bool is_open = false;
+    std::uint64_t features = 0;
     ServerTime server_time;
     SteadyTime until = SteadyTime::never();
   };
@@ -198,8 +199,8 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   // client_send.cpp
   void enqueue(std::uint64_t number, Open& open);
   void send_waiting();
-  Batch take_waiting();
-  void take(std::deque<std::uint64_t>& from, Batch& batch);
+  Batch take_waiting(Done& refused);
+  void take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused);
   bool may_number();
   void open_session();
   void close_sessions();
@@ -260,6 +261,8 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   /// Where it goes, and whose server is there.
   std::string place_;
   ClusterId cluster_;
+  /// From that server's greeting.
+  std::uint64_t features_ = 0;
   /// The next to be tried, and tries without success.
   std::size_t address_ = 0;
   std::uint32_t failures_ = 0;

@@ -65,6 +65,8 @@ std::string Client::way_to(const std::string& address) const {
 /// Whether to log in there. An address may lead to another peer, or in another network to another cluster.
 bool Client::is_expected(std::uint64_t link, const port::Greeting& greeting) {
   std::unique_lock lock(mutex_);
+  if (link == link_) features_ = greeting.features;
+  if (link == way_.link) way_.features = greeting.features;
   if (link == way_.link) return greeting.cluster == cluster_ && greeting.peer == way_.leader;
   if (link != link_ || greeting.cluster == ClusterId()) return true;  // a founder has none yet
   const ClusterId before = std::exchange(cluster_, greeting.cluster);
@@ -130,6 +132,7 @@ std::shared_ptr<port::Connection> Client::take_way(SteadyTime now, Done& done) {
   if (!goes) return std::move(way.connection);
   link_ = way.link;
   place_ = std::move(way.address);
+  features_ = way.features;
   server_time_ = way.server_time;
   heard_at_ = pinged_at_ = now;
   received_bytes_ = 0;

@@ -49,6 +49,7 @@ class Client::Link final : public port::ConnectionHandler {
         decoder_(parts.protocol->make_decoder()),
         clock_(std::move(clock)) {
     parts.entropy->fill(handshake_.hello.nonce);
+    handshake_.hello.features = port::feature_guarded_calls;
   }
 
   void on_open() override {

@@ -29,7 +29,8 @@ constexpr std::uint64_t numbers_open_max = limits::session_window - 24;
 /// Each has its own word on a session.
 constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
-/// Calls that change something when they are repeated. A delete does not (S34), what goes by name neither.
+/// Calls that change something when they are repeated. A delete does not (S34). The catalog has no sessions:
+/// its changes are repeated under a guard (node/catalog_guard.hpp).
 bool needs_number(const Request& request) {
   if (request.origin.session.value != 0) return false;
   switch (request.kind) {
@@ -64,6 +65,12 @@ bool is_silence(errc code) {
   return code == errc::timeout || code == errc::unreachable || code == errc::outcome_unknown;
 }
 
+/// The outcome of a call with a guard that the server would ignore.
+Error unguarded(bool was_sent_before) {
+  if (!was_sent_before) return {errc::not_supported, "the server is too old for conditional changes"};
+  return {errc::outcome_unknown, "the answer was lost, and the server is too old to repeat the call safely"};
+}
+
 }  // namespace
 
 /// Under the lock. In the order of the calls (S61): one that goes again is older than those that wait.
@@ -87,9 +94,10 @@ void Client::send_waiting() {
     if (sending_) return;
     sending_ = true;
   }
-  const std::lock_guard reading(reading_);
+  std::unique_lock reading(reading_);
   CallRoom room;
-  for (Batch batch = take_waiting(); batch.connection != nullptr; batch = take_waiting()) {
+  Done refused;
+  for (Batch batch = take_waiting(refused); batch.connection != nullptr; batch = take_waiting(refused)) {
     const SteadyTime now = clock().steady();
     for (const auto& [number, request] : batch.calls) {
       // When the connection has ended, its end sends everything again.
@@ -100,10 +108,14 @@ void Client::send_waiting() {
     for (const port::CancelCall& cancel : batch.cancelled)
       (void)batch.connection->send(parts_.protocol->encode(cancel));
   }
+  reading.unlock();
+  if (refused.empty()) return;
+  tell_progress();
+  node::complete(executor(), refused);
 }
 
 /// Nothing left: the sender's place is free again.
-Client::Batch Client::take_waiting() {
+Client::Batch Client::take_waiting(Done& refused) {
   const std::lock_guard lock(mutex_);
   Batch batch;
   if (stage_ == Stage::ready) {
@@ -111,8 +123,8 @@ Client::Batch Client::take_waiting() {
     // Else `on_writable` goes on, or who takes the way.
     const bool waits = way_.is_open || connection_->unsent_bytes() > calls_unsent_max;
     const std::size_t room = waits ? 0 : batch_max;
-    while (!plain_.empty() && batch.calls.size() < room) take(plain_, batch);
-    while (!to_number_.empty() && batch.calls.size() < room && may_number()) take(to_number_, batch);
+    while (!plain_.empty() && batch.calls.size() < room) take(plain_, batch, refused);
+    while (!to_number_.empty() && batch.calls.size() < room && may_number()) take(to_number_, batch, refused);
     batch.cancelled.swap(to_cancel_);
   }
   if (batch.calls.empty() && batch.cancelled.empty()) {
@@ -124,7 +136,7 @@ Client::Batch Client::take_waiting() {
 }
 
 /// Under the lock. A call that has ended meanwhile is passed over.
-void Client::take(std::deque<std::uint64_t>& from, Batch& batch) {
+void Client::take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused) {
   const std::uint64_t number = from.front();
   from.pop_front();
   const auto found = calls_.find(number);
@@ -136,6 +148,10 @@ void Client::take(std::deque<std::uint64_t>& from, Batch& batch) {
     rest_ends_at_ = std::min(rest_ends_at_, rest);
     return arm(rest_ends_at_);
   }
+  node::CatalogGuard& guard = open.request->guard;
+  if (open.sent_before && node::can_undo_later_change(*open.request)) guard.repeated = true;
+  if (guard.is_set() && (features_ & port::feature_guarded_calls) == 0)
+    return finish(number, unguarded(open.sent_before), refused);
   if (&from == &to_number_) {
     open.numbered = true;
     open.request->origin.session = session_.id;

@@ -458,6 +458,8 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     return invalid("a shard without queues");
   request.source = frame;
   request.shard = call.shard;
+  if (request.kind == Kind::update_queue) request.guard.expected_version = call.expected_version;
+  request.guard.repeated = call.repeated && node::can_undo_later_change(request);
   request.origin.principal = context.principal;
   if (call.timeout_ms > 0)
     request.deadline = now + Milliseconds(std::min(call.timeout_ms, limits::expiry_max.count()));

@@ -75,6 +75,7 @@ void Server::Visit::take(const port::Hello& hello) {
   handshake_.hello = hello;
   port::Greeting& greeting = handshake_.greeting;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
+  greeting.features = hello.features & port::feature_guarded_calls;
   greeting.cluster = is_guest() ? guests_->rules().cluster : parts().cluster;
   greeting.peer = is_guest() ? guests_->rules().self : parts().peer;
   parts().entropy->fill(greeting.nonce);

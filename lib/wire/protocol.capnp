@@ -77,6 +77,20 @@ struct Call {
   epochs @5 :List(UInt32);
 }
 
+# A catalog change with a condition. It starts with the fields of a call, whose own encoding stays as it was.
+struct GuardedCall {
+  number @0 :UInt64;
+  timeoutMs @1 :Int64;
+  waitMs @2 :Int64;
+  shard @3 :UInt32;
+  seals @4 :List(UInt64);
+  epochs @5 :List(UInt32);
+  # Of the queue that is updated; 0 = any.
+  expectedVersion @6 :UInt64;
+  # An earlier attempt may have been applied.
+  repeated @7 :Bool;
+}
+
 struct Ask {
   call @0 :Call;
   # Of Question in port/protocol.hpp.

@@ -153,7 +153,8 @@ class MessageDecoder final : public port::FrameDecoder {
   void read_forwarded(PrincipalId principal, const SharedBytes& call);
   template <class Root>
   typename Root::Reader head_alone(SegmentReader& head, const Frame& frame);
-  void read_call(schema::Call::Reader from, port::Call& call);
+  template <class Reader>
+  void read_call(Reader from, port::Call& call);
   void read_command(const Frame& frame, port::Call& call);
   void release_entry();
 
@@ -244,7 +245,10 @@ void MessageDecoder::read(const Frame& frame) {
     }
     case FrameKind::call: {
       auto& call = message_.emplace<port::Call>();
-      read_call(head.root<schema::Call>(), call);
+      const auto from = head.root<schema::GuardedCall>();
+      read_call(from, call);
+      call.expected_version = from.getExpectedVersion();
+      call.repeated = from.getRepeated();
       return read_command(frame, call);
     }
     case FrameKind::ask: {
@@ -288,7 +292,8 @@ void MessageDecoder::read_forwarded(PrincipalId principal, const SharedBytes& ca
   std::get<port::Call>(message_).principal = principal;
 }
 
-void MessageDecoder::read_call(schema::Call::Reader from, port::Call& call) {
+template <class Reader>
+void MessageDecoder::read_call(Reader from, port::Call& call) {
   call.number = from.getNumber();
   call.timeout_ms = from.getTimeoutMs();
   call.wait_ms = from.getWaitMs();

@@ -56,7 +56,9 @@ std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& wr
   return with_head<Root>(kind, root_words<Root> + words_of(blobs) + 8, {}, write).finish();
 }
 
-void write_call(schema::Call::Builder to, const port::Call& call) {
+bool is_guarded(const port::Call& call) noexcept { return call.expected_version != 0 || call.repeated; }
+
+void write_call(auto to, const port::Call& call) {
   to.setNumber(call.number);
   to.setTimeoutMs(call.timeout_ms);
   to.setWaitMs(call.wait_ms);
@@ -72,7 +74,8 @@ void write_call(schema::Call::Builder to, const port::Call& call) {
 }
 
 std::size_t call_words(const port::Call& call) noexcept {
-  return root_words<schema::Call> + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
+  const std::size_t root = is_guarded(call) ? root_words<schema::GuardedCall> : root_words<schema::Call>;
+  return root + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
 }
 
 void write_request(schema::PageRequest::Builder to, const engine::PageRequest& page) {
@@ -115,7 +118,14 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
   FrameBuffer frame(1 + head_words + entry.structure, plan);
   put_prefix(frame.take(1), FrameKind::call, head_words);
   HeadBuilder head(frame.take(head_words));
-  write_call(head.initRoot<schema::Call>(), call);
+  if (is_guarded(call)) {
+    auto guarded = head.initRoot<schema::GuardedCall>();
+    write_call(guarded, call);
+    guarded.setExpectedVersion(call.expected_version);
+    guarded.setRepeated(call.repeated);
+  } else {
+    write_call(head.initRoot<schema::Call>(), call);
+  }
   PEERQ_ASSERT(head.fits() && head.words() == head_words);
   write_structure({.version = call_entry_version, .stamps = {}, .proposer = {}}, commands,
                   frame.take(entry.structure));

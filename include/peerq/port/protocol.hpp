@@ -34,6 +34,8 @@ namespace peerq::port {
 /// Versions of the protocol that this library speaks.
 inline constexpr std::uint16_t protocol_version_min = 1;
 inline constexpr std::uint16_t protocol_version_max = 1;
+/// Feature bit: the server checks `Call::expected_version` and `Call::repeated`. Others would ignore them.
+inline constexpr std::uint64_t feature_guarded_calls = 1;
 
 using Nonce = std::array<std::byte, 32>;
 
@@ -43,8 +45,7 @@ using Nonce = std::array<std::byte, 32>;
 struct Hello {
   std::uint16_t version_min = protocol_version_min;
   std::uint16_t version_max = protocol_version_max;
-  /// Bit n: feature n is known. None is defined yet.
-  std::uint64_t features = 0;
+  std::uint64_t features = 0;        ///< those that the client knows; the greeting has those that both know
   std::optional<ClusterId> cluster;  ///< only this one will do; none = any
   Nonce nonce{};
 };
@@ -145,15 +146,14 @@ struct Call {
   /// Chosen by the client, of each connection anew; the answer has it too.
   std::uint64_t number = 0;
   ShardId shard;
-  /// How long the caller still waits for the answer, in ms; 0 = for ever.
-  std::int64_t timeout_ms = 0;
-  /// Receive: how long to wait for a first message, in ms.
-  std::int64_t wait_ms = 0;
-  /// Of each lease that a settle or a transaction names, in order.
-  std::span<const LeaseProof> proofs;
+  std::int64_t timeout_ms = 0;         ///< how long the caller still waits for the answer; 0 = for ever
+  std::int64_t wait_ms = 0;            ///< receive: how long to wait for a first message
+  std::span<const LeaseProof> proofs;  ///< of each lease that a settle or a transaction names, in order
   std::variant<engine::Command, Ask> body;
   /// From a peer: for whom it passes the call on.
   std::optional<PrincipalId> principal = {};
+  std::uint64_t expected_version = 0;  ///< update of a queue: only if it has this version; 0 = any
+  bool repeated = false;               ///< catalog change: an earlier attempt may have been applied
 };
 
 /// Gives a call up: it is answered all the same, soon.

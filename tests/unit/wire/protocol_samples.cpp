@@ -278,8 +278,9 @@ bool same_value(const T& a, const T& b) {
 }
 
 bool same_call(const port::Call& a, const port::Call& b) {
-  const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal] = a;
-  if (principal != b.principal) return false;
+  const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated] = a;
+  if (principal != b.principal || expected_version != b.expected_version || repeated != b.repeated)
+    return false;
   if (number != b.number || shard != b.shard || timeout_ms != b.timeout_ms || wait_ms != b.wait_ms)
     return false;
   if (!std::ranges::equal(proofs, b.proofs, [](auto& x, auto& y) { return same_value(x, y); })) return false;
@@ -375,6 +376,12 @@ void ProtocolSamples::add_peers() {
   standing.words.push_back({data_shard, own});
   all_.push_back({"standing", std::move(standing)});
   all_.push_back({"leader_pong", port::Pong{7, {8}, port::Server{PeerId(9), "tls://b:1"}}});
+  port::Call guarded;
+  guarded.number = 7;
+  guarded.body = engine::Command{{}, engine::UpdateQueue{"orders", QueueId(8), {}}};
+  guarded.expected_version = 9;
+  guarded.repeated = true;
+  all_.push_back({"guarded_call", std::move(guarded)});
 }
 
 ProtocolSamples::ProtocolSamples(std::uint64_t seed) : kept_(std::make_unique<Kept>(seed)) {

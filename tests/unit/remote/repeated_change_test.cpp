@@ -1,0 +1,175 @@
+// Catalog changes whose answer is lost and that are sent again, in virtual time.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "api/node_state.hpp"
+#include "node/request.hpp"
+#include "peerq/testkit/cluster.hpp"
+#include "served_node.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A change, how another caller reverts it, and whether it is in effect.
+struct Revertible {
+  std::string name;
+  std::shared_ptr<node::Request> request;
+  std::function<Result<void>(Node&)> revert;
+  std::function<bool(Node&)> is_in_effect;
+};
+
+template <class Request>
+std::shared_ptr<Request> change_of(node::Kind kind, const std::string& name) {
+  auto request = std::make_shared<Request>(kind);
+  request->name = name;
+  return request;
+}
+
+std::vector<Revertible> revertible_queue_changes() {
+  using node::CatalogRequest;
+  const auto update = change_of<CatalogRequest>(node::Kind::update_queue, "orders");
+  update->options.max_receives = 7;
+  const auto pause = change_of<CatalogRequest>(node::Kind::pause_queue, "orders");
+  pause->flag = true;
+  return {{"create", change_of<CatalogRequest>(node::Kind::create_queue, "new"),
+           [](Node& node) { return node.delete_queue("new"); },
+           [](Node& node) { return node.open_queue("new").has_value(); }},
+          {"update", update, [](Node& node) { return node.update_queue("orders", {.max_receives = 8}); },
+           [](Node& node) { return node.list_queues().value().at(0).options.max_receives == 7; }},
+          {"pause", pause, [](Node& node) { return node.open_queue("orders").value().resume(); },
+           [](Node& node) { return node.list_queues().value().at(0).paused; }},
+          {"delete by name", change_of<CatalogRequest>(node::Kind::delete_queue, "orders"),
+           [](Node& node) { return node.create_queue("orders").value(), Result<void>(); },
+           [](Node& node) { return node.list_queues().value().empty(); }}};
+}
+
+std::vector<Revertible> revertible_user_changes() {
+  using node::UserRequest;
+  const auto add = change_of<UserRequest>(node::Kind::put_user, "bob");
+  add->create = true;
+  const auto promote = change_of<UserRequest>(node::Kind::put_user, "ann");
+  promote->administrator = true;
+  const auto grant = change_of<UserRequest>(node::Kind::grant_rights, "ann");
+  grant->pattern = "secrets";
+  grant->rights = Right::receive;
+  const auto revoke = change_of<UserRequest>(node::Kind::revoke_rights, "ann");
+  revoke->pattern = "orders";
+  revoke->rights = Right::send;
+  return {
+      {"add user", add, [](Node& node) { return node.remove_user("bob"); },
+       [](Node& node) { return node.list_users().value().size() == 2; }},
+      {"update user", promote, [](Node& node) { return node.update_user("ann", {.administrator = false}); },
+       [](Node& node) { return node.list_users().value().at(0).administrator; }},
+      {"remove user", change_of<UserRequest>(node::Kind::remove_user, "ann"),
+       [](Node& node) { return node.add_user("ann"); },
+       [](Node& node) { return node.list_users().value().empty(); }},
+      {"grant", grant, [](Node& node) { return node.revoke("ann", "secrets", Right::receive); },
+       [](Node& node) { return node.list_users().value().at(0).rights.contains("secrets"); }},
+      {"revoke", revoke, [](Node& node) { return node.grant("ann", "orders", Right::send); },
+       [](Node& node) { return node.list_users().value().at(0).rights.empty(); }}};
+}
+
+Revertible revertible_change(std::size_t index) {
+  const auto queues = revertible_queue_changes();
+  return index < queues.size() ? queues.at(index) : revertible_user_changes().at(index - queues.size());
+}
+
+/// The server applies the change, but the client does not get the answer.
+void apply_unanswered(ServedNode& served, const Revertible& change) {
+  REQUIRE(served.node.create_queue("orders"));
+  REQUIRE(served.node.add_user("ann"));
+  REQUIRE(served.node.grant("ann", "orders", Right::send));
+  REQUIRE_FALSE(change.is_in_effect(served.node));
+  served.wire->silent.insert(first_address);
+  detail::Access::state(served.client)->service()->submit(change.request);
+  served.run_for(1s);
+  REQUIRE(change.is_in_effect(served.node));
+}
+
+TEST_CASE("a repeated catalog change does not undo a later one") {
+  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U, 8U));
+  INFO(change.name);
+  ServedNode served;
+  apply_unanswered(served, change);
+  REQUIRE(change.revert(served.node));
+  served.wire->cut();
+  served.run_for(2s);
+  REQUIRE(change.request->finished());
+  CHECK(change.request->error.code == errc::outcome_unknown);
+  CHECK_FALSE(change.is_in_effect(served.node));
+}
+
+TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
+  // Adding a user and revoking fail when they are repeated, so their outcome is unknown.
+  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 5U, 6U, 7U));
+  INFO(change.name);
+  ServedNode served;
+  apply_unanswered(served, change);
+  served.wire->cut();
+  served.run_for(2s);
+  REQUIRE(change.request->finished());
+  CHECK(change.request->error.code == errc::ok);
+  CHECK(change.is_in_effect(served.node));
+}
+
+TEST_CASE("a repeated catalog change does not undo a later one that is not applied yet") {
+  const Revertible grant = revertible_change(7);
+  ServedNode served;
+  apply_unanswered(served, grant);
+  served.simulation.disk().set_log_sync({1s, 1s});
+  // With the disk busy, the revoke and the repeated grant share an entry.
+  if (GENERATE(false, true)) {
+    detail::Access::state(served.node)->service()->submit(revertible_change(0).request);
+    served.run_for(10ms);
+  }
+  const auto revoke = change_of<node::UserRequest>(node::Kind::revoke_rights, "ann");
+  revoke->pattern = "secrets";
+  revoke->rights = Right::receive;
+  detail::Access::state(served.node)->service()->submit(revoke);
+  served.wire->cut();
+  served.run_for(10s);
+  CHECK(revoke->error.code == errc::ok);
+  CHECK(grant.request->error.code == errc::outcome_unknown);
+  CHECK_FALSE(grant.is_in_effect(served.node));
+}
+
+TEST_CASE("a forwarded change of members that returns to a new leader does not undo a later one") {
+  testkit::SimCluster cluster;
+  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
+  const std::size_t leader = cluster.leader().value();
+  Node& node = cluster.node(leader);
+  cluster.scheduler().run_for(1s);
+  const std::uint64_t follower = (leader + 1) % cluster.size() + 1;
+  const std::string newcomer = testkit::SimCluster::address(7);
+  const auto repeat = [&](engine::MemberVerb verb) {
+    const auto request = std::make_shared<node::MembersRequest>();
+    request->verb = verb;
+    if (verb == engine::MemberVerb::drain) request->peer = PeerId(follower);
+    if (verb == engine::MemberVerb::add) request->address = newcomer;
+    request->may_have_happened = true;
+    detail::Access::state(node)->service()->call(request);
+    return request->error.code;
+  };
+  REQUIRE(node.drain_peer(follower));
+  CHECK(repeat(engine::MemberVerb::drain) == errc::ok);
+  REQUIRE(node.drain_peer(follower, false));
+  CHECK(repeat(engine::MemberVerb::drain) == errc::outcome_unknown);
+  REQUIRE(node.add_peer(newcomer));
+  CHECK(repeat(engine::MemberVerb::add) == errc::ok);
+  REQUIRE(node.remove_peer(newcomer));
+  CHECK(repeat(engine::MemberVerb::add) == errc::outcome_unknown);
+  const ClusterStatus status = node.cluster_status().value();
+  CHECK(status.peers.size() == 3);
+  for (const PeerStatus& peer : status.peers) CHECK_FALSE(peer.drained);
+}
+
+}  // namespace
+}  // namespace peerq::test
