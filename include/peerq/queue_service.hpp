@@ -70,7 +70,8 @@ struct NodeStatistics {
 ///
 /// Over a connection every call may also end with `unreachable` (no server in time, nothing was done),
 /// `permission_denied`, and with `outcome_unknown` when the server was lost before its answer came and the
-/// call could not be made again safely.
+/// call could not be made again safely. In that case a change of queues, users, rights or peers succeeds only
+/// if it is found to be in effect: applying it a second time could undo another caller's later change.
 /// **Thread** any.
 class PEERQ_API QueueService {
  public:
@@ -85,9 +86,15 @@ class PEERQ_API QueueService {
   Result<Queue> open_queue(std::string_view name, const OpenQueueOptions& options = {});
   /// In the order of the names.
   Result<std::vector<QueueDescription>> list_queues(const ListQueuesOptions& options = {});
-  /// Replaces all parameters (S9). **Errors** queue_not_found, invalid_argument (a fixed one differs),
-  /// not_supported.
+  /// Replaces all options (S9), including any that another caller has just changed; `edit_queue` changes only
+  /// some. **Errors** queue_not_found, invalid_argument (a fixed one differs), not_supported.
   Result<void> update_queue(std::string_view name, const QueueOptions& options);
+  /// Changes some options and loses no concurrent change. Calls `edit` on this thread with the current
+  /// options and stores the result, unless the queue has changed meanwhile: then `edit` is called again with
+  /// the new options. At most one result is stored.
+  /// **Errors** as `update_queue`; timeout: other changes kept coming first; not_supported: a server or peer
+  /// is too old for this call. **Durable** on return.
+  Result<void> edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit);
   /// Deletes the queue and its messages (S7, S75). **Errors** queue_not_found, in_use.
   Result<void> delete_queue(std::string_view name, const DeleteOptions& options = {});
 

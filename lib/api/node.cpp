@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "peerq/engine/validate.hpp"
 
@@ -120,6 +121,26 @@ Result<void> QueueService::update_queue(std::string_view name, const QueueOption
   auto request = named(Kind::update_queue, name);
   request->options = options;
   return called(*state_, request);
+}
+
+Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  if (!edit) return Error(errc::invalid_argument, "edit_queue needs a function");
+  const auto& clock = state_->core().clock();
+  const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
+  do {
+    const auto find = named(Kind::find_queue, name);
+    if (auto found = called(*state_, find); !found) return found;
+    engine::QueueConfig& current = find->configs.front();
+    const auto update = named(Kind::update_queue, name);
+    update->queue = current.id;
+    update->guard.expected_version = current.version;
+    update->options = std::move(current.options);
+    edit(update->options);
+    if (Error error = check(*state_, name, update->options); error.code != errc::ok) return error;
+    if (auto updated = called(*state_, update); update->error.code != errc::in_use) return updated;
+  } while (clock.steady() < deadline);
+  return Error(errc::timeout, fmt::format("other callers kept changing queue {}", name));
 }
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {

@@ -166,6 +166,13 @@ commands() {
   expect 0 'updated orders' "$tool" queue update orders --visibility-timeout 100ms
   expect 0 '"max_receives":1,"dead_letter_queue":"failed"' "$tool" --json queue show orders
   expect 0 'visibility_timeout_ms *100$' "$tool" queue show orders
+  editors=
+  for n in 1 2 3 4 5 6 7 8; do
+    "$tool" queue update failed --tag "t$n=x" >/dev/null &
+    editors="$editors $!"
+  done
+  for editor in $editors; do wait "$editor" || fail "a concurrent update failed"; done
+  for n in 1 2 3 4 5 6 7 8; do expect 0 "\"t$n\":\"x\"" "$tool" --json queue show failed; done
 
   expect 0 '' "$tool" queue create windy --window '22:00-06:00 Europe/Berlin mon,sun' --window 08:00-09:30 \
     --weights 1,1,1,1,2,3,4,5,6,7 --priority-mode weighted --retry-factor 1.5 --retry-jitter 0.1 --burst 5 \

@@ -33,6 +33,17 @@ void show(const Common& common, const std::string& name) {
   print(common, out);
 }
 
+void change(const Common& common, const std::string& name, const Edits& edits) {
+  Reached service = reach(common);
+  auto changed = service.edit_queue(name, [&](QueueOptions& options) { options = edited(options, edits); });
+  if (!changed && changed.error() == errc::not_supported) {
+    // An older server can only replace all options.
+    changed = service.update_queue(name, edited(need(need(service.open_queue(name)).options()), edits));
+  }
+  need(std::move(changed));
+  say(common, "updated " + name, {{"updated", name}});
+}
+
 void purge(const Common& common, const Queue& queue) {
   const std::uint64_t purged = need(queue.purge());
   say(common, fmt::format("purged {} messages", purged), {{"queue", queue.name()}, {"purged", purged}});
@@ -71,12 +82,8 @@ void add_changes(CLI::App& parent, const Common& common) {
   });
   auto* update = parent.add_subcommand("update", "Change the parameters that are named");
   update->add_option("queue", *name, "Its name")->required();
-  update->callback([name, edits = add_parameters(*update, false), &common] {
-    Reached service = reach(common);
-    const QueueOptions now = need(need(service.open_queue(*name)).options());
-    need(service.update_queue(*name, edited(now, *edits)));
-    say(common, "updated " + *name, {{"updated", *name}});
-  });
+  update->callback(
+      [name, edits = add_parameters(*update, false), &common] { change(common, *name, *edits); });
   auto* remove = parent.add_subcommand("delete", "Delete a queue and its messages");
   auto force = std::make_shared<bool>(false);
   remove->add_option("queue", *name, "Its name")->required();
