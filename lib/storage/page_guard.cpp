@@ -30,6 +30,8 @@ std::size_t child_for(const PageView& page, Bytes key, bool before) noexcept {
   return low;
 }
 
+Result<void> ignore_row(const PageView& /*leaf*/, std::size_t /*at*/) { return {}; }
+
 }  // namespace
 
 bool PageRange::holds(Bytes key) const noexcept {
@@ -88,17 +90,20 @@ Result<PageMeta> PageGuard::newest_meta() {
   return meta;
 }
 
-/// The head of a row's own pages: LMDB believes it when it frees them.
-Result<void> PageGuard::check_large(const PageView& page, std::size_t at) {
-  const std::uint64_t number = page.large_page(at);
-  const PageView large(base_ + number * page_size_, page_size_);
-  const bool good = large.number() == number && large.flags() == page_is_overflow &&
-                    large.overflow_pages() == page.large_count(at);
-  return good ? Result<void>() : Result<void>(damaged(number, "another page is in its place"));
+/// The number of overflow pages that a large row occupies, from the header of the first one. LMDB trusts this
+/// number when it frees the row.
+Result<std::uint64_t> PageGuard::overflow_length(const PageView& leaf, std::size_t at) const {
+  const std::uint64_t first = leaf.large_page(at);
+  if ((first + leaf.large_count(at)) * page_size_ > file_size_)
+    return damaged(leaf.number(), "a row lies outside the file");
+  const PageView large(base_ + first * page_size_, page_size_);
+  if (!large.starts_overflow(first, leaf.large_count(at), last_page_))
+    return damaged(first, "another page is in its place");
+  return std::uint64_t{large.overflow_pages()};
 }
 
-Result<void> PageGuard::check_page(std::uint64_t number, bool leaf, const std::optional<Bytes>& low,
-                                   const std::optional<Bytes>& high) {
+Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, bool leaf,
+                                   const std::optional<Bytes>& low, const std::optional<Bytes>& high) {
   if (number > last_page_ || (number + 1) * page_size_ > file_size_)
     return damaged(number, "lies outside the file");
   if (checked_[number]) return {};
@@ -110,14 +115,12 @@ Result<void> PageGuard::check_page(std::uint64_t number, bool leaf, const std::o
   const bool fits = (!low || key_order(*low, page.key(first)) <= 0) &&
                     (!high || key_order(page.key(page.count() - 1), *high) < 0);
   if (!fits) return damaged(number, "holds keys that belong elsewhere");
-  if (leaf) {
-    for (std::size_t at = 0; at < page.count(); ++at) {
-      if (page.node_flags(at) != node_is_large) continue;
-      if ((page.large_page(at) + page.large_count(at)) * page_size_ > file_size_) {
-        return damaged(number, "a row lies outside the file");
-      }
-      if (auto good = check_large(page, at); !good) return good;
-    }
+  for (std::size_t at = 0; leaf && at < page.count(); ++at) {
+    if (page.node_flags(at) != node_is_large) continue;
+    const auto length = overflow_length(page, at);
+    if (!length) return length.error();
+    // Spare pages or a damaged length: only the table's total of overflow pages can tell which.
+    if (*length != page.large_count(at)) return check_tree(tree);
   }
   checked_[number] = true;
   return {};
@@ -127,7 +130,7 @@ Result<PageGuard::Way> PageGuard::descend(const PageTree& tree, Bytes key, Side 
   Way way;
   std::uint64_t number = tree.root;
   for (std::uint16_t level = 1;; ++level) {
-    if (auto good = check_page(number, level == tree.depth, way.low, way.high); !good)
+    if (auto good = check_page(tree, number, level == tree.depth, way.low, way.high); !good)
       return std::move(good).error();
     if (level == tree.depth) return way;
     const PageView page(base_ + number * page_size_, page_size_);
@@ -135,7 +138,7 @@ Result<PageGuard::Way> PageGuard::descend(const PageTree& tree, Bytes key, Side 
     const auto check_child = [&](std::size_t child) {
       const auto low = child == 0 ? way.low : std::optional(page.key(child));
       const auto high = child + 1 < page.count() ? std::optional(page.key(child + 1)) : way.high;
-      return check_page(page.child(child), level + 1 == tree.depth, low, high);
+      return check_page(tree, page.child(child), level + 1 == tree.depth, low, high);
     };
     way.first = at == 0;
     way.last = at + 1 == page.count();
@@ -201,7 +204,6 @@ class PageGuard::Walk {
     const bool fits = (!low || key_order(*low, view.key(first), numbers_) <= 0) &&
                       (!high || key_order(view.key(view.count() - 1), *high, numbers_) < 0);
     if (!fits) return guard_->damaged(number, "holds keys that belong elsewhere");
-    if (!numbers_) guard_->checked_[number] = true;
     ++(levels == 1 ? found_.leaf_pages : found_.branch_pages);
     for (std::size_t at = 0; at < view.count(); ++at) {
       const auto from = at == 0 ? low : std::optional(view.key(at));
@@ -220,9 +222,10 @@ class PageGuard::Walk {
     last_ = view.key(at);
     ++found_.rows;
     if (view.node_flags(at) == node_is_large) {
-      if (auto taken = take(view.large_page(at), view.large_count(at)); !taken) return taken;
-      if (auto good = guard_->check_large(view, at); !good) return good;
-      found_.overflow_pages += view.large_count(at);
+      const auto length = guard_->overflow_length(view, at);
+      if (!length) return length.error();
+      if (auto taken = take(view.large_page(at), *length); !taken) return taken;
+      found_.overflow_pages += *length;
     }
     return visit(view, at);
   }
@@ -246,6 +249,16 @@ class PageGuard::Walk {
   PageTree found_;
   std::optional<Bytes> last_;
 };
+
+/// Checks all pages of a table at once.
+Result<void> PageGuard::check_tree(const PageTree& tree) {
+  std::vector<bool> used(last_page_ + 1, false);
+  if (auto good = Walk(*this, used, false).tree(tree, ignore_row); !good) return good;
+  for (std::uint64_t number = 0; number <= last_page_; ++number) {
+    if (used[number]) checked_[number] = true;
+  }
+  return {};
+}
 
 /// LMDB takes new pages from these lists: a page that is in use must not be among them. Of an older list that
 /// a lost write left in place the newest commit is missing, or the pages do not add up.
@@ -295,16 +308,17 @@ Result<void> PageGuard::check_start(bool whole) {
   const std::lock_guard lock(mutex_);
   auto meta = newest_meta();
   if (!meta) return std::move(meta).error();
+  // A running node may have extended the file since it was opened here.
+  if (auto mapped = map_file(); !mapped) return mapped;
   auto tables = read_trees(meta->main);
   if (!tables) return std::move(tables).error();
   std::vector<bool> used(last_page_ + 1, false);
   std::vector<bool> free(last_page_ + 1, false);
   if (auto good = check_free(*meta, used, free); !good) return good;
-  const auto ignore = [](const PageView&, std::size_t) -> Result<void> { return {}; };
-  if (auto good = Walk(*this, used, false).tree(meta->main, ignore); !good) return good;
+  if (auto good = Walk(*this, used, false).tree(meta->main, ignore_row); !good) return good;
   for (const auto& [name, tree] : *tables) {
     if (!whole) break;
-    if (auto good = Walk(*this, used, false).tree(tree, ignore); !good) return good;
+    if (auto good = Walk(*this, used, false).tree(tree, ignore_row); !good) return good;
   }
   for (std::uint64_t number = 0; number <= last_page_; ++number) {
     if (used[number] && free[number]) return damaged(number, "is in use and in a free list");

@@ -80,9 +80,10 @@ class PageGuard {
   Result<PageMeta> newest_meta();
   Result<PageTrees> read_trees(const PageTree& main);
   Result<void> check_free(const PageMeta& meta, std::vector<bool>& used, std::vector<bool>& pages);
-  Result<void> check_large(const PageView& page, std::size_t at);
-  Result<void> check_page(std::uint64_t number, bool leaf, const std::optional<Bytes>& low,
-                          const std::optional<Bytes>& high);
+  Result<std::uint64_t> overflow_length(const PageView& leaf, std::size_t at) const;
+  Result<void> check_page(const PageTree& tree, std::uint64_t number, bool leaf,
+                          const std::optional<Bytes>& low, const std::optional<Bytes>& high);
+  Result<void> check_tree(const PageTree& tree);
   Result<Way> descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours);
   Error damaged(std::uint64_t number, const char* what) const;
 

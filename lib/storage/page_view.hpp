@@ -61,10 +61,19 @@ class PageView {
   /// Of a leaf: size of the data, wherever it is.
   std::uint64_t data_size(std::size_t at) const noexcept { return low_half(at); }
   const std::byte* data(std::size_t at) const noexcept { return node(at) + node_header_size + key_size(at); }
-  /// Of a leaf's large node: the first page of its data, and how many.
+  /// For a leaf's large node: the first overflow page of its value.
   std::uint64_t large_page(std::size_t at) const noexcept { return page_number_at<std::uint64_t>(data(at)); }
+  /// The number of overflow pages that the value needs. It may occupy more: see `starts_overflow`.
   std::uint64_t large_count(std::size_t at) const noexcept {
     return (page_header_size - 1 + data_size(at)) / size_ + 1;
+  }
+
+  /// Whether this is page `first`, and starts a run of at least `needed` overflow pages that ends at or
+  /// before `last_page`. The run can be longer than its value needs: when a transaction replaces a value that
+  /// it wrote itself with a shorter one, LMDB keeps the pages. It does this to its own free lists.
+  bool starts_overflow(std::uint64_t first, std::uint64_t needed, std::uint64_t last_page) const noexcept {
+    return number() == first && flags() == page_is_overflow && overflow_pages() >= needed &&
+           first + overflow_pages() - 1 <= last_page;
   }
 
   /// Whether every bound and every node is where it may be, keys ascend, and numbers of pages are at most

@@ -3,18 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "peerq/base/limits.hpp"
 #include "storage/commit_record.hpp"
 
 namespace peerq::storage {
-
-namespace {
-
-/// Of a row with pages of its own: nothing larger is ever written. In a batch of small attributes, what holds
-/// them together is some megabytes that count nowhere.
-constexpr std::uint64_t row_size_max = limits::entry_size_max + (std::uint64_t{4} << 20);
-
-}  // namespace
 
 TableReader::TableReader(const PageFile& file, const PageMeta& meta, const PageTree& tree,
                          DamagedPage damaged)
@@ -98,22 +89,29 @@ std::optional<PageRow> TableReader::take_row() {
   return row;
 }
 
+/// Reads a value from its overflow pages. Values have no size limit, because a free list grows with the file;
+/// memory is allocated only once the first page has confirmed the size.
 bool TableReader::read_large(const PageView& page, std::size_t at) {
   const std::uint64_t number = page.large_page(at);
-  const std::uint64_t size = page.data_size(at);
-  const char* fault = "a row is too large";
-  if (size <= row_size_max) {
-    large_.resize(page_header_size + size);
-    const auto got = file_->read(number * meta_.page_size, large_);
-    bytes_read_ += large_.size();
-    const PageView large(large_.data(), meta_.page_size);
-    const bool good = got && large.number() == number && large.flags() == page_is_overflow &&
-                      large.overflow_pages() == page.large_count(at);
-    if (good) return true;
-    fault = got ? "another page is in its place" : "cannot be read";
+  const std::uint64_t offset = number * meta_.page_size;
+  const std::uint64_t size = page_header_size + page.data_size(at);
+  const auto report = [&](const char* fault) {
+    damaged_(number, fault);
+    return false;
+  };
+  large_.resize(std::min(size, meta_.page_size));
+  if (!file_->read(offset, large_)) return report("cannot be read");
+  if (!PageView(large_.data(), meta_.page_size)
+           .starts_overflow(number, page.large_count(at), meta_.last_page))
+    return report("another page is in its place");
+  if (size > meta_.page_size) {
+    if (offset + size > file_->size()) return report("cannot be read");
+    large_.resize(size);
+    if (!file_->read(offset + meta_.page_size, std::span(large_).subspan(meta_.page_size)))
+      return report("cannot be read");
   }
-  damaged_(number, fault);
-  return false;
+  bytes_read_ += size;
+  return true;
 }
 
 /// Rows of whole pages can be missing when an older branch is in its place.
