@@ -1,5 +1,7 @@
 #include "storage/disk_space.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <limits>
 
@@ -15,6 +17,14 @@ constexpr unsigned looks = 32;
 /// Room for messages is told as a multiple of the least, both powers of 2.
 constexpr std::uint64_t room_min = std::uint64_t{16} << 10;
 constexpr std::uint64_t room_max = std::uint64_t{1} << 40;
+/// Holes are filled if they take at most this part of what the disk has left.
+constexpr std::uint64_t holes_part = 4;
+
+/// Also true of blocks that are allocated but were never written.
+bool may_have_holes(int descriptor) {
+  const off_t hole = lseek(descriptor, 0, SEEK_HOLE);
+  return hole >= 0 && static_cast<std::uint64_t>(hole) < file_size(descriptor);
+}
 
 }  // namespace
 
@@ -24,11 +34,67 @@ DiskSpace::DiskSpace(Options options, port::FileSystem& file_system)
   files_[index(DataFile::state)].reserve = options_.state_reserve;
 }
 
-void DiskSpace::attach(DataFile file, int descriptor) {
+void DiskSpace::attach(DataFile which, int descriptor, std::function<void()> punch) {
   const std::lock_guard lock(mutex_);
-  files_[index(file)].descriptor = descriptor;
-  // A former life may have left it the last blocks of the disk.
-  files_[index(file)].allocated = file_system_->allocated_bytes(descriptor).value_or(0);
+  File& file = files_[index(which)];
+  file.descriptor = descriptor;
+  file.punch = std::move(punch);
+  measure(file);  // an earlier run may have allocated the last blocks of the disk to it
+  file.in_place = file.allocated >= file_size(descriptor) && !may_have_holes(descriptor);
+}
+
+void DiskSpace::measure(File& file) {
+  file.allocated = file_system_->allocated_bytes(file.descriptor).value_or(0);
+}
+
+void DiskSpace::set_aside_reserve(Options options, const std::string& reserve_path) {
+  const std::lock_guard lock(mutex_);
+  options_ = options;
+  files_[index(DataFile::log)].reserve = options_.log_reserve;
+  files_[index(DataFile::state)].reserve = options_.state_reserve;
+  fill_holes();
+  std::uint64_t outside = 0;
+  for (File& file : files_) {
+    top_up(file, 0);
+    if (!file.in_place) outside += file.reserve;
+  }
+  reserve_file_.open(reserve_path, outside);
+  refill_reserve_file();
+}
+
+/// Makes sparse files ordinary ones if the disk can easily afford it.
+void DiskSpace::fill_holes() {
+  for (File& file : files_) {
+    const std::uint64_t holes = file.end - std::min(file.end, file.allocated);
+    if (file.in_place || holes > disk_left() / holes_part) continue;
+    file.in_place = file_system_->preallocate(file.descriptor, file.end).has_value();
+    measure(file);
+    looks_left_ = 0;
+  }
+}
+
+void DiskSpace::refill_reserve_file() {
+  if (reserve_file_.missing() > 0 && disk_left() >= reserve_file_.missing() + reserves())
+    reserve_file_.fill();
+}
+
+/// When the disk runs low, returns the blocks of free pages to it, and if that is not enough, the reserve.
+void DiskSpace::free_blocks_for(std::uint64_t bytes) {
+  std::unique_lock lock(mutex_);
+  if (files_[0].in_place && files_[1].in_place) return;
+  const std::uint64_t wanted = 2 * bytes;  // callers estimate
+  for (File& file : files_) {
+    if (file.returnable() <= file.reserve / 8 || disk_left() >= wanted + reserves()) continue;
+    lock.unlock();  // it waits for a commit in progress
+    file.punch();
+    lock.lock();
+    measure(file);
+  }
+  if (disk_left() < std::max(wanted, reserves() / 2)) reserve_file_.release();
+}
+
+std::uint64_t DiskSpace::disk_obtainable() {
+  return disk_left() + files_[0].returnable() + files_[1].returnable();
 }
 
 bool DiskSpace::allocate(File& file, std::uint64_t size) {
@@ -68,6 +134,7 @@ std::uint64_t DiskSpace::disk_left() {
 bool DiskSpace::may_go_ahead(const File& file) { return 16 * file.reserve <= disk_left(); }
 
 void DiskSpace::top_up(File& file, std::uint64_t bytes) {
+  if (!file.in_place) return;
   const std::uint64_t need = file.reserve + bytes;
   const std::uint64_t missing = need - std::min(need, file.free_inside());
   if (file.allocated_ahead() >= missing || missing > limit_left(file)) return;
@@ -79,10 +146,14 @@ void DiskSpace::top_up(File& file, std::uint64_t bytes) {
 }
 
 bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
+  free_blocks_for(bytes);
   const std::lock_guard lock(mutex_);
   File& file = files_[index(which)];
-  if (bytes <= file.free_inside() / 2) return true;  // they lie scattered
-  if (bytes > limit_left(file)) return false;
+  const bool fits_inside = bytes <= file.free_inside() / 2;  // free pages are scattered
+  if (!fits_inside && bytes > limit_left(file)) return false;
+  // A small write is always tried: a file system may be slow to report the blocks that it got back.
+  if (!file.in_place) return bytes <= file.reserve || bytes <= disk_left();
+  if (fits_inside) return true;
   if (file.end + bytes <= file.allocated) return true;
   // Ahead, so that the reserve stays whole.
   const bool ahead = file.reserve <= limit_left(file) - bytes && may_go_ahead(file);
@@ -96,7 +167,9 @@ void DiskSpace::committed(DataFile which, std::uint64_t end_bytes, std::uint64_t
   file.end = std::max(end_bytes, live_bytes);
   file.live = live_bytes;
   file.allocated = std::max(file.allocated, file.end);
+  if (!file.in_place) measure(file);
   top_up(file, 0);
+  refill_reserve_file();
 }
 
 bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes,
@@ -113,14 +186,15 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
     if (behind) missing = std::max(missing, log_bytes + file.reserve / 2);
     if (missing > limit_left(file)) return false;
     grow += missing;
-    blocks += missing - std::min(missing, file.allocated_ahead());
+    blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : need;
   }
   return grow <= limit_left(files_[index(DataFile::log)]) && blocks <= disk_left;
 }
 
 std::uint64_t DiskSpace::send_room(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
-  const std::uint64_t left = disk_left();
+  std::uint64_t left = disk_obtainable();
+  left -= std::min(left, reserve_file_.missing());
   std::uint64_t room = 0;
   for (std::uint64_t step = room_max; step >= room_min; step /= 2) {
     // Rows do not fill their pages: what the state is still to take needs up to half as much again.
@@ -141,8 +215,10 @@ bool DiskSpace::is_short() {
 std::uint64_t DiskSpace::room(DataFile which) {
   const std::lock_guard lock(mutex_);
   const File& file = files_[index(which)];
-  const std::uint64_t grow = std::min(limit_left(file), file.allocated_ahead() + disk_left());
-  return file.free_inside() + grow;
+  if (file.in_place)
+    return file.free_inside() + std::min(limit_left(file), file.allocated_ahead() + disk_obtainable());
+  const std::uint64_t blocks = disk_obtainable() + reserve_file_.held();
+  return std::min(blocks, file.free_inside() + std::min(limit_left(file), blocks));
 }
 
 std::uint64_t DiskSpace::end_bytes(DataFile file) const {

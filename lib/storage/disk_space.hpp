@@ -1,13 +1,22 @@
 #pragma once
-// How much may still be written: the limit of the options and the disk's own, over both environments, and a
-// reserve of blocks that are allocated ahead, so that deletes, checkpoints and trims go on when nothing else
-// fits (S54).
+// How much may still be written to the log and the state, given `max_disk_bytes` and the disk, and the
+// reserve that lets deletes, checkpoints and trims continue when nothing else fits (S54).
+//
+// Normally a file is written in place: it has blocks for all its pages, so free pages are room, and its
+// reserve is allocated past its end. That does not hold for a sparse file (a restored backup, a sparse copy)
+// whose holes are too large to fill. LMDB reuses the oldest free pages first, so it would write to every hole
+// in turn. Such a file takes the blocks for every write from the disk, gives those of its free pages back
+// when the disk runs low, and keeps its reserve in a ReserveFile.
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <mutex>
+#include <string>
 
 #include "peerq/port/file_system.hpp"
+#include "storage/reserve_file.hpp"
 
 namespace peerq::storage {
 
@@ -26,10 +35,16 @@ class DiskSpace {
 
   DiskSpace(Options options, port::FileSystem& file_system);
 
-  /// From now on `descriptor` is the file.
-  void attach(DataFile file, int descriptor);
+  /// From now on `descriptor` is the file. `punch` returns the blocks of its free pages to the file system;
+  /// `prepare` calls it, for either file.
+  void attach(DataFile file, int descriptor, std::function<void()> punch);
 
-  /// Whether `bytes` more can be written to the file: sees to it that there are blocks for them.
+  /// Replaces the options and sets the reserve aside. Call it once both files are attached, before they are
+  /// used by several threads. `reserve_path` names the ReserveFile, which exists only if it is needed.
+  void set_aside_reserve(Options options, const std::string& reserve_path);
+
+  /// Whether `bytes` more can be written to the file; provides blocks for them. The caller must not have a
+  /// write transaction on either file.
   bool prepare(DataFile file, std::uint64_t bytes);
 
   /// What the file is after a commit: bytes up to its last page, and those of them in use.
@@ -57,13 +72,27 @@ class DiskSpace {
     /// Blocks are allocated up to here.
     std::uint64_t allocated = 0;
     bool can_allocate = true;
+    /// Overwriting a page needs no new block. If false, `allocated` is the total size of the file's blocks.
+    bool in_place = true;
+    std::function<void()> punch;
 
+    /// The blocks of free pages, which `punch` returns.
+    std::uint64_t returnable() const noexcept {
+      return in_place || allocated < live ? 0 : std::min(allocated - live, free_inside());
+    }
     std::uint64_t free_inside() const noexcept { return end - live; }
     std::uint64_t allocated_ahead() const noexcept { return allocated > end ? allocated - end : 0; }
   };
 
   static std::size_t index(DataFile file) noexcept { return static_cast<std::size_t>(file); }
   bool allocate(File& file, std::uint64_t size);
+  void measure(File& file);
+  void fill_holes();
+  void free_blocks_for(std::uint64_t bytes);
+  void refill_reserve_file();
+  std::uint64_t reserves() const noexcept { return options_.log_reserve + options_.state_reserve; }
+  /// What the disk has left once the blocks of free pages are returned.
+  std::uint64_t disk_obtainable();
   /// What the limit still allows the file to grow; what is allocated ahead is not counted as grown. The state
   /// leaves the log what it cannot do without: a file never shrinks.
   std::uint64_t limit_left(const File& file) const noexcept;
@@ -78,6 +107,7 @@ class DiskSpace {
   port::FileSystem* file_system_;
   mutable std::mutex mutex_;
   std::array<File, 2> files_;
+  ReserveFile reserve_file_;
   std::uint64_t disk_left_ = 0;
   unsigned looks_left_ = 0;
 };

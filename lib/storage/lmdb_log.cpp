@@ -8,6 +8,7 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/layout.hpp"
+#include "storage/free_pages.hpp"
 
 namespace peerq::storage {
 
@@ -68,7 +69,7 @@ Result<std::unique_ptr<LmdbLog>> LmdbLog::open(const LmdbEnvironment::Options& o
   if (!environment) return std::move(environment).error();
   std::unique_ptr<LmdbLog> log(new LmdbLog(std::move(*environment), space));
   if (auto opened = log->open_tables(); !opened) return std::move(opened).error();
-  space.attach(DataFile::log, log->environment_->descriptor());
+  attach_environment(space, DataFile::log, log->environment_);
   log->report_pages();
   return log;
 }

@@ -13,6 +13,8 @@ namespace {
 
 /// Given back in one transaction: some milliseconds' worth.
 constexpr std::uint64_t stripped_pages = 1024;
+/// About what such a transaction writes.
+constexpr std::uint64_t strip_commit_pages = 16;
 
 }  // namespace
 
@@ -60,6 +62,7 @@ Result<void> LmdbState::strip_spare(ShardId shard) {
     }
     return {};
   };
+  space_->prepare(DataFile::state, strip_commit_pages * environment_->page_size());
   if (auto done = change(shard, set, strip); !done) return done;
   if (stripped < stripped_pages) has_spare_[shard.value].store(false, std::memory_order_release);
   return {};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "peerq/base/plant.hpp"
+#include "storage/free_pages.hpp"
 #include "storage/lmdb_snapshot.hpp"
 #include "storage/lmdb_state_writer.hpp"
 #include "storage/row_sum_check.hpp"
@@ -19,7 +20,7 @@ Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Option
   auto opened = state->tables_->open(*state->environment_, format);
   if (!opened) return std::move(opened).error();
   state->sum_of_sums_ = *opened;
-  space.attach(DataFile::state, state->environment_->descriptor());
+  attach_environment(space, DataFile::state, state->environment_);
   if (auto found = state->find_spares(); !found) return std::move(found).error();
   if (auto refreshed = state->refresh(); !refreshed) return std::move(refreshed).error();
   state->report_pages();

@@ -1,6 +1,7 @@
 #include "storage/open_store.hpp"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -34,6 +35,12 @@ constexpr std::uint64_t log_reserve_min = std::uint64_t{256} << 10;
 /// Whoever finds so many should look at the disk first.
 constexpr int damaged_copies_max = 3;
 
+std::uint64_t bytes_without_holes(const std::string& path) {
+  struct stat facts {};
+  if (stat(path.c_str(), &facts) != 0) return 0;
+  return static_cast<std::uint64_t>(std::min<std::int64_t>(facts.st_size, facts.st_blocks * 512));
+}
+
 /// The open store.
 class DirectoryStore final : public port::Store {
  public:
@@ -42,11 +49,7 @@ class DirectoryStore final : public port::Store {
       : directory_(options.directory),
         capacity_(capacity_of(options, directory_, facts)),
         limits_(DeltaLimits::of(options.memory_budget, capacity_)),
-        space_(std::make_shared<DiskSpace>(
-            DiskSpace::Options{.max_bytes = options.max_disk_bytes,
-                               .log_reserve = std::clamp(capacity_ / 8, log_reserve_min, log_reserve_max),
-                               .state_reserve = limits_.freeze_bytes},
-            file_system)),
+        space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)),
         budget_(limits_, [this] { return space_->room(DataFile::state); }) {}
 
   Result<void> open(const port::StoreOptions& options, const DirectoryFacts& facts, port::Entropy& entropy);
@@ -76,7 +79,8 @@ class DirectoryStore final : public port::Store {
  private:
   static std::uint64_t capacity_of(const port::StoreOptions& options, const DataDirectory& directory,
                                    const DirectoryFacts& facts) {
-    const std::uint64_t disk = facts.free_bytes + directory.data_bytes();
+    const std::uint64_t disk = facts.free_bytes + bytes_without_holes(directory.log_folder() + "/data.mdb") +
+                               bytes_without_holes(directory.state_folder() + "/data.mdb");
     return options.max_disk_bytes == 0 ? disk : std::min(disk, options.max_disk_bytes);
   }
 
@@ -156,6 +160,10 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
     opened = open_environments(options, facts.format, *lock);
   }
   if (!opened) return opened;
+  space_->set_aside_reserve({.max_bytes = options.max_disk_bytes,
+                             .log_reserve = std::clamp(capacity_ / 8, log_reserve_min, log_reserve_max),
+                             .state_reserve = limits_.freeze_bytes},
+                            directory_.path() + "/RESERVE");
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
   auto machines = StoreMachines::open({.log = log_.get(),
                                        .state = state_.get(),

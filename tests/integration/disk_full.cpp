@@ -8,13 +8,16 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <thread>
 
 #include "eventually.hpp"
+#include "peerq/backup.hpp"
 #include "peerq/node.hpp"
 #include "support/history/body.hpp"
 #include "temporary_directory.hpp"
@@ -199,6 +202,65 @@ TEST_CASE("a backup to a full disk ends with storage_full and leaves nothing the
   REQUIRE(node.backup(directory.inside("backup")));
   CHECK(restore(directory.inside("backup"), disk.data()).error() == errc::storage_full);
   CHECK(disk.free_bytes() == free);
+}
+
+/// Restores onto `disk` a backup whose files are `bytes` long and consist almost entirely of holes.
+void restore_purged(const SmallDisk& disk, std::size_t bytes) {
+  const TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const std::vector<Message> batch(5, Message{.body = std::string(200'000, 'x')});
+  const auto filled = node.create_queue("orders").value();
+  for (std::size_t sent = 0; sent < bytes; sent += 1'000'000) REQUIRE(filled.send(batch));
+  close(node);
+  // Each close writes a checkpoint, and the log is trimmed a part at a time.
+  for (int round = 0; round < 4; ++round) {
+    node = Node::open({.data_dir = directory.inside("data")}).value();
+    REQUIRE(node.open_queue("orders").value().purge());
+    close(node);
+  }
+  REQUIRE(backup(directory.inside("data"), directory.inside("backup")));
+  const auto restored = restore(directory.inside("backup"), disk.data());
+  if (!restored) FAIL(restored.error().text());
+  REQUIRE(std::filesystem::file_size(disk.data() + "/state/data.mdb") > bytes);
+}
+
+TEST_CASE("api node: a restored directory with more holes than the disk has room fills and drains (S54)",
+          "[disk][backup]") {
+  SmallDisk disk("8m");
+  restore_purged(disk, 24 << 20);
+  const std::size_t size = GENERATE(6'000U, 100'000U);
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  for (std::uint64_t round = 1; round <= 4; ++round) {
+    CAPTURE(size, round);
+    REQUIRE(accepts_soon(node.open_queue("orders").value(), 0));
+    auto sent = send_until_full(node.open_queue("orders").value(), round * 1'000'000, size);
+    CHECK(sent.size() * size > 1 << 20);
+    sent.insert(0);
+    if (round % 2 == 0) close(node);
+    if (round > 2) disk.fill();
+    if (round % 2 == 0) node = Node::open({.data_dir = disk.data()}).value();
+    take_out(node.open_queue("orders").value(), sent, 100'000);
+    CHECK(sent.empty());
+    disk.empty();
+  }
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("api node: holes that the disk has room for are filled before others take the room (S54)",
+          "[disk][backup]") {
+  SmallDisk disk("64m");
+  restore_purged(disk, 6 << 20);
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  CHECK_FALSE(std::filesystem::exists(disk.data() + "/RESERVE"));
+  const auto queue = node.open_queue("orders").value();
+  std::set<std::uint64_t> sent{0};
+  REQUIRE(accepts_soon(queue, 0));
+  disk.fill();
+  sent.merge(send_until_full(queue, 1, 6'000));
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  close(node);
 }
 
 TEST_CASE("api node: a directory on a full disk is refused, and opens when there is room", "[disk]") {
