@@ -7,26 +7,27 @@ namespace peerq::storage {
 
 namespace {
 
-constexpr std::size_t mebibyte = std::size_t{1} << 20;
-constexpr std::size_t budget_page_size = 4096;
+constexpr std::size_t freeze_pages_least = 32;
 constexpr std::size_t dirty_pages_least = 16;
 /// A small checkpoint is this part of a usual one.
 constexpr std::size_t small_part = 16;
 
 }  // namespace
 
-DeltaLimits DeltaLimits::of(std::size_t memory_budget, std::uint64_t capacity) noexcept {
+DeltaLimits DeltaLimits::of(std::size_t memory_budget, std::uint64_t capacity,
+                            std::size_t page_size) noexcept {
   DeltaLimits out;
+  out.page_size = page_size;
   // A quarter each: the active delta, the frozen one, LMDB's dirty pages; the rest is slack and the log.
   out.freeze_bytes = std::min(out.freeze_bytes, memory_budget / 4);
-  out.dirty_pages_most = std::min(out.dirty_pages_most, out.freeze_bytes / budget_page_size);
+  out.dirty_pages_most = std::min(out.dirty_pages_most, out.freeze_bytes / page_size);
   if (capacity != 0) {
     out.freeze_bytes = std::min<std::size_t>(out.freeze_bytes, capacity / 12);
     out.log_bytes = std::min(out.log_bytes, capacity / 8);
   }
-  out.freeze_bytes = std::max(out.freeze_bytes, mebibyte / 8);
+  out.freeze_bytes = std::max(out.freeze_bytes, freeze_pages_least * page_size);
   out.total_bytes = out.freeze_bytes * 2;
-  out.dirty_pages = std::min(out.dirty_pages, out.freeze_bytes / budget_page_size);
+  out.dirty_pages = std::min(out.dirty_pages, out.freeze_bytes / page_size);
   return out;
 }
 
@@ -71,7 +72,7 @@ bool DeltaBudget::exceeded() const noexcept {
 }
 
 void DeltaBudget::look_at_disk() {
-  const std::uint64_t pages = room_ ? room_() / budget_page_size : limits_.dirty_pages * 4;
+  const std::uint64_t pages = room_ ? room_() / limits_.page_size : limits_.dirty_pages * 4;
   dirty_pages_now_ = std::clamp<std::size_t>(pages / 4, dirty_pages_least, limits_.dirty_pages);
 }
 

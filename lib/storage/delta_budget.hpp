@@ -23,9 +23,12 @@ struct DeltaLimits {
   std::size_t dirty_pages_most = 4096;
   /// Log since the last checkpoint; bounds the time of a restart.
   std::uint64_t log_bytes = std::uint64_t{64} << 20;
+  /// The page size of the state file.
+  std::size_t page_size = 4096;
 
   /// What a memory budget and a disk of `capacity` bytes (0 = plenty) allow.
-  static DeltaLimits of(std::size_t memory_budget, std::uint64_t capacity) noexcept;
+  static DeltaLimits of(std::size_t memory_budget, std::uint64_t capacity,
+                        std::size_t page_size = 4096) noexcept;
 };
 
 /// **Thread** core; `total` any.

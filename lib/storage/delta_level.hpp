@@ -165,7 +165,9 @@ class DeltaLevel {
   /// Estimated leaf pages that writing the level makes dirty. Rows that came in the order of their keys share
   /// pages; others have one each, as long as the table has so many. `pages_of` gives a table's pages below.
   template <class PagesOf>
-  std::size_t dirty_pages(std::uint64_t payload_pages_per_row, const PagesOf& pages_of) const {
+  std::size_t dirty_pages(std::uint64_t payload_pages_per_row, const PagesOf& pages_of,
+                          std::size_t page_size = 4096) const {
+    const std::size_t rows_per_page = page_size / usual_row_size;
     std::size_t sum = messages_.segment_count() + payloads_.segment_count() + payload_bytes_ / page_size +
                       payloads_erased_ * payload_pages_per_row / 1024;
     std::size_t all_scattered = 0;
@@ -226,8 +228,7 @@ class DeltaLevel {
   };
 
   static constexpr std::size_t payload_overhead = 48;
-  static constexpr std::size_t page_size = 4096;
-  static constexpr std::size_t rows_per_page = 32;
+  static constexpr std::size_t usual_row_size = 128;
 
   template <class Row>
   Holder<Row>& table() noexcept {

@@ -195,11 +195,13 @@ std::uint64_t DiskSpace::send_room(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
   std::uint64_t left = disk_obtainable();
   left -= std::min(left, reserve_file_.missing());
+  // The node rounds records up to pages of 4 KiB. On larger pages they take up to twice as much.
+  const std::uint64_t log_factor = options_.log_page_size > 4096 ? 2 : 1;
   std::uint64_t room = 0;
   for (std::uint64_t step = room_max; step >= room_min; step /= 2) {
     // Rows do not fill their pages: what the state is still to take needs up to half as much again.
     const std::uint64_t rows = unwritten + room + step;
-    if (leaves_reserve(room + step, rows + rows / 2, left)) room += step;
+    if (leaves_reserve(log_factor * (room + step), rows + rows / 2, left)) room += step;
   }
   // What was accepted has its blocks, whoever else fills the disk.
   top_up(files_[index(DataFile::log)], 0);

@@ -31,6 +31,8 @@ class DiskSpace {
     std::uint64_t max_bytes = 0;
     std::uint64_t log_reserve = 0;
     std::uint64_t state_reserve = 0;
+    /// The page size of the log file.
+    std::uint64_t log_page_size = 4096;
   };
 
   DiskSpace(Options options, port::FileSystem& file_system);

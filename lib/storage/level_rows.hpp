@@ -14,8 +14,6 @@ class LevelRows final : public RowSource {
   LevelRows(ShardId shard, const DeltaLevel& level, std::uint64_t write_size)
       : shard_(shard), level_(&level), write_size_(write_size) {}
 
-  /// For leaf pages of this number.
-  static constexpr std::uint64_t bytes_of_pages(std::size_t pages) noexcept { return pages * page_size; }
   /// As `pages_per_row` of DeltaLevel::dirty_pages: a page for each payload, to be sure of the room.
   static constexpr std::uint64_t whole_pages = 1024;
 
@@ -23,8 +21,6 @@ class LevelRows final : public RowSource {
   std::uint64_t write_size() const override { return write_size_; }
 
  private:
-  static constexpr std::uint64_t page_size = 4096;
-
   ShardId shard_;
   const DeltaLevel* level_;
   std::uint64_t write_size_;

@@ -30,8 +30,11 @@ constexpr std::uint64_t log_map_size = std::uint64_t{256} << 30;
 /// What a limited map is larger than the limit: the limit is kept by DiskSpace, before LMDB meets the map's
 /// end.
 constexpr std::uint64_t map_slack = std::uint64_t{64} << 20;
-constexpr std::uint64_t log_reserve_max = std::uint64_t{4} << 20;
-constexpr std::uint64_t log_reserve_min = std::uint64_t{256} << 10;
+/// In pages, because a commit writes whole pages however little it changes.
+constexpr std::uint64_t log_reserve_pages_max = 1024;
+constexpr std::uint64_t log_reserve_pages_min = 64;
+/// The smallest limit that holds both reserves and some messages: 1 MiB with pages of 4 KiB.
+constexpr std::uint64_t limit_pages_min = 256;
 /// Whoever finds so many should look at the disk first.
 constexpr int damaged_copies_max = 3;
 
@@ -44,22 +47,19 @@ std::uint64_t bytes_without_holes(const std::string& path) {
 /// The open store.
 class DirectoryStore final : public port::Store {
  public:
-  DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system,
-                 const DirectoryFacts& facts)
+  DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system)
       : directory_(options.directory),
-        capacity_(capacity_of(options, directory_, facts)),
-        limits_(DeltaLimits::of(options.memory_budget, capacity_)),
-        space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)),
-        budget_(limits_, [this] { return space_->room(DataFile::state); }) {}
+        space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {}
 
-  Result<void> open(const port::StoreOptions& options, const DirectoryFacts& facts, port::Entropy& entropy);
+  Result<void> open(const port::StoreOptions& options, const DirectoryFacts& facts, port::Entropy& entropy,
+                    Observer& observer);
 
   const port::Identity& identity() const noexcept override { return identity_; }
   port::Log& log() noexcept override { return *log_; }
   port::CatalogMachine& catalog() noexcept override { return machines_->catalog(); }
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
   port::StoreUsage usage() override {
-    const std::uint64_t room = space_->send_room(budget_.total());
+    const std::uint64_t room = space_->send_room(budget_->total());
     return {space_->end_bytes(DataFile::log), space_->end_bytes(DataFile::state), room > 0, room};
   }
   std::shared_ptr<port::StoreCopier> copier() override {
@@ -77,13 +77,7 @@ class DirectoryStore final : public port::Store {
   Result<std::string> set_aside(port::Look look) override;
 
  private:
-  static std::uint64_t capacity_of(const port::StoreOptions& options, const DataDirectory& directory,
-                                   const DirectoryFacts& facts) {
-    const std::uint64_t disk = facts.free_bytes + bytes_without_holes(directory.log_folder() + "/data.mdb") +
-                               bytes_without_holes(directory.state_folder() + "/data.mdb");
-    return options.max_disk_bytes == 0 ? disk : std::min(disk, options.max_disk_bytes);
-  }
-
+  void divide_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
   Result<void> open_environments(const port::StoreOptions& options, std::uint32_t format,
                                  std::shared_ptr<void> lock);
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
@@ -91,11 +85,10 @@ class DirectoryStore final : public port::Store {
   Result<SetsInUse> sets_in_use();
 
   DataDirectory directory_;
-  std::uint64_t capacity_;
-  DeltaLimits limits_;
   /// Shared with copiers, which may outlive this.
   std::shared_ptr<DiskSpace> space_;
-  DeltaBudget budget_;
+  /// Created once the page size is known.
+  std::unique_ptr<DeltaBudget> budget_;
   std::unique_ptr<LmdbLog> log_;
   std::unique_ptr<LmdbState> state_;
   port::Identity identity_;
@@ -132,6 +125,30 @@ Result<void> DirectoryStore::open_environments(const port::StoreOptions& options
   return {};
 }
 
+/// Sizes the reserves and the checkpoints. A file keeps the page size of the machine that created it.
+void DirectoryStore::divide_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
+                                  Observer& observer) {
+  const std::uint64_t log_page = log_->environment()->page_size();
+  const std::uint64_t state_page = state_->environment()->page_size();
+  const std::uint64_t page = std::max(log_page, state_page);
+  const std::uint64_t limit =
+      options.max_disk_bytes == 0 ? 0 : std::max(options.max_disk_bytes, limit_pages_min * page);
+  if (limit != options.max_disk_bytes) {
+    observer.log(LogLevel::warning,
+                 fmt::format("{}: max_disk_bytes raised from {} to {}, the minimum with pages of {} KiB",
+                             directory_.path(), options.max_disk_bytes, limit, page >> 10));
+  }
+  const std::uint64_t capacity = limit == 0 ? disk_bytes : std::min(disk_bytes, limit);
+  const DeltaLimits limits = DeltaLimits::of(options.memory_budget, capacity, state_page);
+  space_->set_aside_reserve({.max_bytes = limit,
+                             .log_reserve = std::clamp(capacity / 8, log_reserve_pages_min * log_page,
+                                                       log_reserve_pages_max * log_page),
+                             .state_reserve = limits.freeze_bytes,
+                             .log_page_size = log_page},
+                            directory_.path() + "/RESERVE");
+  budget_ = std::make_unique<DeltaBudget>(limits, [this] { return space_->room(DataFile::state); });
+}
+
 /// The log is the authority: a state that it names is the shard's.
 Result<SetsInUse> DirectoryStore::sets_in_use() {
   SetsInUse sets{};
@@ -144,7 +161,10 @@ Result<SetsInUse> DirectoryStore::sets_in_use() {
 }
 
 Result<void> DirectoryStore::open(const port::StoreOptions& options, const DirectoryFacts& facts,
-                                  port::Entropy& entropy) {
+                                  port::Entropy& entropy, Observer& observer) {
+  const std::uint64_t disk_bytes = facts.free_bytes +
+                                   bytes_without_holes(directory_.log_folder() + "/data.mdb") +
+                                   bytes_without_holes(directory_.state_folder() + "/data.mdb");
   auto lock = DirectoryLock::take(directory_.path());
   if (!lock) return std::move(lock).error();
   if (!facts.complete()) {
@@ -160,14 +180,11 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
     opened = open_environments(options, facts.format, *lock);
   }
   if (!opened) return opened;
-  space_->set_aside_reserve({.max_bytes = options.max_disk_bytes,
-                             .log_reserve = std::clamp(capacity_ / 8, log_reserve_min, log_reserve_max),
-                             .state_reserve = limits_.freeze_bytes},
-                            directory_.path() + "/RESERVE");
+  divide_space(options, disk_bytes, observer);
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
   auto machines = StoreMachines::open({.log = log_.get(),
                                        .state = state_.get(),
-                                       .budget = &budget_,
+                                       .budget = budget_.get(),
                                        .first_queue = identity_.first_queue,
                                        .opens_damaged = options.opens_damaged,
                                        .place = directory_.path()});
@@ -243,8 +260,9 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   if (!facts->complete()) {
     if (auto made = directory.make(); !made) return std::move(made).error();
   }
-  auto store = std::make_unique<DirectoryStore>(options, file_system, *facts);
-  if (auto opened = store->open(options, *facts, entropy); !opened) return std::move(opened).error();
+  auto store = std::make_unique<DirectoryStore>(options, file_system);
+  if (auto opened = store->open(options, *facts, entropy, observer); !opened)
+    return std::move(opened).error();
   observer.log(LogLevel::info,
                fmt::format("{}: {}", options.directory, facts->complete() ? "opened" : "created"));
   return std::unique_ptr<port::Store>(std::move(store));

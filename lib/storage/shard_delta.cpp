@@ -59,8 +59,9 @@ void ShardDelta::passed(LogIndex index, Term term, bool configuration, Bytes bod
 }
 
 std::size_t ShardDelta::dirty_pages(const DeltaLevel& level, std::uint64_t payload_pages_per_row) const {
-  return level.dirty_pages(payload_pages_per_row,
-                           [&](engine::TableId table) { return tables_.base().pages(table); });
+  return level.dirty_pages(
+      payload_pages_per_row, [&](engine::TableId table) { return tables_.base().pages(table); },
+      budget_->limits().page_size);
 }
 
 void ShardDelta::account() {
@@ -93,7 +94,7 @@ bool ShardDelta::freeze(LogIndex durable) {
   }
   saved_ = now_;
   saved_before_ = true;
-  write_size_ = LevelRows::bytes_of_pages(dirty_pages(tables_.active(), LevelRows::whole_pages));
+  write_size_ = dirty_pages(tables_.active(), LevelRows::whole_pages) * budget_->limits().page_size;
   tables_.freeze();
   log_bytes_ = 0;
   course_ = Course::frozen;

@@ -28,9 +28,9 @@ Result<void> StagedState::take(Bytes chunk) {
 }
 
 Result<void> StagedState::write() {
-  const std::size_t pages =
-      arrived_.level->dirty_pages(LevelRows::whole_pages, [](engine::TableId) { return std::size_t{0}; });
-  const LevelRows rows(options_.shard, *arrived_.level, LevelRows::bytes_of_pages(pages));
+  const std::size_t pages = arrived_.level->dirty_pages(
+      LevelRows::whole_pages, [](engine::TableId) { return std::size_t{0}; }, options_.page_size);
+  const LevelRows rows(options_.shard, *arrived_.level, pages * options_.page_size);
   auto written = store_->write_spare(options_.shard, rows);
   arrived_.level.emplace();
   return written;

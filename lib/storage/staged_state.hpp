@@ -23,6 +23,8 @@ class StagedState final : public port::StateReceiver {
     std::uint64_t generation = 1;
     /// Written at once when it comes to this.
     std::size_t write_bytes = std::size_t{4} << 20;
+    /// The page size of the state file.
+    std::size_t page_size = 4096;
     /// Lives as long as the spare tables are this object's.
     std::shared_ptr<void> claim = {};
   };

@@ -66,6 +66,7 @@ Result<std::unique_ptr<port::StateReceiver>> StoreMachines::receive(ShardId shar
   if (!is_free) return std::unique_ptr<port::StateReceiver>();
   StagedState::Options options{.shard = shard, .generation = generations_[shard.value] + 1};
   options.write_bytes = std::min(options.write_bytes, parts_.budget->limits().freeze_bytes / 2);
+  options.page_size = parts_.budget->limits().page_size;
   options.claim = std::make_shared<char>();
   claims_[shard.value] = options.claim;
   return std::unique_ptr<port::StateReceiver>(

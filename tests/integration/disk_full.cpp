@@ -20,6 +20,7 @@
 #include "peerq/backup.hpp"
 #include "peerq/node.hpp"
 #include "support/history/body.hpp"
+#include "support/storage/page_size.hpp"
 #include "temporary_directory.hpp"
 
 namespace peerq::test {
@@ -355,6 +356,28 @@ TEST_CASE("api node: max_disk_bytes is kept, and sends are accepted again after 
   }
   const auto facts = node.statistics().value();
   CHECK(facts.log_bytes + facts.state_bytes <= limit);
+}
+
+TEST_CASE("api node: with large pages a full queue is drained and takes messages again (S54)", "[disk]") {
+  const std::uint32_t page_size = GENERATE(16'384U, 32'768U);
+  const std::size_t size = GENERATE(1'500U, 17'000U);
+  CAPTURE(page_size, size);
+  const SmallDisk disk("32m");
+  for (const char* folder : {"/log", "/state"}) create_lmdb_file(disk.data() + folder, page_size);
+  auto node = Node::open({.data_dir = disk.data(), .max_disk_bytes = 1 << 20, .call_timeout = 10s}).value();
+  const auto queue = node.create_queue("orders").value();
+  for (std::uint64_t round = 1; round <= 3; ++round) {
+    REQUIRE(accepts_soon(queue, 0));
+    auto sent = send_until_full(queue, round * 1'000'000, size);
+    CHECK(sent.size() * size > 32 * page_size);
+    sent.insert(0);
+    take_out(queue, sent, 100'000);
+    CHECK(sent.empty());
+    const auto facts = node.statistics().value();
+    CHECK(facts.log_bytes + facts.state_bytes <= 256 * page_size);
+  }
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
 }
 
 TEST_CASE("api node: what expires on a full disk leaves room, also with dead letters (S38, S54)", "[disk]") {
