@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "peerq/base/errc.hpp"
+#include "storage/system_file_system.hpp"
 
 namespace peerq::storage {
 
@@ -40,7 +41,9 @@ void DiskSpace::attach(DataFile which, int descriptor, std::function<void()> pun
   file.descriptor = descriptor;
   file.punch = std::move(punch);
   measure(file);  // an earlier run may have allocated the last blocks of the disk to it
-  file.in_place = file.allocated >= file_size(descriptor) && !may_have_holes(descriptor);
+  file.copies_on_write = copies_on_write(descriptor);
+  file.in_place =
+      !file.copies_on_write && file.allocated >= file_size(descriptor) && !may_have_holes(descriptor);
 }
 
 void DiskSpace::measure(File& file) {
@@ -66,7 +69,7 @@ void DiskSpace::set_aside_reserve(Options options, const std::string& reserve_pa
 void DiskSpace::fill_holes() {
   for (File& file : files_) {
     const std::uint64_t holes = file.end - std::min(file.end, file.allocated);
-    if (file.in_place || holes > disk_left() / holes_part) continue;
+    if (file.in_place || file.copies_on_write || holes > disk_left() / holes_part) continue;
     file.in_place = file_system_->preallocate(file.descriptor, file.end).has_value();
     measure(file);
     looks_left_ = 0;

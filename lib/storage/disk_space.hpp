@@ -3,10 +3,12 @@
 // reserve that lets deletes, checkpoints and trims continue when nothing else fits (S54).
 //
 // Normally a file is written in place: it has blocks for all its pages, so free pages are room, and its
-// reserve is allocated past its end. That does not hold for a sparse file (a restored backup, a sparse copy)
-// whose holes are too large to fill. LMDB reuses the oldest free pages first, so it would write to every hole
-// in turn. Such a file takes the blocks for every write from the disk, gives those of its free pages back
-// when the disk runs low, and keeps its reserve in a ReserveFile.
+// reserve is allocated past its end. Two kinds of file need new blocks even to reuse a free page:
+// - a sparse file (a restored backup, a sparse copy) whose holes are too large to fill. LMDB reuses the
+//   oldest free pages first, so it writes to every hole in turn;
+// - a file on a copy-on-write file system, or one that shares its blocks with a copy.
+// Such a file is charged for every write, returns the blocks of its free pages when the disk runs low, and
+// keeps its reserve in a ReserveFile.
 
 #include <algorithm>
 #include <array>
@@ -76,6 +78,7 @@ class DiskSpace {
     bool can_allocate = true;
     /// Overwriting a page needs no new block. If false, `allocated` is the total size of the file's blocks.
     bool in_place = true;
+    bool copies_on_write = false;
     std::function<void()> punch;
 
     /// The blocks of free pages, which `punch` returns.

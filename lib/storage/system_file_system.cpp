@@ -2,12 +2,17 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
 
 #include <cerrno>
 #include <cstring>
+#include <span>
+#include <vector>
 
 namespace peerq::storage {
 
@@ -15,6 +20,31 @@ namespace {
 
 std::uint64_t free_of(const struct statvfs& portable) {
   return std::uint64_t{portable.f_bavail} * portable.f_frsize;
+}
+
+bool is_copy_on_write_type(std::uint32_t type) noexcept {
+  constexpr std::uint32_t btrfs = 0x9123683e;
+  constexpr std::uint32_t zfs = 0x2fc12fc1;
+  constexpr std::uint32_t bcachefs = 0xca451a4e;
+  constexpr std::uint32_t nilfs = 0x3434;
+  return type == btrfs || type == zfs || type == bcachefs || type == nilfs;
+}
+
+/// True after `cp --reflink`, which is what `cp` does by default on XFS.
+bool has_shared_extents(int descriptor) {
+  constexpr std::uint32_t batch = 256;
+  std::vector<std::uint64_t> buffer((sizeof(fiemap) + batch * sizeof(fiemap_extent)) / sizeof(std::uint64_t));
+  auto* map = reinterpret_cast<fiemap*>(buffer.data());
+  map->fm_extent_count = batch;
+  for (;;) {
+    map->fm_length = FIEMAP_MAX_OFFSET - map->fm_start;
+    if (ioctl(descriptor, FS_IOC_FIEMAP, map) != 0 || map->fm_mapped_extents == 0) return false;
+    for (const fiemap_extent& extent : std::span(&map->fm_extents[0], map->fm_mapped_extents)) {
+      if ((extent.fe_flags & FIEMAP_EXTENT_SHARED) != 0) return true;
+      if ((extent.fe_flags & FIEMAP_EXTENT_LAST) != 0) return false;
+      map->fm_start = extent.fe_logical + extent.fe_length;
+    }
+  }
 }
 
 }  // namespace
@@ -68,6 +98,12 @@ Result<std::uint64_t> SystemFileSystem::allocated_bytes(int descriptor) {
   struct stat facts {};
   if (fstat(descriptor, &facts) != 0) return Error(errc::data_dir_unsupported, std::strerror(errno));
   return unit * static_cast<std::uint64_t>(facts.st_blocks);
+}
+
+bool copies_on_write(int descriptor) {
+  struct statfs system {};
+  if (fstatfs(descriptor, &system) != 0) return false;
+  return is_copy_on_write_type(static_cast<std::uint32_t>(system.f_type)) || has_shared_extents(descriptor);
 }
 
 Result<void> SystemFileSystem::preallocate(int descriptor, std::uint64_t size) {

@@ -14,6 +14,10 @@ class SystemFileSystem final : public port::FileSystem {
   Result<void> preallocate(int descriptor, std::uint64_t size) override;
 };
 
+/// Whether overwriting a part of an open file may need new blocks: on a copy-on-write file system, or because
+/// the file shares blocks with a copy of it.
+bool copies_on_write(int descriptor);
+
 /// The name of a network file system by its `statfs` type number, or null. What is called local here keeps
 /// its own pages: LMDB's memory map and locks work on it.
 const char* network_file_system(std::uint64_t type) noexcept;
