@@ -10,6 +10,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <optional>
@@ -28,13 +29,25 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A tmpfs of this size, mounted for one test.
+void run_command(const std::string& command) {
+  INFO(command);
+  REQUIRE(std::system(command.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
+}
+
+/// A file system of this size, mounted for one test.
 class SmallDisk {
  public:
+  /// A tmpfs.
   explicit SmallDisk(const std::string& size) {
     const int done = ::mount("tmpfs", directory_.path().c_str(), "tmpfs", 0, ("size=" + size).c_str());
     INFO("mounting a tmpfs (the tests run as root): " << std::strerror(errno));
     REQUIRE(done == 0);
+  }
+  /// What the command `mkfs` makes, on a loop device.
+  SmallDisk(const std::string& size, const std::string& mkfs) {
+    run_command(
+        fmt::format("cd '{}' && truncate -s {} image && {} image >/dev/null && mount -o loop image \"$PWD\"",
+                    directory_.path(), size, mkfs));
   }
   ~SmallDisk() { ::umount2(directory_.path().c_str(), MNT_DETACH); }
   SmallDisk(const SmallDisk&) = delete;
@@ -57,6 +70,18 @@ class SmallDisk {
     }
     ::close(file);
     REQUIRE(free_bytes() == 0);
+  }
+  /// Somebody else takes all but about `left` bytes, without writing them.
+  void take_all_but(std::uint64_t left, const std::string& name) {
+    const int file = ::open(directory_.inside(name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    REQUIRE(file >= 0);
+    ::syncfs(file);
+    off_t size = 0;
+    for (off_t step = 4 << 20; step >= 4096; step /= 4) {
+      while (free_bytes() >= left + static_cast<std::uint64_t>(step) && ::fallocate(file, 0, size, step) == 0)
+        size += step;
+    }
+    ::close(file);
   }
   void empty() { ::unlink(directory_.inside("filler").c_str()); }
 
@@ -262,6 +287,32 @@ TEST_CASE("api node: holes that the disk has room for are filled before others t
   take_out(queue, sent, 100'000);
   CHECK(sent.empty());
   close(node);
+}
+
+TEST_CASE("api node: a full disk is drained where overwriting a page needs a new block (S54)", "[disk]") {
+  const bool reflinked = GENERATE(false, true);
+  CAPTURE(reflinked);
+  SmallDisk disk(reflinked ? "300M" : "32M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q --mixed");
+  disk.take_all_but(12 << 20, "others");
+  auto node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  auto queue = node.create_queue("orders").value();
+  std::set<std::uint64_t> sent;
+  for (std::uint64_t number = 1; number <= 60; ++number) {
+    REQUIRE(queue.send(history::make_body({1, number}, 20'000)));
+    sent.insert(number);
+  }
+  close(node);
+  if (reflinked) run_command(fmt::format("cd '{}' && cp -r --reflink=always log state ..", disk.data()));
+  node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  queue = node.open_queue("orders").value();
+  sent.merge(send_until_full(queue, 1'000, 100'000));
+  disk.take_all_but(0, "filler");
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  disk.empty();
+  CHECK(accepts_soon(queue, 1));
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
 }
 
 TEST_CASE("api node: a directory on a full disk is refused, and opens when there is room", "[disk]") {
