@@ -190,6 +190,7 @@ CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t con
   const std::string record = commit_record(transaction, contents);
   MDB_val key = lmdb_value(as_bytes(commit_key));
   MDB_val value = lmdb_value(as_bytes(record));
+  errno = 0;
   int code = mdb_put(transaction.get(), main_table, &key, &value, 0);
   if (code == 0) {
     code = mdb_txn_commit(transaction.release());  // durable: data pages, then the page that names them
@@ -200,6 +201,9 @@ CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t con
     names_end_.store(names_made_, std::memory_order_release);
     return CommitEnd::durable;
   }
+  // LMDB reports a short write as EIO, without an error from the system. The disk was full then, even if
+  // another thread has made room since.
+  if (code == EIO && errno != EIO) code = ENOSPC;
   names_made_ = names_end_.load(std::memory_order_relaxed);  // LMDB took back the handles of new tables
   error = lmdb_error(code, folder_);
   // LMDB writes data pages, syncs them, then writes the meta page through a synchronous descriptor. A failure
