@@ -170,6 +170,7 @@ Result<void> DataDirectory::allocate_lock_files() const {
     const std::string path = folder + "/lock.mdb";
     const Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     if (file.number() < 0) return file_error(errno, path, "cannot be opened");
+    overwrite_lock_file_in_place(file.number());
     const std::uint64_t size = std::max(file_size(file.number()), lmdb_lock_file_size);
     const int code = posix_fallocate(file.number(), 0, static_cast<off_t>(size));
     if (code == ENOSPC || code == EDQUOT) return file_error(code, path, "cannot be allocated");

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/vfs.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
@@ -22,12 +23,13 @@ std::uint64_t free_of(const struct statvfs& portable) {
   return std::uint64_t{portable.f_bavail} * portable.f_frsize;
 }
 
+constexpr std::uint32_t btrfs_type = 0x9123683e;
+
 bool is_copy_on_write_type(std::uint32_t type) noexcept {
-  constexpr std::uint32_t btrfs = 0x9123683e;
   constexpr std::uint32_t zfs = 0x2fc12fc1;
   constexpr std::uint32_t bcachefs = 0xca451a4e;
   constexpr std::uint32_t nilfs = 0x3434;
-  return type == btrfs || type == zfs || type == bcachefs || type == nilfs;
+  return type == btrfs_type || type == zfs || type == bcachefs || type == nilfs;
 }
 
 /// True after `cp --reflink`, which is what `cp` does by default on XFS.
@@ -104,6 +106,22 @@ bool copies_on_write(int descriptor) {
   struct statfs system {};
   if (fstatfs(descriptor, &system) != 0) return false;
   return is_copy_on_write_type(static_cast<std::uint32_t>(system.f_type)) || has_shared_extents(descriptor);
+}
+
+void overwrite_lock_file_in_place(int descriptor) {
+  struct statfs system {};
+  if (fstatfs(descriptor, &system) != 0 || static_cast<std::uint32_t>(system.f_type) != btrfs_type) return;
+  int flags = 0;
+  if (ioctl(descriptor, FS_IOC_GETFLAGS, &flags) != 0 || (flags & FS_NOCOW_FL) != 0) return;
+  // Every user of the file locks its first byte. The lock ends when the descriptor is closed.
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  lock.l_whence = SEEK_SET;
+  lock.l_len = 1;
+  // Only an empty file takes the flag.
+  if (fcntl(descriptor, F_SETLK, &lock) != 0 || ftruncate(descriptor, 0) != 0) return;
+  flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
+  ioctl(descriptor, FS_IOC_SETFLAGS, &flags);
 }
 
 Result<void> SystemFileSystem::preallocate(int descriptor, std::uint64_t size) {
