@@ -59,7 +59,8 @@ void DiskSpace::set_aside_reserve(Options options, const std::string& reserve_pa
   std::uint64_t outside = 0;
   for (File& file : files_) {
     top_up(file, 0);
-    if (!file.in_place) outside += file.reserve;
+    // Twice for the state: it cannot allocate ahead for what is accepted and not yet written.
+    if (!file.in_place) outside += &file == files_.data() ? file.reserve : 2 * file.reserve;
   }
   reserve_file_.open(reserve_path, outside);
   refill_reserve_file();
@@ -81,19 +82,34 @@ void DiskSpace::refill_reserve_file() {
     reserve_file_.fill();
 }
 
+/// A copy-on-write file system reports its free space as of its own last commit, which may be 30 s old.
+void DiskSpace::sync_free_space(std::unique_lock<std::mutex>& lock) {
+  unreported_ = 0;
+  if (!files_[0].copies_on_write && !files_[1].copies_on_write) return;
+  lock.unlock();
+  syncfs(files_[0].descriptor);
+  lock.lock();
+  looks_left_ = 0;
+}
+
 /// When the disk runs low, returns the blocks of free pages to it, and if that is not enough, the reserve.
 void DiskSpace::free_blocks_for(std::uint64_t bytes) {
   std::unique_lock lock(mutex_);
   if (files_[0].in_place && files_[1].in_place) return;
+  unreported_ += bytes;
+  if (unreported_ >= disk_left() / 4) sync_free_space(lock);
   const std::uint64_t wanted = 2 * bytes;  // callers estimate
   for (File& file : files_) {
     if (file.returnable() <= file.reserve / 8 || disk_left() >= wanted + reserves()) continue;
     lock.unlock();  // it waits for a commit in progress
     file.punch();
     lock.lock();
+    sync_free_space(lock);
     measure(file);
   }
-  if (disk_left() < std::max(wanted, reserves() / 2)) reserve_file_.release();
+  // A part at a time, because other writers can take what is released.
+  while (disk_left() < std::max(wanted, reserves() / 4) && reserve_file_.release(reserves() / 4))
+    sync_free_space(lock);
 }
 
 std::uint64_t DiskSpace::disk_obtainable() {

@@ -95,6 +95,7 @@ class DiskSpace {
   void fill_holes();
   void free_blocks_for(std::uint64_t bytes);
   void refill_reserve_file();
+  void sync_free_space(std::unique_lock<std::mutex>& lock);
   std::uint64_t reserves() const noexcept { return options_.log_reserve + options_.state_reserve; }
   /// What the disk has left once the blocks of free pages are returned.
   std::uint64_t disk_obtainable();
@@ -113,6 +114,8 @@ class DiskSpace {
   mutable std::mutex mutex_;
   std::array<File, 2> files_;
   ReserveFile reserve_file_;
+  /// Bytes written since `sync_free_space`.
+  std::uint64_t unreported_ = 0;
   std::uint64_t disk_left_ = 0;
   unsigned looks_left_ = 0;
 };

@@ -33,8 +33,11 @@ void ReserveFile::fill() {
   }
 }
 
-void ReserveFile::release() {
-  if (held_ > 0 && ::ftruncate(file_.number(), 0) == 0) held_ = 0;
+bool ReserveFile::release(std::uint64_t bytes) {
+  const std::uint64_t kept = held_ - std::min(held_, bytes);
+  if (kept == held_ || ::ftruncate(file_.number(), static_cast<off_t>(kept)) != 0) return false;
+  held_ = kept;
+  return true;
 }
 
 }  // namespace peerq::storage

@@ -20,8 +20,8 @@ class ReserveFile {
 
   /// Takes what is missing from the file system.
   void fill();
-  /// Gives everything back to the file system.
-  void release();
+  /// Gives up to `bytes` back to the file system; false if it gave nothing.
+  bool release(std::uint64_t bytes);
 
  private:
   Descriptor file_;

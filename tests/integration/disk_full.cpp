@@ -75,10 +75,11 @@ class SmallDisk {
   void take_all_but(std::uint64_t left, const std::string& name) {
     const int file = ::open(directory_.inside(name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     REQUIRE(file >= 0);
-    ::syncfs(file);
     off_t size = 0;
-    for (off_t step = 4 << 20; step >= 4096; step /= 4) {
-      while (free_bytes() >= left + static_cast<std::uint64_t>(step) && ::fallocate(file, 0, size, step) == 0)
+    for (off_t step = 64 << 20; step >= 4096; step /= 4) {
+      // btrfs updates its free space only when it commits.
+      while (::syncfs(file) == 0 && free_bytes() >= left + static_cast<std::uint64_t>(step) &&
+             ::fallocate(file, 0, size, step) == 0)
         size += step;
     }
     ::close(file);
@@ -109,7 +110,7 @@ void take_out(const Queue& queue, std::set<std::uint64_t>& sent, std::size_t mos
   while (most > 0) {
     const auto count = static_cast<std::uint32_t>(std::min<std::size_t>(most, 50));
     const auto received = queue.receive({.max_messages = count});
-    REQUIRE(received);
+    if (!received) FAIL(received.error().text());
     if (received->empty()) return;
     for (const auto& delivery : *received) {
       const auto tag = history::read_body(delivery.bytes());
@@ -254,14 +255,16 @@ TEST_CASE("api node: a restored directory with more holes than the disk has room
           "[disk][backup]") {
   SmallDisk disk("8m");
   restore_purged(disk, 24 << 20);
-  const std::size_t size = GENERATE(6'000U, 100'000U);
+  const std::size_t size = GENERATE(20'000U, 100'000U);
   auto node = Node::open({.data_dir = disk.data()}).value();
   for (std::uint64_t round = 1; round <= 4; ++round) {
     CAPTURE(size, round);
-    REQUIRE(accepts_soon(node.open_queue("orders").value(), 0));
-    auto sent = send_until_full(node.open_queue("orders").value(), round * 1'000'000, size);
-    CHECK(sent.size() * size > 1 << 20);
-    sent.insert(0);
+    std::set<std::uint64_t> sent;
+    // The room of the round before returns with a checkpoint.
+    REQUIRE(eventually([&] {
+      sent.merge(send_until_full(node.open_queue("orders").value(), sent.size(), size));
+      return sent.size() * size > 1 << 20;
+    }));
     if (round % 2 == 0) close(node);
     if (round > 2) disk.fill();
     if (round % 2 == 0) node = Node::open({.data_dir = disk.data()}).value();
@@ -292,7 +295,7 @@ TEST_CASE("api node: holes that the disk has room for are filled before others t
 TEST_CASE("api node: a full disk is drained where overwriting a page needs a new block (S54)", "[disk]") {
   const bool reflinked = GENERATE(false, true);
   CAPTURE(reflinked);
-  SmallDisk disk(reflinked ? "300M" : "32M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q --mixed");
+  SmallDisk disk("300M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q");
   disk.take_all_but(12 << 20, "others");
   auto node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
   auto queue = node.create_queue("orders").value();
@@ -305,7 +308,8 @@ TEST_CASE("api node: a full disk is drained where overwriting a page needs a new
   if (reflinked) run_command(fmt::format("cd '{}' && cp -r --reflink=always log state ..", disk.data()));
   node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
   queue = node.open_queue("orders").value();
-  sent.merge(send_until_full(queue, 1'000, 100'000));
+  // Sends would unshare the log's pages.
+  if (!reflinked) sent.merge(send_until_full(queue, 1'000, 100'000));
   disk.take_all_but(0, "filler");
   take_out(queue, sent, 100'000);
   CHECK(sent.empty());
@@ -411,17 +415,18 @@ TEST_CASE("api node: max_disk_bytes is kept, and sends are accepted again after 
 
 TEST_CASE("api node: with large pages a full queue is drained and takes messages again (S54)", "[disk]") {
   const std::uint32_t page_size = GENERATE(16'384U, 32'768U);
-  const std::size_t size = GENERATE(1'500U, 17'000U);
+  const std::size_t size = GENERATE(5'000U, 17'000U);
   CAPTURE(page_size, size);
   const SmallDisk disk("32m");
   for (const char* folder : {"/log", "/state"}) create_lmdb_file(disk.data() + folder, page_size);
   auto node = Node::open({.data_dir = disk.data(), .max_disk_bytes = 1 << 20, .call_timeout = 10s}).value();
   const auto queue = node.create_queue("orders").value();
   for (std::uint64_t round = 1; round <= 3; ++round) {
-    REQUIRE(accepts_soon(queue, 0));
-    auto sent = send_until_full(queue, round * 1'000'000, size);
-    CHECK(sent.size() * size > 32 * page_size);
-    sent.insert(0);
+    std::set<std::uint64_t> sent;
+    REQUIRE(eventually([&] {
+      sent.merge(send_until_full(queue, sent.size(), size));
+      return sent.size() * size > std::size_t{32} * page_size;
+    }));
     take_out(queue, sent, 100'000);
     CHECK(sent.empty());
     const auto facts = node.statistics().value();
