@@ -36,8 +36,7 @@ Result<void> ReceivedRows::give(RowSink& sink) const {
 std::uint64_t ReceivedRows::write_size() const {
   // A row or payload has a header on its page, and the last page of each table is partly filled.
   constexpr std::uint64_t header_bytes = 32;
-  constexpr std::uint64_t last_page_bytes = 4096;
-  return bytes_ + count_ * header_bytes + (tables_.size() + 1) * last_page_bytes;
+  return bytes_ + count_ * header_bytes + (tables_.size() + 1) * page_size_;
 }
 
 }  // namespace peerq::storage

@@ -15,7 +15,7 @@ namespace peerq::storage {
 /// **Thread** one at a time.
 class ReceivedRows final : public RowSource {
  public:
-  explicit ReceivedRows(ShardId shard) noexcept : shard_(shard) {}
+  ReceivedRows(ShardId shard, std::size_t page_size) noexcept : shard_(shard), page_size_(page_size) {}
 
   /// The rows of one table must come in key order.
   void add(ChunkRow row);
@@ -30,6 +30,7 @@ class ReceivedRows final : public RowSource {
 
  private:
   ShardId shard_;
+  std::size_t page_size_;
   /// Keys and sealed rows as they are stored.
   std::map<engine::TableId, std::vector<ChunkRow>> tables_;
   std::map<MessageId, std::string> payloads_;

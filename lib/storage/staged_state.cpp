@@ -5,14 +5,17 @@
 namespace peerq::storage {
 
 StagedState::StagedState(Options options, TwinStateStore& store)
-    : options_(std::move(options)), store_(&store), rows_(options_.shard), decoder_(options_.shard) {}
+    : options_(std::move(options)),
+      store_(&store),
+      rows_(options_.shard, options_.page_size),
+      decoder_(options_.shard) {}
 
 Result<void> StagedState::put(Bytes chunk) {
   if (failed_.code != errc::ok) return failed_;
   auto taken = take(chunk);
   if (!taken) {
     failed_ = taken.error();
-    rows_ = ReceivedRows(options_.shard);
+    rows_ = ReceivedRows(options_.shard, options_.page_size);
   }
   return taken;
 }
@@ -21,7 +24,8 @@ Result<void> StagedState::take(Bytes chunk) {
   if (auto put = decoder_.put(chunk, rows_); !put) return put;
   // The shard's own row is in the last commit, so tables without it are known to be incomplete.
   if (!decoder_.complete() && rows_.memory() < options_.write_bytes) return {};
-  return store_->write_spare(options_.shard, std::exchange(rows_, ReceivedRows(options_.shard)));
+  return store_->write_spare(options_.shard,
+                             std::exchange(rows_, ReceivedRows(options_.shard, options_.page_size)));
 }
 
 Result<port::SnapshotMeta> StagedState::finish() {

@@ -8,15 +8,20 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <thread>
 
 #include "eventually.hpp"
+#include "peerq/backup.hpp"
 #include "peerq/node.hpp"
 #include "support/history/body.hpp"
+#include "support/storage/page_size.hpp"
 #include "temporary_directory.hpp"
 
 namespace peerq::test {
@@ -24,13 +29,25 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A tmpfs of this size, mounted for one test.
+void run_command(const std::string& command) {
+  INFO(command);
+  REQUIRE(std::system(command.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
+}
+
+/// A file system of this size, mounted for one test.
 class SmallDisk {
  public:
+  /// A tmpfs.
   explicit SmallDisk(const std::string& size) {
     const int done = ::mount("tmpfs", directory_.path().c_str(), "tmpfs", 0, ("size=" + size).c_str());
     INFO("mounting a tmpfs (the tests run as root): " << std::strerror(errno));
     REQUIRE(done == 0);
+  }
+  /// What the command `mkfs` makes, on a loop device.
+  SmallDisk(const std::string& size, const std::string& mkfs) {
+    run_command(
+        fmt::format("cd '{}' && truncate -s {} image && {} image >/dev/null && mount -o loop image \"$PWD\"",
+                    directory_.path(), size, mkfs));
   }
   ~SmallDisk() { ::umount2(directory_.path().c_str(), MNT_DETACH); }
   SmallDisk(const SmallDisk&) = delete;
@@ -53,6 +70,19 @@ class SmallDisk {
     }
     ::close(file);
     REQUIRE(free_bytes() == 0);
+  }
+  /// Somebody else takes all but about `left` bytes, without writing them.
+  void take_all_but(std::uint64_t left, const std::string& name) {
+    const int file = ::open(directory_.inside(name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    REQUIRE(file >= 0);
+    off_t size = 0;
+    for (off_t step = 64 << 20; step >= 4096; step /= 4) {
+      // btrfs updates its free space only when it commits.
+      while (::syncfs(file) == 0 && free_bytes() >= left + static_cast<std::uint64_t>(step) &&
+             ::fallocate(file, 0, size, step) == 0)
+        size += step;
+    }
+    ::close(file);
   }
   void empty() { ::unlink(directory_.inside("filler").c_str()); }
 
@@ -80,7 +110,7 @@ void take_out(const Queue& queue, std::set<std::uint64_t>& sent, std::size_t mos
   while (most > 0) {
     const auto count = static_cast<std::uint32_t>(std::min<std::size_t>(most, 50));
     const auto received = queue.receive({.max_messages = count});
-    REQUIRE(received);
+    if (!received) FAIL(received.error().text());
     if (received->empty()) return;
     for (const auto& delivery : *received) {
       const auto tag = history::read_body(delivery.bytes());
@@ -201,6 +231,94 @@ TEST_CASE("a backup to a full disk ends with storage_full and leaves nothing the
   CHECK(disk.free_bytes() == free);
 }
 
+/// Restores onto `disk` a backup whose files are `bytes` long and consist almost entirely of holes.
+void restore_purged(const SmallDisk& disk, std::size_t bytes) {
+  const TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const std::vector<Message> batch(5, Message{.body = std::string(200'000, 'x')});
+  const auto filled = node.create_queue("orders").value();
+  for (std::size_t sent = 0; sent < bytes; sent += 1'000'000) REQUIRE(filled.send(batch));
+  close(node);
+  // Each close writes a checkpoint, and the log is trimmed a part at a time.
+  for (int round = 0; round < 4; ++round) {
+    node = Node::open({.data_dir = directory.inside("data")}).value();
+    REQUIRE(node.open_queue("orders").value().purge());
+    close(node);
+  }
+  REQUIRE(backup(directory.inside("data"), directory.inside("backup")));
+  const auto restored = restore(directory.inside("backup"), disk.data());
+  if (!restored) FAIL(restored.error().text());
+  REQUIRE(std::filesystem::file_size(disk.data() + "/state/data.mdb") > bytes);
+}
+
+TEST_CASE("api node: a restored directory with more holes than the disk has room fills and drains (S54)",
+          "[disk][backup]") {
+  SmallDisk disk("8m");
+  restore_purged(disk, 24 << 20);
+  const std::size_t size = GENERATE(20'000U, 100'000U);
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  for (std::uint64_t round = 1; round <= 4; ++round) {
+    CAPTURE(size, round);
+    std::set<std::uint64_t> sent;
+    // The room of the round before returns with a checkpoint.
+    REQUIRE(eventually([&] {
+      sent.merge(send_until_full(node.open_queue("orders").value(), sent.size(), size));
+      return sent.size() * size > 1 << 20;
+    }));
+    if (round % 2 == 0) close(node);
+    if (round > 2) disk.fill();
+    if (round % 2 == 0) node = Node::open({.data_dir = disk.data()}).value();
+    take_out(node.open_queue("orders").value(), sent, 100'000);
+    CHECK(sent.empty());
+    disk.empty();
+  }
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("api node: holes that the disk has room for are filled before others take the room (S54)",
+          "[disk][backup]") {
+  SmallDisk disk("64m");
+  restore_purged(disk, 6 << 20);
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  CHECK_FALSE(std::filesystem::exists(disk.data() + "/RESERVE"));
+  const auto queue = node.open_queue("orders").value();
+  std::set<std::uint64_t> sent{0};
+  REQUIRE(accepts_soon(queue, 0));
+  disk.fill();
+  sent.merge(send_until_full(queue, 1, 6'000));
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  close(node);
+}
+
+TEST_CASE("api node: a full disk is drained where overwriting a page needs a new block (S54)", "[disk]") {
+  const bool reflinked = GENERATE(false, true);
+  CAPTURE(reflinked);
+  SmallDisk disk("300M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q");
+  disk.take_all_but(12 << 20, "others");
+  auto node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  auto queue = node.create_queue("orders").value();
+  std::set<std::uint64_t> sent;
+  for (std::uint64_t number = 1; number <= 60; ++number) {
+    REQUIRE(queue.send(history::make_body({1, number}, 20'000)));
+    sent.insert(number);
+  }
+  close(node);
+  if (reflinked) run_command(fmt::format("cd '{}' && cp -r --reflink=always log state ..", disk.data()));
+  node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  queue = node.open_queue("orders").value();
+  // Sends would unshare the log's pages.
+  if (!reflinked) sent.merge(send_until_full(queue, 1'000, 100'000));
+  disk.take_all_but(0, "filler");
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  disk.empty();
+  CHECK(accepts_soon(queue, 1));
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
 TEST_CASE("api node: a directory on a full disk is refused, and opens when there is room", "[disk]") {
   SmallDisk disk("4m");
   disk.fill();
@@ -293,6 +411,29 @@ TEST_CASE("api node: max_disk_bytes is kept, and sends are accepted again after 
   }
   const auto facts = node.statistics().value();
   CHECK(facts.log_bytes + facts.state_bytes <= limit);
+}
+
+TEST_CASE("api node: with large pages a full queue is drained and takes messages again (S54)", "[disk]") {
+  const std::uint32_t page_size = GENERATE(16'384U, 32'768U);
+  const std::size_t size = GENERATE(5'000U, 17'000U);
+  CAPTURE(page_size, size);
+  const SmallDisk disk("32m");
+  for (const char* folder : {"/log", "/state"}) create_lmdb_file(disk.data() + folder, page_size);
+  auto node = Node::open({.data_dir = disk.data(), .max_disk_bytes = 1 << 20, .call_timeout = 10s}).value();
+  const auto queue = node.create_queue("orders").value();
+  for (std::uint64_t round = 1; round <= 3; ++round) {
+    std::set<std::uint64_t> sent;
+    REQUIRE(eventually([&] {
+      sent.merge(send_until_full(queue, sent.size(), size));
+      return sent.size() * size > std::size_t{32} * page_size;
+    }));
+    take_out(queue, sent, 100'000);
+    CHECK(sent.empty());
+    const auto facts = node.statistics().value();
+    CHECK(facts.log_bytes + facts.state_bytes <= 256 * page_size);
+  }
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
 }
 
 TEST_CASE("api node: what expires on a full disk leaves room, also with dead letters (S38, S54)", "[disk]") {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "address.hpp"
+#include "os/descriptors.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -55,7 +56,7 @@ void restrict_protocol(SSL_CTX* context) {
 Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
   const std::string& file = options.key_file;
   if (file.empty()) return Error(errc::invalid_argument, "certificate_file is set, but key_file is not");
-  const int opened = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
+  const int opened = os::open_file(file, O_RDONLY);
   if (opened < 0) return cannot_open("key_file", file, errno);
   // Unbuffered, so that no copy of the key stays behind.
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
