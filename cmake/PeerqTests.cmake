@@ -101,7 +101,10 @@ function(peerq_test_suite name)
   endif()
   set(others)
   if(arg_WAYS)
-    set(others "~[ways]~[cluster]")
+    set(others "~[ways]~[cluster]~[loop_device]")
+    # Containers seldom have loop devices, so only ./run test --all runs these.
+    peerq_discover(${name} "" "[loop_device]"
+      PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS 2)
   endif()
   peerq_discover(${name} "" "${others}" ${seeds_args}
     PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS 2 ${seeds_environment})

@@ -8,9 +8,9 @@ packages_of() {
     build-debian-12) echo "g++ cmake ninja-build ccache pkg-config" \
       "$(backported libboost1.83-dev) $(backported libboost-url1.83-dev) $(backported libraft-dev)" ;;
     build-*) echo "g++ cmake ninja-build ccache pkg-config libboost-dev libboost-url-dev libraft-dev" ;;
-    test-debian-12) echo "git librapidcheck-dev groff-base btrfs-progs xfsprogs" \
-      "$(backported libcatch2-dev)" ;;
-    test-*) echo "git librapidcheck-dev groff-base btrfs-progs xfsprogs libcatch2-dev" ;;
+    test-debian-12) echo "git librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
+    test-*) echo "git librapidcheck-dev groff-base libcatch2-dev" ;;
+    file_systems-*) echo "btrfs-progs xfsprogs mount" ;;
     bench-*) echo "libbenchmark-dev libsqlite3-dev" ;;
     examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
     check-debian-12) echo "clang-format-16 clang-tidy-16" ;;

@@ -38,7 +38,7 @@ run_test() {
     shift
   done
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
-  need build test examples ${all:+bench clang}
+  need build test examples ${all:+bench clang file_systems}
   trees=
   for preset in $(preset_for release) ${all:+asan tsan}; do
     build "$preset"
@@ -49,7 +49,7 @@ run_test() {
   # A filter reaches every transport, also those that a plain run leaves to ./run soak --only matrix.
   left_out=none
   [ -n "$filter" ] || left_out=matrix
-  [ -n "$all" ] || left_out="$left_out|packaging"
+  [ -n "$all" ] || left_out="$left_out|packaging|loop_device"
   set -- -LE "^($left_out)\$"
   [ -z "$filter" ] || set -- "$@" -R "$(filter_expression "$directory" "$filter")"
   status=0

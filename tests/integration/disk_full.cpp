@@ -292,7 +292,8 @@ TEST_CASE("api node: holes that the disk has room for are filled before others t
   close(node);
 }
 
-TEST_CASE("api node: a full disk is drained where overwriting a page needs a new block (S54)", "[disk]") {
+TEST_CASE("api node: a full disk is drained where overwriting a page needs a new block (S54)",
+          "[disk][loop_device]") {
   const bool reflinked = GENERATE(false, true);
   CAPTURE(reflinked);
   SmallDisk disk("300M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q");
