@@ -55,7 +55,7 @@ class [[nodiscard]] Result {
  public:
   using value_type = T;
 
-  Result(T value) : value_(std::move(value)), has_value_(true) {}  // NOLINT
+  Result(T value) : has_value_(true), value_(std::move(value)) {}  // NOLINT
   Result(Error error) : error_(std::move(error)) {}                // NOLINT
   Result(errc code) : error_(code) {}                              // NOLINT
 
@@ -114,12 +114,13 @@ class [[nodiscard]] Result {
     }
   }
 
+  // Before the union: behind it, GCC assumes that copying a short string may overwrite the flag, and warns.
+  bool has_value_ = false;
   // Not a std::variant, which instantiates about a hundred functions for each T.
   union {
     T value_;
     Error error_;
   };
-  bool has_value_ = false;
 };
 
 template <class T>
