@@ -47,7 +47,7 @@ TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api
   CHECK(queue.receive({.wait = 300ms}).value().empty());
 }
 
-struct WarningLog final : Observer {
+struct CollectedWarnings final : Observer {
   void log(LogLevel level, std::string_view line) noexcept override {
     const std::lock_guard lock(mutex);
     if (level >= LogLevel::warning) lines.append(line).append("\n");
@@ -63,7 +63,7 @@ struct WarningLog final : Observer {
 
 TEST_CASE("a handler's failure is logged", "[api][consumer]") {
   const TemporaryDirectory directory;
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<CollectedWarnings>();
   auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
   auto queue = node.create_queue("jobs").value();
   const MessageId id = queue.send("bad").value().id;

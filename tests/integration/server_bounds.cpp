@@ -63,7 +63,7 @@ class Holdup final : public Observer {
 };
 
 /// A node that is served to the processes of this machine, in one of two ways.
-struct ServedNode {
+struct BoundedServer {
   TemporaryDirectory directory;
   std::shared_ptr<Holdup> observer = std::make_shared<Holdup>();
   Node node = Node::open({.data_dir = directory.inside("data"), .observer = observer}).value();
@@ -76,7 +76,7 @@ struct ServedNode {
 /// Says what a client may say, without a client's manners.
 class Blunt {
  public:
-  explicit Blunt(const ServedNode& at)
+  explicit Blunt(const BoundedServer& at)
       : connection_(dial(*remote::transport_for(transports_, at.address), at.server.addresses().front())) {
     REQUIRE(connection_.recorder->opens());
     say(port::Hello());
@@ -119,7 +119,7 @@ class Blunt {
 TEST_CASE(
     "server: nine thousand receives that wait do not keep their client's other calls from being heard") {
   std::atomic<int> served{0};
-  const ServedNode at;
+  const BoundedServer at;
   Client client = Client::connect(at.server.addresses()).value();
   const Queue idle = client.create_queue("idle").value();
   const Queue busy = client.create_queue("busy").value();
@@ -136,7 +136,7 @@ TEST_CASE(
 
 TEST_CASE("server: sends that wait for room do not keep out the receives that make it") {
   std::atomic<int> sent{0};
-  const ServedNode at;
+  const BoundedServer at;
   Client client = Client::connect(at.server.addresses()).value();
   const std::size_t size = GENERATE(std::size_t{10}, one_mebibyte);
   const int count = size == 10 ? 9'000 : 50;
@@ -158,7 +158,7 @@ TEST_CASE("server: sends that wait for room do not keep out the receives that ma
 }
 
 TEST_CASE("server: a client that sends faster than the node writes is made to wait, not kept in memory") {
-  ServedNode at;
+  BoundedServer at;
   const Queue queue = at.node.create_queue("q", {.max_message_size = limits::max_message_size_max}).value();
   const QueueId id = queue.send("first").value().id.incarnation;
   Blunt client(at);
@@ -186,7 +186,7 @@ TEST_CASE("server: a client that sends faster than the node writes is made to wa
 
 TEST_CASE("server: receives that bring more than a connection holds are answered one after the other") {
   std::atomic<int> received{0};
-  const ServedNode at;
+  const BoundedServer at;
   Client client = Client::connect(at.server.addresses()).value();
   const QueueOptions options{.durability = Durability::memory,
                              .max_message_size = limits::max_message_size_max};
