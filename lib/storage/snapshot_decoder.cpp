@@ -10,7 +10,7 @@ namespace peerq::storage {
 
 namespace {
 
-Error bad_snapshot(const char* what) { return {errc::corrupt, std::string("a streamed state: ") + what}; }
+Error bad_snapshot(const char* what) { return {errc::corrupt, std::string("received snapshot: ") + what}; }
 
 }  // namespace
 
@@ -25,7 +25,8 @@ Result<void> SnapshotDecoder::put(Bytes chunk, ReceivedRows& out) {
     if (auto put = put_row(std::move(**row), out); !put) return put;
   }
   if (awaited_payload_) return bad_snapshot("a payload is missing");
-  if (expected_.last != shard_row_.has_value()) return bad_snapshot("its last chunk is not its end");
+  if (expected_.last != shard_row_.has_value())
+    return bad_snapshot("the shard's row is not in the last chunk");
   return {};
 }
 

@@ -58,11 +58,11 @@ class SnapshotStream final : public port::StateStream {
   /// Returns false if the chunk became full before the table ended.
   bool add_rows(const TableFormat& format, ChunkWriter& chunk) {
     if (snapshot_->empty(header_.shard, format.table)) return true;
-    const std::string lowest = format.lowest_key();
-    if (lowest.empty()) {
+    if (format.has_single_row) {
       if (const auto row = find(format.table, single_row_key)) add(format, {}, *row, chunk);
       return true;
     }
+    const std::string lowest = format.lowest_key();
     while (const auto next = snapshot_->next(header_.shard, format.table,
                                              as_bytes(last_key_.value_or(lowest)), last_key_.has_value())) {
       if (chunk.full()) return false;

@@ -4,6 +4,7 @@
 #include <type_traits>
 
 #include "storage/row_list.hpp"
+#include "storage/row_seal.hpp"
 
 namespace peerq::storage {
 
@@ -12,7 +13,7 @@ namespace {
 template <class Row>
 std::string lowest_key_of() {
   std::string key;
-  engine::encode_key<Row>({}, key);
+  disk_key<Row>({}, key);
   return key;
 }
 
@@ -27,7 +28,8 @@ bool check_encoded(Bytes key_bytes, Bytes row_bytes, std::optional<MessageId>& p
 }
 
 template <class Row>
-constexpr TableFormat format_of{Row::table, lowest_key_of<Row>, check_encoded<Row>};
+constexpr TableFormat format_of{Row::table, std::is_same_v<typename Row::Key, engine::SingleKey>,
+                                lowest_key_of<Row>, check_encoded<Row>};
 
 template <class... Rows>
 constexpr auto formats_of(RowList<engine::ShardRow, Rows...>) {

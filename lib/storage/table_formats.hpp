@@ -14,7 +14,9 @@ namespace peerq::storage {
 
 struct TableFormat {
   engine::TableId table{};
-  /// The encoding of the lowest key. Empty for a table that has one row and no key.
+  /// The table has at most one row, whose key is empty in a snapshot.
+  bool has_single_row = false;
+  /// The lowest key, as it is stored.
   std::string (*lowest_key)() = nullptr;
   /// Returns whether the encoded key and row fit the layout. Sets `payload` if the row owns a payload.
   bool (*check)(Bytes key, Bytes row, std::optional<MessageId>& payload) = nullptr;
