@@ -121,8 +121,11 @@ void carry_out(const Queue& queue, const Delivery& delivery, const Decision& dec
   // extension tells whether the handler's own settlement took effect, wherever it was made.
   auto probed = [queue, delivery, decision,
                  answer = std::move(answer)](const Result<Extended>& live) mutable {
-    if (live) return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
     const errc code = live.error().code;
+    // The handler only read the receipt, and the lease ran out by itself.
+    const bool has_lapsed = code == errc::lease_expired && decision.own == OwnSettlement::receipt &&
+                            delivery.lease_left() <= Milliseconds(0);
+    if (live || has_lapsed) return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
     if (code == errc::message_not_found && is_removal(decision.own))
       return answer({fate_of_missing(delivery)});
     answer({.error = has_lease_ended(code) ? Error() : live.error()});

@@ -37,12 +37,14 @@ std::chrono::system_clock::time_point Delivery::sent_at() const noexcept {
 
 std::string Delivery::receipt() const {
   state_->note(detail::OwnSettlement::receipt);
-  const auto& node = *state_->queue->node;
-  return node.sealer().seal({.queue = state_->queue->id,
-                             .lease = state_->lease,
-                             .epoch = state_->epoch,
-                             .principal = node.core().principal(),
-                             .seal = state_->seal});
+  auto& node = *state_->queue->node;
+  std::string receipt = node.sealer().seal({.queue = state_->queue->id,
+                                            .lease = state_->lease,
+                                            .epoch = state_->epoch,
+                                            .principal = node.core().principal(),
+                                            .seal = state_->seal});
+  if (!node.forked()) node.receipts().add(receipt, state_);  // a fork must not take the parent's locks
+  return receipt;
 }
 
 std::string_view Delivery::group_id() const noexcept { return state_->group_id; }

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "api/issued_receipts.hpp"
 #include "api/receive_shares.hpp"
 #include "node/request.hpp"
 #include "node/service.hpp"
@@ -76,6 +77,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// One that no session has had.
   SessionId new_session_id();
   ReceiveShares& shares() noexcept { return shares_; }
+  IssuedReceipts& receipts() noexcept { return receipts_; }
 
   Result<void> close(std::chrono::milliseconds timeout);
   /// After a recovery that failed: nothing ever ran.
@@ -117,6 +119,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   const pid_t owner_;
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
+  IssuedReceipts receipts_;
   /// Guards `consumers_`, `guests_` and the use of `entropy`; never held while calling anything
   /// (docs/decisions.md, mutexes).
   std::mutex mutex_;

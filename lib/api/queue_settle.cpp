@@ -37,6 +37,11 @@ void note_attempt(std::span<const Delivery> deliveries, OwnSettlement attempt) {
   for (const auto& delivery : deliveries) Access::state(delivery)->note(attempt);
 }
 
+void note_attempt(const QueueHandle& queue, std::string_view receipt, OwnSettlement attempt) {
+  if (queue.node->forked()) return;
+  if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(attempt);
+}
+
 /// A nack with invalid options still says that the messages must not be deleted.
 Error check_nack_of(std::span<const Delivery> deliveries, const NackOptions& options) {
   note_attempt(deliveries, OwnSettlement::nack);
@@ -81,6 +86,7 @@ Result<engine::ItemReply> settled(DeliveryState& delivery, const SettleWhat& wha
 Result<std::shared_ptr<node::SettleRequest>> receipt_request(const QueueHandle& queue,
                                                              std::string_view receipt,
                                                              const SettleWhat& what) {
+  note_attempt(queue, receipt, attempt_of(what));
   const auto parts = queue.node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   if (parts->queue != queue.id)
@@ -264,6 +270,7 @@ Result<Deleted> Queue::erase(std::string_view receipt) const {
 }
 
 Result<Returned> Queue::nack(std::string_view receipt, const NackOptions& options) const {
+  note_attempt(*handle_, receipt, OwnSettlement::nack);  // also if the options are invalid
   if (Error error = check_nack(options); error.code != errc::ok) return error;
   return mapped(settle_receipt(*handle_, receipt, nack_what(options)), returned_of);
 }

@@ -52,6 +52,8 @@ TEST_CASE("a handler's own nack stands, however it is made", "[api][consumer][wa
       {"async", [&](const Queue& q, const Delivery& d) { q.nack_async(d, later, ignore); }},
       {"async batch",
        [&](const Queue& q, const Delivery& d) { q.nack_async(std::span(&d, 1), later, ignore); }},
+      {"refused by receipt",
+       [&](const Queue& q, const Delivery& d) { (void)q.nack(d.receipt(), {.delay = -1s}); }},
       {"refused", [&](const Queue&, const Delivery& d) { (void)d.nack({.delay = -1s}); }}};
   Opened opened;
   for (const auto& entry : calls) {
@@ -87,6 +89,20 @@ TEST_CASE("reading the receipt or extending the lease does not keep a message", 
     (void)q.extend(d.receipt(), 1min), (void)d.extend(1min);
   };
   CHECK(after_one_attempt(opened, {}, handler).statistics().value().deleted == 1);
+}
+
+TEST_CASE("a handler that read the receipt and outlived its lease still deletes its message (S32)",
+          "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs", {.visibility_timeout = 100ms}).value();
+  REQUIRE(queue.send("job"));
+  const auto handler = [&](const Delivery& delivery) {
+    (void)queue.pause();  // so that the message is not delivered again
+    const bool has_receipt = !delivery.receipt().empty();
+    return has_receipt && eventually([&] { return queue.statistics().value().ready == 1; });
+  };
+  Consumer consumer(queue, {.extend = false}, handler);
+  CHECK(eventually([&] { return queue.statistics().value().deleted == 1; }));
 }
 
 TEST_CASE("a handler's failed transaction keeps the message unless it returns done",
