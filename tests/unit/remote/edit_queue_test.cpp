@@ -130,5 +130,21 @@ TEST_CASE("a server that would ignore a guard gets neither an edit nor a repeate
   CHECK(options_of_jobs(served).max_receives == 3);
 }
 
+TEST_CASE("the creation of a queue is repeated at a server that has no guards") {
+  ServedNode served;
+  use_server_without_features(served);
+  REQUIRE(served.client.list_queues());
+  const auto create = std::make_shared<node::CatalogRequest>(node::Kind::create_queue);
+  create->name = "jobs";
+  served.wire->silent.insert(first_address);
+  detail::Access::state(served.client)->service()->submit(create);
+  served.run_for(1s);
+  served.wire->cut();
+  served.run_for(1s);
+  CHECK(create->error.code == errc::ok);
+  REQUIRE(create->configs.size() == 1);
+  CHECK(create->configs.front().name == "jobs");
+}
+
 }  // namespace
 }  // namespace peerq::test
