@@ -24,11 +24,11 @@ namespace {
 constexpr std::array<const char*, 4> ways = {"EIO", "ENOSPC", "EINTR", "short"};
 constexpr auto scenario_time_max = std::chrono::seconds(40);
 
-/// What a call may be answered after something failed.
+/// The errors that a call may return after a failure. A failed mmap is a shortage of memory: limit_exceeded.
 const std::set<std::string>& clean_errors() {
   static const std::set<std::string> errors = {"node_failed",     "storage_full",    "data_dir_unsupported",
                                                "outcome_unknown", "queue_not_found", "closed",
-                                               "timeout"};
+                                               "timeout",         "limit_exceeded"};
   return errors;
 }
 
