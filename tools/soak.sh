@@ -83,15 +83,24 @@ soak_planted() {
 # The tests that ./run test --all leaves out: every API and cluster test on every transport, and one more
 # build inside another project.
 soak_matrix() {
+  began=$(date +%s)
   build release
-  run_ctest "$(tree_of release)" -L '^matrix$'
+  tree=$(tree_of release)
+  rm -f "$tree/Testing/Temporary/LastTestsFailed.log"
+  tests=$(ctest --test-dir "$tree" -N -L matrix | sed -n 's/^Total Tests: //p')
+  failed=0
+  run_ctest "$tree" -L matrix || failed=$(wc -l <"$tree/Testing/Temporary/LastTestsFailed.log")
+  echo "matrix: tests $tests violations $failed seed 0 seconds $(($(date +%s) - began))"
+  [ "$failed" -eq 0 ]
 }
 
 # Compiles every source and every header by itself: a unity group can hide a missing include.
 soak_separate() {
+  began=$(date +%s)
   need bench examples
-  build separate all peerq_soak peerq_headers
-  echo "separate: every source and header compiles by itself"
+  build separate all peerq_soak peerq_headers peerq_other_sources
+  units=$(grep -c '"file":' "$(tree_of separate)/compile_commands.json")
+  echo "separate: units $units violations 0 seed 0 seconds $(($(date +%s) - began))"
 }
 
 # A short run of every program, closed by one ctest summary.

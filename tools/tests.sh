@@ -46,12 +46,12 @@ run_test() {
   done
   directory=$builds/test
   join_trees "$directory" $trees
-  # A filter reaches every transport, also those that a plain run leaves to ./run soak --only matrix.
-  left_out=none
-  [ -n "$filter" ] || left_out=matrix
-  [ -n "$all" ] || left_out="$left_out|packaging|loop_device"
-  set -- -LE "^($left_out)\$"
-  [ -z "$filter" ] || set -- "$@" -R "$(filter_expression "$directory" "$filter")"
+  if [ -z "$filter" ]; then
+    set -- -LE "^(matrix$([ -n "$all" ] || echo '|packaging|loop_device'))\$"
+  else # a filter reaches the tests that a plain run leaves out, too
+    set -- -R "$(filter_expression "$directory" "$filter")"
+    ctest --test-dir "$directory" -N -L loop_device "$@" | grep -q 'Total Tests: 0' || need file_systems
+  fi
   status=0
   run_ctest "$directory" --output-log "$directory/report" "$@" || status=$?
   steps=$(random_steps "$directory/Testing/Temporary/LastTest.log")

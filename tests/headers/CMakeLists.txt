@@ -27,17 +27,29 @@ if(NOT PEERQ_SANITIZE)
   peerq_header_target(peerq_headers_public "${PROJECT_SOURCE_DIR}/include")
   peerq_header_target(peerq_headers_lib "${PROJECT_SOURCE_DIR}/lib")
   peerq_header_target(peerq_headers_tests "${PROJECT_SOURCE_DIR}/tests")
+  peerq_header_target(peerq_headers_transports "${PROJECT_SOURCE_DIR}/transports")
+  if(PEERQ_BUILD_TOOLS)
+    peerq_header_target(peerq_headers_tools "${PROJECT_SOURCE_DIR}/tools")
+  endif()
   if(PEERQ_BUILD_BENCHMARKS)
     peerq_header_target(peerq_headers_benchmarks "${PROJECT_SOURCE_DIR}/benchmarks")
   endif()
   if(PEERQ_BUILD_EXAMPLES)
-    peerq_header_target(peerq_headers_examples "${PROJECT_SOURCE_DIR}/examples/demo")
+    peerq_header_target(peerq_headers_examples "${PROJECT_SOURCE_DIR}/examples")
   endif()
   if(TARGET peerq_headers_lib)
     target_include_directories(peerq_headers_lib PRIVATE "${PROJECT_BINARY_DIR}/lib/wire/generated")
     add_dependencies(peerq_headers_lib peerq_wire_generated)
   endif()
 endif()
+
+# Sources that only other configurations and projects build. This target puts them into
+# compile_commands.json, and so under clang-tidy.
+file(GLOB other_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lib/*/disabled/*.cpp"
+  "${PROJECT_SOURCE_DIR}/transports/*/disabled/*.cpp" "${PROJECT_SOURCE_DIR}/tests/packaging/*/*.cpp")
+add_library(peerq_other_sources OBJECT EXCLUDE_FROM_ALL ${other_sources})
+peerq_target(peerq_other_sources)
+target_link_libraries(peerq_other_sources PRIVATE peerq_test_support)
 
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT PEERQ_SANITIZE
     AND EXISTS "${PROJECT_SOURCE_DIR}/include/peerq/queue.hpp")

@@ -28,11 +28,13 @@ peerq_packaging_test("the shared library shows only names of peerq" exported_nam
   FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory)
 # After the shared library, which leaves most of its objects in the compiler cache.
-peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal
+peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared
   FIXTURES_REQUIRED installed_shared)
-peerq_packaging_test("FetchContent builds the static library and the README's first program" fetch_static)
-set_property(TEST "packaging: FetchContent builds the static library and the README's first program"
-  PROPERTY LABELS packaging matrix)
+# One more build of the library: left to ./run soak --only matrix.
+peerq_packaging_test("FetchContent builds the static library and the README's first program" fetch_static
+  LABELS matrix FIXTURES_SETUP fetched_static)
+peerq_packaging_test("FetchContent builds a minimal static peerq, which refuses what was left out"
+  minimal_static LABELS matrix FIXTURES_REQUIRED fetched_static)
 peerq_packaging_test("a program without exceptions builds and runs" no_exceptions
   FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("the first program of the README builds and runs" readme

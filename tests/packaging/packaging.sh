@@ -79,11 +79,13 @@ fails_with() {
   grep -F -- "$text" "$scratch/failure" || { cat "$scratch/failure"; exit 1; }
 }
 
-# Nothing optional is built, searched for or linked, and each use of it names the option.
+# minimal KIND OPTION...: nothing optional is built, searched for or linked; each use of it names the option.
 minimal() {
+  kind=$1
+  shift
   without="-DPEERQ_WITH_CLUSTER=OFF -DPEERQ_WITH_TCP=OFF -DPEERQ_WITH_TESTKIT=OFF"
   for package in Boost OpenSSL Raft; do without="$without -DCMAKE_DISABLE_FIND_PACKAGE_$package=ON"; done
-  fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON $without
+  fetch -DPEERQ_INSTALL=ON $without "$@"
   cmake --build "$scratch/build" -t refused_program
   if ldd "$scratch/build/refused_program" | grep -E 'libraft|libboost|libssl|libcrypto'; then exit 1; fi
   if ninja -C "$scratch/build" -t deps | grep -E -m 1 '/(boost/|openssl/|raft\.h$)'; then exit 1; fi
@@ -97,9 +99,12 @@ minimal() {
   fails_with -DPEERQ_WITH_TESTKIT=ON cmake --build "$scratch/build" -t testkit_program
   fails_with -DPEERQ_WITH_TCP=ON cmake -G Ninja -S "$source_dir" -B "$scratch/with_tests" \
     -DPEERQ_WITH_TCP=OFF -DPEERQ_BUILD_TESTS=ON
-  install_tree "$scratch/build" minimal
-  fails_with -DPEERQ_WITH_T cmake -G Ninja -S "$here/installed" -B "$scratch/installed" \
-    "-DCMAKE_PREFIX_PATH=$work/prefix_minimal" $without
+  install_tree "$scratch/build" "minimal_$kind"
+  installed="-DCMAKE_PREFIX_PATH=$work/prefix_minimal_$kind"
+  fails_with -DPEERQ_WITH_T cmake -G Ninja -S "$here/installed" -B "$scratch/all" "$installed" $without
+  cmake -G Ninja -S "$scratch/readme" -B "$scratch/app" "$installed" $without
+  cmake --build "$scratch/app" -t app
+  (cd "$scratch/run" && ../app/app) | grep -x "received: hello"
 }
 
 # Makes the user's programs by the commands of their project, but with the static libraries that are here
@@ -151,6 +156,8 @@ case $step in
     cmake -G Ninja -S "$source_dir" -B "$scratch/alone" $quickly -DBUILD_SHARED_LIBS=ON \
       -DPEERQ_BUILD_EXAMPLES=OFF -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_TOOLS=OFF
     fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON
+    cmake --build "$scratch/build" -t core_program asio_program testkit_program tcp_program
+    run_consumers
     install_tree "$scratch/build" shared
     ;;
   find_package_*) find_package "${step#find_package_}" ;;
@@ -170,7 +177,8 @@ case $step in
     link_in_tree
     run_consumers
     ;;
-  minimal) minimal ;;
+  minimal_shared) minimal shared -DBUILD_SHARED_LIBS=ON ;;
+  minimal_static) minimal static ;;
   fetch_static) fetch ;;
   no_exceptions) no_exceptions ;;
   readme) readme ;;

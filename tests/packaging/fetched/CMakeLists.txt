@@ -9,8 +9,8 @@ FetchContent_MakeAvailable(peerq)
 add_executable(hello "${HELLO}")
 target_link_libraries(hello PRIVATE peerq::peerq)
 
-# The test of the minimal configuration builds these.
+# The test of the minimal configuration builds this.
 add_executable(refused_program EXCLUDE_FROM_ALL refused_program.cpp)
 target_link_libraries(refused_program PRIVATE peerq::peerq)
-add_executable(testkit_program EXCLUDE_FROM_ALL ../installed/testkit_program.cpp)
-target_link_libraries(testkit_program PRIVATE peerq::testkit)
+
+include(../in_tree/programs.cmake)
