@@ -146,11 +146,8 @@ void run_lifecycle_memory(Session& session) {
   if (!session.begins(of.name)) return;
   const auto& settings = session.settings();
   OpenQueue open({.parent = settings.data, .name = "local", .durability = Durability::memory});
-  Load load{.messages = 64'000,
-            .memory_body_bytes = memory_body_bytes,
-            .batch = 32,
-            .outstanding = 1,
-            .window = bound};
+  Load load{
+      .messages = 64'000, .body_bytes = memory_body_bytes, .batch = 32, .outstanding = 1, .window = bound};
   load.messages = settings.count_for(lifecycle_rate(open.queue(), load), load.batch, load.messages);
   const std::size_t deque_messages = settings.count_for(deque_rate(100'000), 1, 100'000);
   Rounds rounds(Kind::rate);

@@ -5,7 +5,7 @@
 #include <stdexcept>
 #include <type_traits>
 #include <utility>
-#include <variant>  // users of this header have always had it
+#include <variant>  // kept for programs that rely on this include
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/errc.hpp"
@@ -73,7 +73,7 @@ class [[nodiscard]] Result {
     return *this = Result(other);
   }
   Result& operator=(Result&& other) noexcept(
-      std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>);
+      std::is_nothrow_move_constructible_v<T>&& std::is_nothrow_move_assignable_v<T>);  // NOLINT
   ~Result() { has_value_ ? value_.~T() : error_.~Error(); }
 
   bool has_value() const noexcept { return has_value_; }
@@ -118,8 +118,8 @@ class [[nodiscard]] Result {
   bool has_value_ = false;
   // Not a std::variant, which instantiates about a hundred functions for each T.
   union {
-    T value_;
-    Error error_;
+    T value_;      // NOLINT(readability-identifier-naming): private, like the union
+    Error error_;  // NOLINT(readability-identifier-naming)
   };
 };
 

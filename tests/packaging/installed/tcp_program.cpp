@@ -20,7 +20,7 @@ struct Printer final : peerq::port::ConnectionHandler {
 
 int main() {
   const auto transport = peerq::make_tcp_transport();
-  const auto printer = std::make_shared<Printer>();
+  auto printer = std::make_shared<Printer>();
   std::shared_ptr<peerq::port::Connection> accepted;
   const auto listener = transport
                             ->listen("tcp://127.0.0.1:0", {},

@@ -24,7 +24,8 @@ TEST_CASE("free pages are punched only when no reader and neither meta page refe
     MDB_val value = lmdb_value(as_bytes(row));
     REQUIRE(mdb_put(writer.get(), table, &key, &value, 0) == 0);
     Error error;
-    REQUIRE(environment->commit(std::move(writer), 0, error) == CommitEnd::durable);
+    const CommitEnd end = environment->commit(std::move(writer), 0, error);
+    REQUIRE(end == CommitEnd::durable);
   };
   const auto row_of = [&](const LmdbTransaction& reader) {
     MDB_val value{};
