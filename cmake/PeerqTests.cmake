@@ -102,6 +102,10 @@ function(peerq_test_suite name)
   set(others)
   if(arg_WAYS)
     set(others "~[ways]~[cluster]~[loop_device]")
+    if(PEERQ_SANITIZE MATCHES "undefined")
+      # This sanitizer opens a pipe to check a virtual call, and reports an invalid object when it cannot.
+      string(APPEND others "~[no_descriptors]")
+    endif()
     # Containers seldom have loop devices, so only ./run test --all runs these.
     peerq_discover(${name} "" "[loop_device]"
       PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS 2)

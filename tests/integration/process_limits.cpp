@@ -199,7 +199,8 @@ std::string errors_with_few_descriptors(Attempt attempt) {
   return wrong + "it never succeeded";
 }
 
-TEST_CASE("process: a shortage of descriptors is named, and is not taken for damage", "[process]") {
+TEST_CASE("process: a shortage of descriptors is named, and is not taken for damage",
+          "[process][no_descriptors]") {
   const TemporaryDirectory directory;
   const NodeOptions options{.data_dir = directory.inside("data")};
   CHECK(errors_with_few_descriptors([&] { return Node::open(options); }) == "");
@@ -222,7 +223,8 @@ TEST_CASE("process: a shortage of descriptors is named, and is not taken for dam
   CHECK(node.open_queue("orders").value().receive().value().at(0).body() == "kept");
 }
 
-TEST_CASE("process: servers and clients name a shortage of descriptors instead of throwing", "[process]") {
+TEST_CASE("process: servers and clients name a shortage of descriptors instead of throwing",
+          "[process][no_descriptors]") {
   const std::string scheme = GENERATE("shm", "tcp");
   CAPTURE(scheme);
   const TemporaryDirectory directory;

@@ -45,15 +45,6 @@ TEST_CASE("descriptors: a listener logs that it has reached its limit of connect
   CHECK(eventually([&] { return log->count(LogLevel::warning, line) > 0; }));
 }
 
-// UndefinedBehaviorSanitizer opens a pipe to check a virtual call, and reports an invalid object when it
-// cannot.
-#ifdef __has_feature
-#if __has_feature(undefined_behavior_sanitizer)
-#define PEERQ_SANITIZER_NEEDS_DESCRIPTORS
-#endif
-#endif
-#ifndef PEERQ_SANITIZER_NEEDS_DESCRIPTORS
-
 using Catch::Matchers::ContainsSubstring;
 
 /// While it lives, the process cannot open a descriptor, however many it closes.
@@ -97,7 +88,8 @@ class LateCaller {
   shm::Descriptor socket_;
 };
 
-TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients, and recovers") {
+TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients, and recovers",
+          "[no_descriptors]") {
   const std::string scheme = GENERATE("tcp", "shm");
   CAPTURE(scheme);
   const TemporaryDirectory directory;
@@ -120,7 +112,7 @@ TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients,
   CHECK(log->count(LogLevel::info, address + ": accepting connections again") == 1);
 }
 
-TEST_CASE("descriptors: a paused listener stays idle when one of its connections ends") {
+TEST_CASE("descriptors: a paused listener stays idle when one of its connections ends", "[no_descriptors]") {
   const auto log = std::make_shared<RecordedLog>();
   const auto transport = make_tcp_transport({.first_byte_time = {}});
   RecordingHost host(*transport, "tcp://127.0.0.1:0", {.observer = log});
@@ -142,7 +134,8 @@ TEST_CASE("descriptors: a paused listener stays idle when one of its connections
   CHECK(eventually([&] { return host.accepted_count() == 2; }));
 }
 
-TEST_CASE("descriptors: listening without any fails with limit_exceeded, and works later") {
+TEST_CASE("descriptors: listening without any fails with limit_exceeded, and works later",
+          "[no_descriptors]") {
   const TemporaryDirectory directory;
   const auto files = self_signed(directory.path(), "server");
   const auto transport =
@@ -160,7 +153,8 @@ TEST_CASE("descriptors: listening without any fails with limit_exceeded, and wor
   CHECK(listen().has_value());
 }
 
-TEST_CASE("descriptors: the system's certificate authorities are loaded once there are some again") {
+TEST_CASE("descriptors: the system's certificate authorities are loaded once there are some again",
+          "[no_descriptors]") {
   const TemporaryDirectory directory;
   const Authority authority(directory.path(), "authority");
   const auto files = authority.issue("server");
@@ -178,7 +172,7 @@ TEST_CASE("descriptors: the system's certificate authorities are loaded once the
   ::unsetenv("SSL_CERT_FILE");
 }
 
-TEST_CASE("descriptors: time zones work again after a shortage at their first use") {
+TEST_CASE("descriptors: time zones work again after a shortage at their first use", "[no_descriptors]") {
   const TemporaryDirectory directory;
   auto node = Node::open({.data_dir = directory.inside("data")}).value();
   const Queue queue = node.create_queue("reports").value();
@@ -192,8 +186,6 @@ TEST_CASE("descriptors: time zones work again after a shortage at their first us
   }
   CHECK(queue.put_schedule("daily", daily).has_value());
 }
-
-#endif
 
 }  // namespace
 }  // namespace peerq::test
