@@ -74,7 +74,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::OpenParts
 }
 
 Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
-                       detail::OpenParts parts, const std::shared_ptr<Surroundings>& surroundings) {
+                       detail::OpenParts& parts, const std::shared_ptr<Surroundings>& surroundings) {
   if (auto supported = replication::check_raft(); !supported) return supported.error();
   if (auto supported = storage::check_lmdb_version(); !supported) return supported.error();
   store_options.opens_damaged = true;
@@ -221,7 +221,9 @@ Result<Node> Node::open(const NodeOptions& options) {
   parts.call_timeout = options.call_timeout;
   if (!options.cluster) return open_alone(store_options, std::move(parts), surroundings);
   if (auto started = start_threads(parts, *surroundings); !started) return started.error();
-  auto peer = open_peer(*options.cluster, std::move(store_options), std::move(parts), surroundings);
+  auto peer = open_peer(*options.cluster, std::move(store_options), parts, surroundings);
+  // No node took the executor over. A task of it may hold the last other reference, and cannot join itself.
+  if (!peer && parts.executor != nullptr) parts.executor->stop();
   if (!peer) return with_way_out(std::move(peer).error(), options.cluster->address);
   return peer;
 }
