@@ -27,8 +27,7 @@ bool guard_holds(const CatalogRequest& request, port::CatalogMachine& catalog) {
   // Equal options would prove nothing here: another caller's edit may have had the same result.
   if (request.guard.expected_version != 0) return queue->version == request.guard.expected_version;
   if (request.kind == Kind::pause_queue) return queue->paused == request.flag;
-  return request.kind == Kind::create_queue ||
-         queue->options == engine::at_home(queue->options, request.options);
+  return queue->options == engine::at_home(queue->options, request.options);
 }
 
 bool guard_holds(const UserRequest& request, port::CatalogMachine& catalog) {
@@ -76,12 +75,11 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// Ids of queues and peers are never reused, a voter is never demoted, a reply queue belongs to one session,
-/// and who leads is not stored.
+/// Ids of queues and peers are never reused, a voter is never demoted, and leadership is not stored. Creating
+/// a queue is repeated freely: programs do it at every start, and at worst an empty queue comes back.
 bool can_undo_later_change(const Request& request) {
   if (request.kind == Kind::delete_queue) return request.queue == QueueId();
-  if (request.kind == Kind::create_queue)
-    return !is_reply_queue(static_cast<const CatalogRequest&>(request).name);
+  if (request.kind == Kind::create_queue) return false;
   if (request.kind != Kind::change_members) return changes_queue(request.kind) || changes_user(request.kind);
   const auto& change = static_cast<const MembersRequest&>(request);
   switch (change.verb) {

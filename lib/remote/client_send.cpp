@@ -150,11 +150,8 @@ void Client::take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused) 
   }
   node::CatalogGuard& guard = open.request->guard;
   if (open.sent_before && node::can_undo_later_change(*open.request)) guard.repeated = true;
-  if (guard.is_set() && (features_ & port::feature_guarded_calls) == 0) {
-    if (open.request->kind != Kind::create_queue) return finish(number, unguarded(open.sent_before), refused);
-    // Programs create their queues at every start, and at worst the repeat brings back an empty queue.
-    guard.repeated = false;
-  }
+  if (guard.is_set() && (features_ & port::feature_guarded_calls) == 0)
+    return finish(number, unguarded(open.sent_before), refused);
   if (&from == &to_number_) {
     open.numbered = true;
     open.request->origin.session = session_.id;

@@ -39,10 +39,7 @@ std::vector<Revertible> revertible_queue_changes() {
   update->options.max_receives = 7;
   const auto pause = change_of<CatalogRequest>(node::Kind::pause_queue, "orders");
   pause->flag = true;
-  return {{"create", change_of<CatalogRequest>(node::Kind::create_queue, "new"),
-           [](Node& node) { return node.delete_queue("new"); },
-           [](Node& node) { return node.open_queue("new").has_value(); }},
-          {"update", update, [](Node& node) { return node.update_queue("orders", {.max_receives = 8}); },
+  return {{"update", update, [](Node& node) { return node.update_queue("orders", {.max_receives = 8}); },
            [](Node& node) { return node.list_queues().value().at(0).options.max_receives == 7; }},
           {"pause", pause, [](Node& node) { return node.open_queue("orders").value().resume(); },
            [](Node& node) { return node.list_queues().value().at(0).paused; }},
