@@ -102,8 +102,9 @@ function(peerq_test_suite name)
   set(others)
   if(arg_WAYS)
     set(others "~[ways]~[cluster]~[loop_device]")
-    if(PEERQ_SANITIZE MATCHES "undefined")
-      # This sanitizer opens a pipe to check a virtual call, and reports an invalid object when it cannot.
+    if(PEERQ_SANITIZE)
+      # The undefined behaviour sanitizer opens a pipe to check a virtual call, and reports an invalid object
+      # when it cannot. Under the thread sanitizer, the case with time zones hangs.
       string(APPEND others "~[no_descriptors]")
     endif()
     # Containers seldom have loop devices, so only ./run test --all runs these.
