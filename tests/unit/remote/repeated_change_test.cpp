@@ -92,7 +92,7 @@ void apply_unanswered(ServedNode& served, const Revertible& change) {
 }
 
 TEST_CASE("a repeated catalog change does not undo a later one") {
-  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U, 8U));
+  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U));
   INFO(change.name);
   ServedNode served;
   apply_unanswered(served, change);
@@ -106,7 +106,7 @@ TEST_CASE("a repeated catalog change does not undo a later one") {
 
 TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
   // Adding a user and revoking fail when they are repeated, so their outcome is unknown.
-  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 5U, 6U, 7U));
+  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 4U, 5U, 6U));
   INFO(change.name);
   ServedNode served;
   apply_unanswered(served, change);
@@ -118,7 +118,7 @@ TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
 }
 
 TEST_CASE("a repeated catalog change does not undo a later one that is not applied yet") {
-  const Revertible grant = revertible_change(7);
+  const Revertible grant = revertible_change(6);
   ServedNode served;
   apply_unanswered(served, grant);
   served.simulation.disk().set_log_sync({1s, 1s});
