@@ -84,7 +84,8 @@ minimal() {
   kind=$1
   shift
   without="-DPEERQ_WITH_CLUSTER=OFF -DPEERQ_WITH_TCP=OFF -DPEERQ_WITH_TESTKIT=OFF"
-  for package in Boost OpenSSL Raft; do without="$without -DCMAKE_DISABLE_FIND_PACKAGE_$package=ON"; done
+  # OpenSSL stays findable: Cap'n Proto's own package file requires it. It must not be included or linked.
+  for package in Boost Raft; do without="$without -DCMAKE_DISABLE_FIND_PACKAGE_$package=ON"; done
   fetch -DPEERQ_INSTALL=ON $without "$@"
   cmake --build "$scratch/build" -t refused_program
   if ldd "$scratch/build/refused_program" | grep -E 'libraft|libboost|libssl|libcrypto'; then exit 1; fi
