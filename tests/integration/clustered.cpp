@@ -87,6 +87,8 @@ void Clustered::open() {
     INFO((result ? std::string() : result.error().text()));
     REQUIRE(result);
   }
+  // A catalog change that meets the first leadership transfer may end with outcome_unknown.
+  leader();
 }
 
 Result<void> Clustered::open(std::size_t peer, const NodeOptions& options) {
