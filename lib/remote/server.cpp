@@ -46,7 +46,7 @@ std::shared_ptr<port::ConnectionHandler> Server::receive(std::shared_ptr<port::C
   auto visit = std::make_shared<Visit>(shared_from_this(), std::move(connection));
   const std::lock_guard lock(mutex_);
   if (closed_) return nullptr;
-  visits_.emplace(visit.get(), visit);
+  visit_positions_.emplace(visit.get(), visits_.emplace(visits_.end(), visit));
   return visit;
 }
 
@@ -78,7 +78,7 @@ void Server::watch() {
 Server::Visits Server::visits() const {
   Visits out;
   const std::lock_guard lock(mutex_);
-  for (const auto& [key, weak] : visits_) {
+  for (const auto& weak : visits_) {
     if (auto visit = weak.lock()) out.push_back(std::move(visit));
   }
   return out;
@@ -87,7 +87,7 @@ Server::Visits Server::visits() const {
 void Server::left(const Visit& visit) {
   {
     const std::lock_guard lock(mutex_);
-    visits_.erase(&visit);
+    if (const auto position = visit_positions_.extract(&visit)) visits_.erase(position.mapped());
   }
   departures_.fetch_add(1, std::memory_order_release);
   parts_.service->executor().wake(departures_);

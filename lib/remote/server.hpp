@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -98,8 +99,9 @@ class Server : public std::enable_shared_from_this<Server> {
   /// Of the node, when it was last asked.
   std::atomic<bool> is_outsider_{false};
   std::vector<std::unique_ptr<port::Listener>> listeners_;
-  /// Held as long as their connections last.
-  std::map<const Visit*, std::weak_ptr<Visit>> visits_;
+  /// Held as long as their connections last. In order of arrival, so that a simulation is reproducible.
+  std::list<std::weak_ptr<Visit>> visits_;
+  std::map<const Visit*, std::list<std::weak_ptr<Visit>>::iterator> visit_positions_;
   /// Raised whenever one leaves.
   std::atomic<std::uint32_t> departures_{0};
 };
