@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/arguments.hpp"
+#include "api/client_parts.hpp"
 #include "api/deadline.hpp"
 #include "api/identification.hpp"
 #include "api/make_executor.hpp"
@@ -21,6 +22,37 @@
 
 namespace peerq {
 
+Result<Client> detail::assemble_client(ConnectParts parts, const std::vector<std::string>& addresses,
+                                       const ClientOptions& options) {
+  node::Surroundings surroundings{
+      .clock = std::move(parts.clock),
+      .executor = parts.executor,
+      .codec = wire::make_codec(),
+      .digest = security::make_body_digest(),
+      .calendar = calendar::make_calendar(),
+      .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>()};
+  auto client = std::make_shared<remote::Client>(
+      std::move(surroundings), remote::ClientParts{.protocol = wire::make_protocol_codec(),
+                                                   .entropy = parts.entropy,
+                                                   .identification = std::move(parts.identification),
+                                                   .transports = options.transports,
+                                                   .addresses = addresses});
+  auto state = std::make_shared<NodeState>(NodeParts{.core = client,
+                                                     .executor = std::move(parts.executor),
+                                                     .sealer = security::make_carried_receipts(),
+                                                     .entropy = parts.entropy,
+                                                     .keep_alive = options.executor,
+                                                     .real_time = parts.real_time,
+                                                     .identity = {},
+                                                     .call_timeout = options.call_timeout});
+  const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
+  if (auto connected = client->connect(deadline); !connected) {
+    state->abandon();
+    return std::move(connected).error();
+  }
+  return Access::client(std::move(state));
+}
+
 Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
   auto identification = detail::make_identification(options.credentials);
@@ -32,35 +64,12 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
   }
   auto executor = detail::make_executor(options.executor, options.observer);
   if (!executor) return std::move(executor).error();
-  node::Surroundings surroundings{
-      .clock = runtime::make_system_clock(),
-      .executor = *executor,
-      .codec = wire::make_codec(),
-      .digest = security::make_body_digest(),
-      .calendar = calendar::make_calendar(),
-      .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>()};
-  const std::shared_ptr<port::Entropy> entropy = security::make_system_entropy();
-  auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                                                   .entropy = entropy,
-                                                   .identification = std::move(*identification),
-                                                   .transports = options.transports,
-                                                   .addresses = addresses});
-  auto state =
-      std::make_shared<detail::NodeState>(detail::NodeParts{.core = client,
-                                                            .executor = std::move(*executor),
-                                                            .sealer = security::make_carried_receipts(),
-                                                            .entropy = entropy,
-                                                            .keep_alive = options.executor,
-                                                            .real_time = true,
-                                                            .identity = {},
-                                                            .call_timeout = options.call_timeout});
-  const SteadyTime deadline = detail::deadline_after(client->clock().steady(), options.connect_timeout);
-  if (auto connected = client->connect(deadline); !connected) {
-    state->abandon();
-    return std::move(connected).error();
-  }
-  return detail::Access::client(std::move(state));
+  return detail::assemble_client({.clock = runtime::make_system_clock(),
+                                  .executor = std::move(*executor),
+                                  .entropy = security::make_system_entropy(),
+                                  .identification = std::move(*identification),
+                                  .real_time = true},
+                                 addresses, options);
 }
 
 }  // namespace peerq

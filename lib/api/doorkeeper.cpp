@@ -23,10 +23,9 @@ Error users_unknown() { return {errc::unreachable, "this peer does not know its 
 /// Default deny: only this process and this system user need no login.
 class NodeDoorkeeper final : public remote::Doorkeeper {
  public:
-  NodeDoorkeeper(std::shared_ptr<node::Service> service, bool insecure)
-      : service_(std::move(service)),
-        authenticator_(security::make_authenticator(security::make_credentials())),
-        insecure_(insecure) {}
+  NodeDoorkeeper(std::shared_ptr<node::Service> service, bool insecure,
+                 std::unique_ptr<port::Authenticator> authenticator)
+      : service_(std::move(service)), authenticator_(std::move(authenticator)), insecure_(insecure) {}
 
   void identify(const remote::Handshake& handshake, const port::Login& login,
                 const port::PeerIdentity& client, Answer answer) override {
@@ -62,8 +61,10 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
 
 }  // namespace
 
-std::shared_ptr<remote::Doorkeeper> make_doorkeeper(std::shared_ptr<node::Service> node, bool insecure) {
-  return std::make_shared<NodeDoorkeeper>(std::move(node), insecure);
+std::shared_ptr<remote::Doorkeeper> make_doorkeeper(std::shared_ptr<node::Service> node, bool insecure,
+                                                    std::unique_ptr<port::Authenticator> authenticator) {
+  if (authenticator == nullptr) authenticator = security::make_authenticator(security::make_credentials());
+  return std::make_shared<NodeDoorkeeper>(std::move(node), insecure, std::move(authenticator));
 }
 
 }  // namespace peerq::detail

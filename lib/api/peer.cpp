@@ -377,7 +377,7 @@ std::shared_ptr<node::Service> PeerOpening::stand_before(const std::shared_ptr<n
   return joined.router;
 }
 
-Result<void> PeerOpening::serve() {
+Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticator) {
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
   const bool trusts_all = options_.insecure && key_ == nullptr;
@@ -386,7 +386,7 @@ Result<void> PeerOpening::serve() {
                           .protocol = protocol_,
                           .sealer = security::make_receipt_sealer(identity.receipt_key),
                           .entropy = joined.entropy,
-                          .doorkeeper = make_doorkeeper(joined.router, trusts_all),
+                          .doorkeeper = make_doorkeeper(joined.router, trusts_all, std::move(authenticator)),
                           .cluster = identity.cluster,
                           .peer = identity.peer,
                           .peers = joined.authenticator,

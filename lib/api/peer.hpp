@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "api/open_parts.hpp"
@@ -45,13 +46,15 @@ class PeerOpening {
   /// **Errors** timeout, peer_rejected; invalid_argument: the certificate is another peer's; in_use,
   /// config_insecure: as port::Transport::listen.
   Result<void> found(const OpenParts& parts, port::StoreOptions& store);
+  /// In place of `found`, for a new peer that a cluster has already admitted with this answer.
+  void set_entrance(port::Founding answer) { entrance_ = std::move(answer); }
   /// The store is open: what was a node alone becomes the first peer of a cluster, a new peer's log begins
   /// with what it hears. **Errors** invalid_argument; corrupt: and nobody else has what is damaged.
   Result<void> prepare(port::Store& store) const;
   /// The store is open: the node is to have others. **Errors** invalid_argument: it is another peer's.
   Result<void> join(OpenParts& parts);
-  /// The node runs: the others may come.
-  Result<void> serve();
+  /// The node runs: starts listening. `authenticator`: see `make_doorkeeper`.
+  Result<void> serve(std::unique_ptr<port::Authenticator> authenticator = nullptr);
 
  private:
   explicit PeerOpening(const ClusterOptions& options) : options_(options) {}

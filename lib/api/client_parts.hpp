@@ -1,0 +1,29 @@
+#pragma once
+// What a client is assembled from; the test kit assembles one from simulated parts.
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peerq/client.hpp"
+#include "peerq/port/clock.hpp"
+#include "peerq/port/entropy.hpp"
+#include "peerq/port/executor.hpp"
+#include "remote/login.hpp"
+
+namespace peerq::detail {
+
+struct ConnectParts {
+  std::shared_ptr<port::Clock> clock;
+  std::shared_ptr<port::Executor> executor;
+  std::shared_ptr<port::Entropy> entropy;
+  std::shared_ptr<const remote::Identification> identification;
+  /// As in `OpenParts`.
+  bool real_time = false;
+};
+
+/// Makes the first connection. **Errors** as `Client::connect`.
+Result<Client> assemble_client(ConnectParts parts, const std::vector<std::string>& addresses,
+                               const ClientOptions& options);
+
+}  // namespace peerq::detail
