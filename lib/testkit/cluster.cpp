@@ -5,12 +5,17 @@
 #include <random>
 #include <string>
 
+#include "api/client_parts.hpp"
+#include "api/identification.hpp"
 #include "api/node_state.hpp"
 #include "api/open_parts.hpp"
+#include "api/peer.hpp"
 #include "node/core.hpp"
 #include "peerq/base/assert.hpp"
+#include "remote/peer_certificate.hpp"
 #include "replication/configuration.hpp"
 #include "testkit/machine_of.hpp"
+#include "testkit/sim_network.hpp"
 
 namespace peerq::testkit {
 
@@ -44,8 +49,39 @@ MachineTime any_time(std::mt19937_64& random, std::int64_t drift_thousandths) {
   return {.start = start, .fast_ppm = below(2 * most_ppm + 1) - most_ppm};
 }
 
-const node::Core& core_of(const Node& node) {
-  return static_cast<const node::Core&>(*detail::Access::state(node)->service());
+/// Simulated clients log in by certificate, so no peer needs threads that check passwords.
+class CertificatesOnly final : public port::Authenticator {
+ public:
+  void identify(std::shared_ptr<const port::User>, const port::Login&, const port::LoginFacts&,
+                Answer answer) override {
+    answer(errc::auth_failed);
+  }
+};
+
+port::PeerIdentity certificate_of(std::string name, std::optional<PeerId> peer = {}) {
+  port::PeerIdentity out;
+  out.certificate_name = std::move(name);
+  if (peer) out.certificate_uris = {remote::uri_of(*peer)};
+  return out;
+}
+
+/// The steps of `Node::open` after the store is open. `decorate` may wrap the parts of a peer.
+Result<Node> open_full_stack(detail::OpenParts parts, std::size_t peer,
+                             std::shared_ptr<SimTransport> transport, port::Founding entrance,
+                             const std::function<void(detail::OpenParts&)>& decorate) {
+  const std::string address = SimCluster::address(peer);
+  auto opening = detail::PeerOpening::begin({.address = address,
+                                             .peers = {address},
+                                             .transports = {std::move(transport)},
+                                             .make_transports = nullptr});
+  if (!opening) return std::move(opening).error();
+  if (!entrance.members.empty()) opening->set_entrance(std::move(entrance));
+  if (auto joined = opening->join(parts); !joined) return joined.error();
+  decorate(parts);
+  auto node = detail::assemble(std::move(parts));
+  if (!node) return node;
+  if (auto serving = opening->serve(std::make_unique<CertificatesOnly>()); !serving) return serving.error();
+  return node;
 }
 
 }  // namespace
@@ -57,53 +93,82 @@ struct SimCluster::Machine {
   std::shared_ptr<SeededEntropy> entropy;
   std::shared_ptr<RecordingObserver> observer = std::make_shared<RecordingObserver>();
   std::shared_ptr<SimExecutor> executor;
+  /// Null without `full_stack`.
+  std::shared_ptr<SimTransport> transport;
   std::optional<Node> node;
+  /// Valid while there is a `node`.
+  const node::Core* core = nullptr;
   /// Of the process that ended: something of it may stand still on the stack until the next one starts.
   std::optional<Node> ended;
   std::weak_ptr<port::PeerListener> listener;
   engine::EntryVersions versions;
   /// Raised when a process ends: what was said to it is lost.
   std::uint64_t life = 0;
+
+  /// Destroys what is left of the process that ended.
+  void release() {
+    ended.reset();
+    transport.reset();
+  }
 };
 
-/// What one peer says to the others.
+/// Observes, alters and repeats what one peer sends. Then passes it to the production links or, if there are
+/// none, delivers it itself.
 class SimCluster::Network final : public port::PeerNetwork {
  public:
-  Network(SimCluster& cluster, std::size_t from) : cluster_(&cluster), from_(from) {}
+  Network(SimCluster& cluster, std::size_t from, std::shared_ptr<port::PeerNetwork> links)
+      : cluster_(&cluster), from_(from), links_(std::move(links)) {}
 
-  void connect(const port::Membership&, const std::vector<port::Server>&) override {}
+  void connect(const port::Membership& members, const std::vector<port::Server>& coming) override {
+    if (links_) links_->connect(members, coming);
+  }
+  Error check(const std::string& address) const override { return links_ ? links_->check(address) : Error(); }
+  void expect(const std::vector<std::string>& addresses) override {
+    if (links_) links_->expect(addresses);
+  }
+  std::optional<std::size_t> unsent_bytes(PeerId peer) const override {
+    return links_ ? links_->unsent_bytes(peer) : 0;
+  }
 
   void send(PeerId peer, std::vector<port::PeerWord>&& words) override {
     const std::size_t to = peer.value - 1;
-    SimScheduler& scheduler = cluster_->scheduler_;
-    Connection& connection = connections_[to];
-    if (scheduler.once_in(cluster_->options_.links.breaks)) ++connection.number;
-    connection.last =
-        std::max(connection.last, scheduler.now() + scheduler.draw(cluster_->options_.links.delay));
-    auto carried = std::make_shared<std::vector<port::PeerWord>>(std::move(words));
-    const auto& alter = cluster_->options_.links.alter;
-    for (auto& word : *carried) {
-      if (cluster_->ear_) cluster_->ear_(from_, word);
-      if (alter) alter(to, word);
-    }
-    if (scheduler.once_in(cluster_->options_.links.repeats)) repeat(to, *carried);
-    const std::uint64_t life = cluster_->machines_.at(to)->life;
-    const std::uint64_t chunk_bytes = cluster_->carry_chunks(*carried);
-    scheduler.at(connection.last, [this, cluster = cluster_, chunk_bytes, alive = std::weak_ptr<int>(alive_),
-                                   to, life, carried, number = connection.number] {
-      cluster->chunk_bytes_ -= chunk_bytes;
-      if (alive.expired() || number != connections_[to].number) return;
-      deliver(to, life, std::move(*carried));
-    });
+    if (!links_) return send_directly(to, std::move(words));
+    cluster_->chunk_bytes_ -= inspect(to, words);
+    links_->send(peer, std::move(words));
   }
-
-  std::optional<std::size_t> unsent_bytes(PeerId) const override { return 0; }
 
  private:
   struct Connection {
     std::uint64_t number = 0;
     SteadyTime last;
   };
+
+  /// Returns the bytes of snapshot chunks among the words.
+  std::uint64_t inspect(std::size_t to, std::vector<port::PeerWord>& words) {
+    const auto& alter = cluster_->options_.links.alter;
+    for (auto& word : words) {
+      if (cluster_->ear_) cluster_->ear_(from_, word);
+      if (alter) alter(to, word);
+    }
+    if (cluster_->scheduler_.once_in(cluster_->options_.links.repeats)) repeat(to, words);
+    return cluster_->carry_chunks(words);
+  }
+
+  void send_directly(std::size_t to, std::vector<port::PeerWord> words) {
+    SimScheduler& scheduler = cluster_->scheduler_;
+    Connection& connection = connections_[to];
+    if (scheduler.once_in(cluster_->options_.links.breaks)) ++connection.number;
+    connection.last =
+        std::max(connection.last, scheduler.now() + scheduler.draw(cluster_->options_.links.delay));
+    const std::uint64_t chunk_bytes = inspect(to, words);
+    const std::uint64_t life = cluster_->machines_.at(to)->life;
+    scheduler.at(connection.last, [this, cluster = cluster_, chunk_bytes, alive = std::weak_ptr<int>(alive_),
+                                   to, life, words = std::move(words), number = connection.number]() mutable {
+      cluster->chunk_bytes_ -= chunk_bytes;
+      if (alive.expired() || number != connections_[to].number) return;
+      deliver(to, life, std::move(words));
+    });
+  }
 
   void repeat(std::size_t to, std::vector<port::PeerWord> words) {
     std::erase_if(words,
@@ -119,18 +184,22 @@ class SimCluster::Network final : public port::PeerNetwork {
 
   void deliver(std::size_t to, std::uint64_t life, std::vector<port::PeerWord>&& words) {
     const Machine& machine = *cluster_->machines_.at(to);
-    if (machine.life != life || cluster_->cuts_.contains({from_, to})) return;
+    if (machine.life != life || cluster_->network_->is_cut(from_, to)) return;
     if (const auto listener = machine.listener.lock()) listener->heard(PeerId(from_ + 1), std::move(words));
   }
 
   SimCluster* cluster_;
   std::size_t from_;
+  std::shared_ptr<port::PeerNetwork> links_;
   std::map<std::size_t, Connection> connections_;
   /// Gone with the process that spoke.
   std::shared_ptr<int> alive_ = std::make_shared<int>();
 };
 
-SimCluster::SimCluster(const SimClusterOptions& options) : options_(options), scheduler_(options.seed) {
+SimCluster::SimCluster(const SimClusterOptions& options)
+    : options_(options),
+      scheduler_(options.seed),
+      network_(std::make_unique<SimNetwork>(scheduler_, options_.links)) {
   // Of its own, so that what else the seed decides does not depend on these clocks.
   std::mt19937_64 random(options.seed ^ 0xc10c'c10c);
   for (std::size_t i = 0; i < options.peers; ++i) {
@@ -149,7 +218,7 @@ SimCluster::SimCluster(const SimClusterOptions& options) : options_(options), sc
 SimCluster::~SimCluster() {
   for (const auto& machine : machines_) {
     if (machine->node) kill(machine->number);
-    machine->ended.reset();
+    machine->release();
   }
 }
 
@@ -164,7 +233,7 @@ std::uint64_t SimCluster::carry_chunks(std::vector<port::PeerWord>& words) {
     bytes += chunk->bytes.size();
   }
   chunk_bytes_ += bytes;
-  states_.bytes_max = std::max(states_.bytes_max, chunk_bytes_);
+  if (!options_.full_stack) states_.bytes_max = std::max(states_.bytes_max, chunk_bytes_);
   return bytes;
 }
 
@@ -195,7 +264,7 @@ Result<std::unique_ptr<port::Store>> SimCluster::open_store(Machine& machine) {
 Result<void> SimCluster::start(std::size_t peer) {
   Machine& machine = *machines_.at(peer);
   PEERQ_ASSERT(!machine.node);
-  machine.ended.reset();
+  machine.release();
   auto store = open_store(machine);
   if (!store) return std::move(store).error();
   machine.executor = std::make_shared<SimExecutor>(scheduler_, options_.executor, machine.clock->time());
@@ -207,18 +276,78 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.store = std::move(*store);
   parts.max_waiting_bytes = options_.node.max_waiting_bytes;
   parts.call_timeout = options_.node.call_timeout;
-  parts.network = std::make_shared<Network>(*this, peer);
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
-  parts.introduce = [&machine](const std::shared_ptr<node::Core>& core) -> std::shared_ptr<node::Service> {
-    machine.listener = core;
-    return core;
+  const auto decorate = [&](detail::OpenParts& own) {
+    own.network = std::make_shared<Network>(*this, peer, std::move(own.network));
+    own.introduce = [&machine,
+                     router = std::move(own.introduce)](const std::shared_ptr<node::Core>& core) mutable {
+      machine.listener = core;
+      machine.core = core.get();
+      return router ? router(core) : core;
+    };
   };
-  auto node = detail::assemble(std::move(parts));
+  const auto open = [&] {
+    if (!options_.full_stack) {
+      decorate(parts);
+      return detail::assemble(std::move(parts));
+    }
+    machine.transport = network_->attach(peer, certificate_of(std::to_string(peer), PeerId(peer + 1)));
+    const bool is_new = machine.disk->synced(catalog_shard) == LogIndex(0);
+    return open_full_stack(std::move(parts), peer, machine.transport, is_new ? entrance() : port::Founding(),
+                           decorate);
+  };
+  auto node = open();
   if (!node) return std::move(node).error();
   machine.node = std::move(*node);
   return {};
 }
+
+/// What a cluster tells a new peer: its members, according to the newest log. Before any peer has a log, all
+/// machines.
+port::Founding SimCluster::entrance() const {
+  port::Founding out{.peer = PeerId(1)};
+  for (std::size_t i = 0; i < size(); ++i)
+    out.members.push_back({PeerId(i + 1), address(i), port::ServerRole::voter});
+  std::pair<Term, LogIndex> newest;
+  for (const auto& machine : machines_) {
+    const auto state = machine->disk->log().state(catalog_shard);
+    if (!state || std::pair(state->last_term, state->last) <= newest) continue;
+    auto members = detail::members_of(machine->disk->log());
+    if (!members || members->peers.empty()) continue;
+    newest = {state->last_term, state->last};
+    out.peer = PeerId(machine->number + 1);
+    out.members = std::move(members->peers);
+  }
+  return out;
+}
+
+Result<Client> SimCluster::connect(const std::string& user, const std::vector<std::size_t>& peers) {
+  if (!options_.full_stack) return Error(errc::not_supported, "clients need SimClusterOptions::full_stack");
+  const std::size_t host = size() + clients_++;
+  std::mt19937_64 random(options_.seed ^ host);
+  const MachineTime time = any_time(random, options_.drift_thousandths);
+  std::vector<std::string> addresses;
+  for (const std::size_t peer : peers) addresses.push_back(address(peer));
+  return detail::assemble_client(
+      {.clock = std::make_shared<MachineClock>(scheduler_.shared_clock(), time, Milliseconds(0)),
+       .executor = std::make_shared<SimExecutor>(scheduler_, options_.executor, time),
+       .entropy = std::make_shared<SeededEntropy>(random()),
+       .identification = detail::make_identification({}).value()},
+      addresses,
+      {.call_timeout = options_.node.call_timeout,
+       .transports = {network_->attach(host, certificate_of(user))}});
+}
+
+void SimCluster::cut(std::size_t from, std::size_t to) { network_->cut(from, to); }
+void SimCluster::heal() { network_->heal(); }
+
+void SimCluster::set_rate(std::size_t peer, std::uint64_t bytes_per_second) {
+  PEERQ_ASSERT(options_.full_stack);
+  network_->set_rate(peer, bytes_per_second);
+}
+
+std::uint64_t SimCluster::received_bytes(std::size_t peer) const { return network_->received_bytes(peer); }
 
 void SimCluster::set_versions(std::size_t peer, const engine::EntryVersions& versions) {
   machines_.at(peer)->versions = versions;
@@ -237,7 +366,7 @@ SimDisk& SimCluster::disk(std::size_t peer) const { return *machines_.at(peer)->
 
 void SimCluster::cut_power(std::size_t peer) {
   machines_.at(peer)->disk->cut_power();
-  end(*machines_[peer]);
+  end(*machines_[peer], true);
 }
 
 void SimCluster::kill(std::size_t peer) {
@@ -248,17 +377,23 @@ void SimCluster::kill(std::size_t peer) {
 /// No next process lets go of the last one: who still waits for its answers learns it now.
 void SimCluster::lose(std::size_t peer) {
   if (runs(peer)) kill(peer);
-  machines_.at(peer)->ended.reset();
+  machines_.at(peer)->release();
 }
 
-void SimCluster::end(Machine& machine) {
+void SimCluster::end(Machine& machine, bool loses_power) {
+  // First, so that the calls that fail with the process are not answered over the network.
+  if (machine.transport) machine.transport->crash(loses_power);
   machine.executor->stop();
   ++machine.life;
   machine.ended = std::exchange(machine.node, std::nullopt);
+  // Nothing else would end the calls that the process had forwarded.
+  if (machine.transport && machine.ended) detail::Access::state(*machine.ended)->core().abandon();
 }
 
 void SimCluster::set_paused(std::size_t peer, bool paused) {
-  if (runs(peer)) machines_[peer]->executor->set_paused(paused);
+  if (!runs(peer)) return;
+  machines_[peer]->executor->set_paused(paused);
+  if (machines_[peer]->transport) machines_[peer]->transport->set_frozen(paused);
 }
 
 bool SimCluster::is_paused(std::size_t peer) const noexcept {
@@ -279,7 +414,7 @@ Result<void> SimCluster::close(std::size_t peer, Milliseconds deadline) {
 
 Result<std::string> SimCluster::state(std::size_t peer, ShardId shard) {
   PEERQ_ASSERT(!runs(peer));
-  machines_[peer]->ended.reset();
+  machines_[peer]->release();
   auto store = open_store(*machines_[peer]);
   if (!store) return std::move(store).error();
   port::StateMachine& state = machine_of(**store, shard);
@@ -297,13 +432,13 @@ Result<std::string> SimCluster::state(std::size_t peer, ShardId shard) {
 
 bool SimCluster::serves(std::size_t peer) const {
   const auto& machine = *machines_.at(peer);
-  return machine.node && core_of(*machine.node).serves_queues();
+  return machine.node && machine.core->serves_queues();
 }
 
 SimPeerProgress SimCluster::progress(std::size_t peer, ShardId shard) const {
   const auto& machine = *machines_.at(peer);
   PEERQ_ASSERT(machine.node);
-  port::Store& store = core_of(*machine.node).store();
+  port::Store& store = machine.core->store();
   const auto log = store.log().state(shard);
   PEERQ_ASSERT(log.has_value());
   return {machine_of(store, shard).applied(), log->first, log->last};
@@ -312,7 +447,7 @@ SimPeerProgress SimCluster::progress(std::size_t peer, ShardId shard) const {
 port::Store* SimCluster::store(std::size_t peer) const {
   const auto& machine = *machines_.at(peer);
   const bool is_open = machine.node && !detail::Access::state(*machine.node)->ended();
-  return is_open ? &core_of(*machine.node).store() : nullptr;
+  return is_open ? &machine.core->store() : nullptr;
 }
 
 Result<void> SimCluster::admit(std::size_t peer) {

@@ -13,9 +13,11 @@
 #include <utility>
 #include <vector>
 
+#include "peerq/client.hpp"
 #include "peerq/engine/command.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/peer_network.hpp"
+#include "peerq/port/protocol.hpp"
 #include "peerq/testkit/disk.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "peerq/testkit/executor.hpp"
@@ -24,6 +26,8 @@
 #include "peerq/testkit/scheduler.hpp"
 
 namespace peerq::testkit {
+
+class SimNetwork;
 
 /// How what one peer says gets to another. What arrives of one connection arrives in order; one that breaks
 /// loses what was on its way.
@@ -58,12 +62,16 @@ struct SimClusterOptions {
   /// Of each shard's log, what a peer keeps in memory for others. A checkpoint lets the log forget what comes
   /// before that: with little of it, who was away for a while needs a state.
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
+  /// Runs the production servers, request forwarding and peer connections over a simulated transport that
+  /// behaves like TCP with mutual TLS: any peer accepts requests, and clients can connect. Otherwise peer
+  /// messages are passed directly, and a peer that does not lead answers `no_quorum`.
+  bool full_stack = false;
 };
 
 /// What peers sent each other of their states.
 struct SimStateFacts {
   std::uint64_t chunks = 0;
-  /// The most that was on its way at once.
+  /// The most that was in flight at once. Not measured with `full_stack`.
   std::uint64_t bytes_max = 0;
 };
 
@@ -127,9 +135,21 @@ class SimCluster {
   /// What the last checkpoint of a shard holds, of a peer that does not run: equal for equal entries.
   Result<std::string> state(std::size_t peer, ShardId shard);
 
-  /// Nothing that one says gets to the other, until `heal`.
-  void cut(std::size_t from, std::size_t to) { cuts_.insert({from, to}); }
-  void heal() { cuts_.clear(); }
+  /// Nothing gets from one peer to the other until `heal`. With `full_stack`, a connection that outlives the
+  /// cut then delivers what was sent meanwhile.
+  void cut(std::size_t from, std::size_t to);
+  void heal();
+
+  // These need `SimClusterOptions::full_stack`.
+
+  /// Connects a client on a machine of its own, which knows the addresses of `peers` and logs in with a
+  /// certificate for `user`. Destroy it before the cluster. Not from an event. **Errors** as
+  /// `Client::connect`.
+  Result<Client> connect(const std::string& user, const std::vector<std::size_t>& peers);
+  /// Limits each link to and from the peer, per direction; 0 removes the limit.
+  void set_rate(std::size_t peer, std::uint64_t bytes_per_second);
+  /// The bytes that the peer's machine has received, from peers and clients.
+  std::uint64_t received_bytes(std::size_t peer) const;
 
   /// `ear` hears whatever a peer says, when it says it. It must change nothing.
   void overhear(std::function<void(std::size_t from, const port::PeerWord& word)> ear) {
@@ -146,14 +166,16 @@ class SimCluster {
   class Network;
 
   Result<std::unique_ptr<port::Store>> open_store(Machine& machine);
-  void end(Machine& machine);
+  port::Founding entrance() const;
+  void end(Machine& machine, bool loses_power = false);
   std::uint64_t carry_chunks(std::vector<port::PeerWord>& words);
   SharedBytes damaged(const SharedBytes& chunk);
 
   SimClusterOptions options_;
   SimScheduler scheduler_;
+  std::unique_ptr<SimNetwork> network_;
   std::vector<std::unique_ptr<Machine>> machines_;
-  std::set<std::pair<std::size_t, std::size_t>> cuts_;
+  std::size_t clients_ = 0;
   std::function<void(std::size_t from, const port::PeerWord& word)> ear_;
   SimStateFacts states_;
   /// Of chunks, on their way now.
