@@ -31,10 +31,21 @@ detail::QueueHandle ClusterTown::handle_of(const Queue& queue) {
 
 std::optional<Queue> ClusterTown::queue(std::size_t peer, const std::string& name, Milliseconds timeout) {
   if (!cluster_->runs(peer)) return std::nullopt;
+  return queue(cluster_->node(peer), name, timeout);
+}
+
+Queue ClusterTown::queue(const QueueService& service, const std::string& name, Milliseconds timeout) const {
   auto handle = std::make_shared<detail::QueueHandle>(queues_.at(name));
-  handle->node = detail::Access::state(cluster_->node(peer));
+  handle->node = detail::Access::state(service);
   handle->timeout = timeout;
   return detail::Access::queue(std::move(handle));
+}
+
+std::optional<std::size_t> ClusterTown::serving() const {
+  for (std::size_t peer = 0; peer < cluster_->size(); ++peer) {
+    if (cluster_->serves(peer) && !cluster_->is_paused(peer)) return peer;
+  }
+  return std::nullopt;
 }
 
 void ClusterTown::report(history::Invariant invariant, const history::Findings& findings) {
@@ -59,6 +70,7 @@ bool is_of_failover(const Error& error) noexcept {
   switch (error.code) {
     case errc::corrupt: return error.detail == simulated_damage;
     case errc::no_quorum:
+    case errc::unreachable:
     case errc::closed:
     case errc::timeout:
     case errc::cancelled:
@@ -71,8 +83,8 @@ bool is_of_failover(const Error& error) noexcept {
 
 // ClusterClient
 
-ClusterClient::ClusterClient(ClusterTown& town, std::uint32_t number)
-    : town_(town), number_(number), peer_(number % town.cluster().size()) {}
+ClusterClient::ClusterClient(ClusterTown& town, std::uint32_t number, const Client* remote)
+    : town_(town), number_(number), remote_(remote), peer_(number % town.cluster().size()) {}
 
 void ClusterClient::rest() {
   if (town_.is_ending()) {
@@ -88,13 +100,25 @@ void ClusterClient::rest() {
   });
 }
 
-void ClusterClient::try_elsewhere() {
+void ClusterClient::retry_soon() {
   peer_ = town_.scheduler().below(town_.cluster().size());
   town_.scheduler().after(1ms + up_to(town_.scheduler(), 30ms), [this] { retry(); });
 }
 
 std::optional<Queue> ClusterClient::queue(const std::string& name) {
-  return town_.queue(peer_, name, 500ms + up_to(town_.scheduler(), 5s));
+  const Milliseconds timeout = 500ms + up_to(town_.scheduler(), 5s);
+  if (remote_ != nullptr) return town_.queue(*remote_, name, timeout);
+  leadership_at_call_ = leadership();
+  return town_.queue(peer_, name, timeout);
+}
+
+std::optional<std::uint64_t> ClusterClient::leadership() const {
+  if (remote_ != nullptr || !town_.cluster().serves(peer_)) return std::nullopt;
+  return town_.cluster().observer(peer_).times(NodeEvent::leading);
+}
+
+bool ClusterClient::may_have_been_repeated() const {
+  return !leadership_at_call_ || leadership_at_call_ != leadership();
 }
 
 Operation ClusterClient::operation(Kind kind, const std::string& queue) {
@@ -146,7 +170,8 @@ void ClusterProducer::begin() {
 
 void ClusterProducer::retry() {
   const auto to = queue(operations_.front().queue);
-  if (!to) return try_elsewhere();
+  if (!to) return retry_soon();
+  sent_to_ = town_.serving();
   to->in(request_).send_async(messages_, {},
                               [this](Result<std::vector<Result<Sent>>> sent) { answered(std::move(sent)); });
 }
@@ -156,18 +181,18 @@ void ClusterProducer::answered(Result<std::vector<Result<Sent>>> sent) {
     const Error& error = sent.error();
     const bool unknown = error.happened() != Happened::no;
     may_have_happened_ = may_have_happened_ || unknown;
-    if (unknown) lost_at_ = peer();
+    if (unknown) lost_at_ = sent_to_;
     if (!is_of_failover(error)) town_.violation(doing() + ": " + error.text());
     // Who gives up has been told that nothing happened (I15).
     const bool gives_up = !may_have_happened_ && town_.scheduler().once_in(10);
-    if (is_of_failover(error) && (!unknown || is_safe_) && !gives_up) return try_elsewhere();
+    if (is_of_failover(error) && (!unknown || is_safe_) && !gives_up) return retry_soon();
     if (gives_up) town_.meet(Sometimes::send_given_up);
     for (auto& one : operations_) record(std::move(one), may_have_happened_ ? Outcome::info : Outcome::fail);
     return rest();
   }
   if (may_have_happened_) {
     town_.meet(Sometimes::send_repeated);
-    if (peer() != lost_at_) town_.meet(Sometimes::send_repeated_at_new_leader);
+    if (lost_at_ && town_.serving() != lost_at_) town_.meet(Sometimes::send_repeated_at_new_leader);
   }
   for (std::size_t i = 0; i < operations_.size(); ++i) {
     const auto& one = (*sent)[i];
@@ -208,21 +233,22 @@ void ClusterConsumer::retry() { held_.empty() ? receive() : settle(); }
 
 void ClusterConsumer::receive() {
   const auto from = queue(queue_);
-  if (!from) return try_elsewhere();
+  if (!from) return retry_soon();
   operation_ = operation(Kind::receive, queue_);
   from->receive_async(options_, [this](Result<std::vector<Delivery>> got) { received(std::move(got)); });
 }
 
 void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
   if (!got) {
-    const errc code = got.error().code;
     if (!is_of_failover(got.error())) town_.violation(doing() + ": " + got.error().text());
-    // Whoever is gone with its process may have been given something.
-    const bool happened = code != errc::no_quorum && code != errc::timeout;
-    record(operation_, happened ? Outcome::info : Outcome::fail);
+    // The leader may have leased messages to it and the answer was lost (S71).
+    record(operation_, Outcome::info);
     if (town_.is_ending()) return rest();
-    return try_elsewhere();
+    return retry_soon();
   }
+  // If the library repeated it, the leases of its first attempt may have ended meanwhile (S21).
+  const bool outlasted_lease = Microseconds(town_.now_us() - operation_.start_us) > cluster_lease * 9 / 10;
+  if (outlasted_lease && may_have_been_repeated()) record(operation_, Outcome::info);
   std::uint32_t part = 0;
   for (const auto& delivery : *got) {
     Operation given = granted(operation_, delivery);
@@ -280,7 +306,7 @@ UniqueFunction<void(Result<std::vector<Result<T>>>)> ClusterConsumer::answer() {
 
 void ClusterConsumer::settle() {
   const auto of = queue(queue_);
-  if (!of) return try_elsewhere();
+  if (!of) return retry_soon();
   const std::span<const Delivery> one(&held_.back(), 1);
   switch (operation_.kind) {
     case Kind::nack:
@@ -298,12 +324,14 @@ void ClusterConsumer::settled(const Settled& result) {
   const Kind kind = operation_.kind;
   if (is_of_failover(result.error)) {
     may_have_happened_ = may_have_happened_ || result.error.happened() != Happened::no;
-    return try_elsewhere();
+    return retry_soon();
   }
   const bool is_late =
       code == errc::stale_receipt || code == errc::lease_expired || code == errc::message_not_found;
   if (code != errc::ok && !is_late) town_.violation(doing() + ": " + result.error.text());
   if (code == errc::stale_receipt && kind == Kind::erase) town_.meet(Sometimes::delete_with_stale_receipt);
+  // The library repeats a delete without a request number (S34).
+  if (kind == Kind::erase && result.already && may_have_been_repeated()) may_have_happened_ = true;
   // An answer that speaks of what the first try may have done says nothing of the others.
   const bool is_clear = !may_have_happened_ || (code == errc::ok && !result.already);
   operation_.code = code;

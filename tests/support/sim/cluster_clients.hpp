@@ -1,7 +1,7 @@
 #pragma once
-// Producers and consumers of a simulated cluster, each at one thing at a time. They ask any peer; what did
-// not happen there is tried at the next one, and so is what may have happened, where a repetition does no
-// harm. What came of it all is a history for the checkers of tests/support/history.
+// Producers and consumers of a simulated cluster, each with one call at a time: remote clients, or embedded
+// in any peer. Like an application, they repeat a call that failed if that does no harm. They record a
+// history for the checkers of tests/support/history.
 
 #include <array>
 #include <cstdint>
@@ -23,6 +23,9 @@ namespace peerq::test {
 
 /// Visibility timeout of all queues.
 inline constexpr Milliseconds cluster_lease{3'000};
+
+/// The users that remote clients log in as.
+inline constexpr std::array remote_users{"alice", "bob"};
 
 /// How much a checker has looked at, and how much of that it could not decide.
 struct Tally {
@@ -47,6 +50,10 @@ class ClusterTown {
   QueueId id_of(const std::string& name) const { return queues_.at(name).id; }
   /// The queue as this peer has it; none: the peer does not run.
   std::optional<Queue> queue(std::size_t peer, const std::string& name, Milliseconds timeout);
+  /// The queue as this node or client has it.
+  Queue queue(const QueueService& service, const std::string& name, Milliseconds timeout) const;
+  /// A peer that serves and is not frozen.
+  std::optional<std::size_t> serving() const;
 
   void record(history::Operation operation) { history_.operations.push_back(std::move(operation)); }
   void violation(std::string what) { violations_.push_back(std::move(what)); }
@@ -85,7 +92,8 @@ inline constexpr const char* simulated_damage = "simulated";
 
 class ClusterClient {
  public:
-  ClusterClient(ClusterTown& town, std::uint32_t number);
+  /// Calls go through `remote`; if that is null, to the node of a peer.
+  ClusterClient(ClusterTown& town, std::uint32_t number, const Client* remote = nullptr);
   virtual ~ClusterClient() = default;
   ClusterClient(const ClusterClient&) = delete;
   ClusterClient& operator=(const ClusterClient&) = delete;
@@ -100,12 +108,12 @@ class ClusterClient {
 
   /// Later, something new.
   void rest();
-  /// Soon, the same at another peer.
-  void try_elsewhere();
+  /// Calls `retry` soon. An embedded client moves to a random peer first, because its own may be dead.
+  void retry_soon();
   virtual void retry() = 0;
-  /// Whom it asks now.
-  std::size_t peer() const noexcept { return peer_; }
   std::optional<Queue> queue(const std::string& name);
+  /// Whether the last call crossed the network, where the library repeats it if its answer is lost.
+  bool may_have_been_repeated() const;
   history::Operation operation(history::Kind kind, const std::string& queue);
   void record(history::Operation operation, history::Outcome outcome);
 
@@ -113,6 +121,11 @@ class ClusterClient {
   const std::uint32_t number_;
 
  private:
+  /// Identifies the period for which its own peer serves; none if that does not.
+  std::optional<std::uint64_t> leadership() const;
+
+  const Client* remote_;
+  std::optional<std::uint64_t> leadership_at_call_;
   std::size_t peer_;
   std::uint64_t operations_ = 0;
   bool ended_ = false;
@@ -122,8 +135,8 @@ class ClusterClient {
 /// in order to a group of its own in "line".
 class ClusterProducer final : public ClusterClient {
  public:
-  ClusterProducer(ClusterTown& town, std::uint32_t number, SessionId session)
-      : ClusterClient(town, number), session_(session) {}
+  ClusterProducer(ClusterTown& town, std::uint32_t number, SessionId session, const Client* remote)
+      : ClusterClient(town, number, remote), session_(session) {}
 
   std::uint64_t acknowledged() const noexcept { return acknowledged_; }
   std::string doing() const override;
@@ -145,8 +158,9 @@ class ClusterProducer final : public ClusterClient {
   /// A repetition makes no second copy.
   bool is_safe_ = false;
   bool may_have_happened_ = false;
-  /// Who took it last without saying what became of it.
-  std::size_t lost_at_ = 0;
+  /// The leader at the last attempt, and at the last one whose outcome is unknown.
+  std::optional<std::size_t> sent_to_;
+  std::optional<std::size_t> lost_at_;
 };
 
 /// Receives, and deletes, returns, extends, rejects or forgets what it got.

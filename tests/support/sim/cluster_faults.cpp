@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <random>
 
 namespace peerq::test {
@@ -48,10 +49,12 @@ Milliseconds Swarm::calendar_error() const { return has(Fault::calendar) ? calen
 // ClusterFaults
 
 ClusterFaults::ClusterFaults(ClusterTown& town, ClusterWatch& watch, ClusterMembers& members,
-                             const Swarm& swarm)
+                             std::deque<ClusterPipeliner>& pipeliners, const Swarm& swarm)
     : town_(town),
       watch_(watch),
       members_(members),
+      pipeliners_(pipeliners),
+      drills_(town, watch, members, pipeliners),
       swarm_(swarm),
       random_(town.scheduler().seed() ^ 0xfa'0175) {}
 
@@ -82,6 +85,9 @@ void ClusterFaults::disturb() {
     if (scheduler.once_in(2)) mend_links();
     return restart(members_.here()[scheduler.below(members_.here().size())]);
   }
+  // The fault is to hit sends that are in flight, and its repair those that follow.
+  for (ClusterPipeliner& one : pipeliners_) one.send_for(Milliseconds(500 + random_() % 2'000));
+  scheduler.run_for(Milliseconds(random_() % 200));
   strike(swarm_.faults[scheduler.below(swarm_.faults.size())], victim());
 }
 
@@ -104,8 +110,8 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
     case Fault::cut_off: return cut_off(peer, true);
     case Fault::cut_off_one_way: return cut_off(peer, false);
     case Fault::slow_disk: return cluster.disk(peer).set_log_sync({1ms, 100ms});
-    case Fault::bad_links: return cluster.set_links({.delay = {100us, 40ms}, .breaks = 50, .damages = 20});
-    case Fault::repeats: return cluster.set_links({.delay = {100us, 10ms}, .breaks = 100, .repeats = 10});
+    case Fault::bad_links: return cluster.set_links({.delay = {100us, 40ms}, .breaks = 500, .damages = 20});
+    case Fault::repeats: return cluster.set_links({.delay = {100us, 10ms}, .breaks = 1'000, .repeats = 10});
     case Fault::partition: return partition();
     case Fault::full_disk: return fill_disk(peer);
     case Fault::pause: return pause(peer);
@@ -115,6 +121,10 @@ void ClusterFaults::strike(Fault fault, std::size_t peer) {
     case Fault::new_peer: return members_.add();
     case Fault::removed_peer: return members_.remove(peer);
     case Fault::damage: return damage(peer);
+    case Fault::brief_cut: return cut_leader_briefly();
+    case Fault::slow_link: return cluster.set_rate(peer, 125'000U << town_.scheduler().below(6));
+    case Fault::slow_catch_up: return make_healthy() ? drills_.catch_up_slowly() : void();
+    case Fault::failover: return make_healthy() ? drills_.fail_over(random_() % 2 == 0) : void();
     case Fault::count: return;
   }
 }
@@ -205,6 +215,24 @@ void ClusterFaults::partition() {
   }
 }
 
+/// For about as long as it takes to step down, while its clients go on sending to it.
+void ClusterFaults::cut_leader_briefly() {
+  mend_links();
+  const auto leader = town_.cluster().leader(2s);
+  if (!leader) return;
+  for (ClusterPipeliner& one : pipeliners_) one.send_for(2s);
+  cut_off(*leader, true);
+  town_.scheduler().run_for(Milliseconds(300 + random_() % 1'500));
+  if (!town_.cluster().serves(*leader)) town_.meet(Sometimes::leader_cut_briefly);
+  mend_links();
+}
+
+/// False if a change of members does not finish.
+bool ClusterFaults::make_healthy() {
+  heal();
+  return members_.settle(peace);
+}
+
 /// For a while; the others go on.
 void ClusterFaults::fill_disk(std::size_t peer) {
   if (!town_.cluster().runs(peer)) return;
@@ -236,6 +264,7 @@ void ClusterFaults::pause(std::size_t peer) {
           return other != peer && cluster.serves(other);
         });
     if (is_replaced) town_.meet(Sometimes::leader_replaced_while_paused);
+    if (!led && cluster.is_paused(peer) && town_.serving()) town_.meet(Sometimes::follower_frozen);
     cluster.set_paused(peer, false);
   });
 }
@@ -278,14 +307,14 @@ void ClusterFaults::exile(std::size_t peer) {
 void ClusterFaults::damage(std::size_t peer) {
   testkit::SimCluster& cluster = town_.cluster();
   testkit::SimScheduler& scheduler = town_.scheduler();
-  heal();
-  if (!members_.settle(peace) || !cluster.runs(peer) || cluster.serves(peer)) return;
+  if (!make_healthy() || !cluster.runs(peer) || cluster.serves(peer)) return;
   const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = times();
-  detail::Access::state(cluster.node(peer))
-      ->core()
-      .report_damage(scheduler.once_in(2) ? catalog_shard : data_shard,
-                     Error(errc::corrupt, simulated_damage));
+  // Not by `report_damage`: the router takes that for a report about what the leader sent.
+  auto report = std::make_shared<node::DamageRequest>();
+  report->shard = scheduler.once_in(2) ? catalog_shard : data_shard;
+  report->damage = Error(errc::corrupt, simulated_damage);
+  detail::Access::state(cluster.node(peer))->core().submit(std::move(report));
   if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
     return town_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
   town_.meet(Sometimes::shard_rebuilt);
@@ -311,6 +340,7 @@ void ClusterFaults::heal() {
   for (const std::size_t peer : members_.here()) {
     free_disk(peer);
     cluster.set_paused(peer, false);
+    cluster.set_rate(peer, 0);
     cluster.disk(peer).set_log_sync(testkit::SimDiskOptions().log_sync);
     restart(peer);
   }

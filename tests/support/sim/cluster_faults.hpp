@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <random>
 #include <set>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "support/sim/cluster_clients.hpp"
+#include "support/sim/cluster_drills.hpp"
 #include "support/sim/cluster_members.hpp"
 #include "support/sim/cluster_watch.hpp"
 
@@ -34,6 +36,10 @@ enum class Fault : std::uint8_t {
   damage,
   partition,
   repeats,
+  brief_cut,
+  slow_link,
+  slow_catch_up,
+  failover,
   count
 };
 
@@ -63,7 +69,8 @@ struct Swarm {
 
 class ClusterFaults {
  public:
-  ClusterFaults(ClusterTown& town, ClusterWatch& watch, ClusterMembers& members, const Swarm& swarm);
+  ClusterFaults(ClusterTown& town, ClusterWatch& watch, ClusterMembers& members,
+                std::deque<ClusterPipeliner>& pipeliners, const Swarm& swarm);
   ClusterFaults(const ClusterFaults&) = delete;
   ClusterFaults& operator=(const ClusterFaults&) = delete;
 
@@ -94,6 +101,8 @@ class ClusterFaults {
   void die(std::size_t peer, bool power);
   void close(std::size_t peer);
   void partition();
+  void cut_leader_briefly();
+  bool make_healthy();
   void fill_disk(std::size_t peer);
   void free_disk(std::size_t peer);
   void pause(std::size_t peer);
@@ -107,6 +116,8 @@ class ClusterFaults {
   ClusterTown& town_;
   ClusterWatch& watch_;
   ClusterMembers& members_;
+  std::deque<ClusterPipeliner>& pipeliners_;
+  ClusterDrills drills_;
   const Swarm& swarm_;
   /// Of its own, so that all else that a seed decides stays as it was before there was this.
   std::mt19937_64 random_;

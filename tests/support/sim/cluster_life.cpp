@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
+#include <numeric>
 
 #include "support/sim/cluster_checks.hpp"
 
@@ -56,6 +58,9 @@ testkit::SimClusterOptions ClusterLife::options_for(std::uint64_t seed, std::siz
   out.drift_thousandths = swarm.drift_thousandths;
   out.node.memory_budget = 2 * 1024 * 1024;  // a checkpoint every few hundred messages
   out.node.call_timeout = 2s;
+  out.full_stack = true;
+  // Less than a follower misses in the drill, yet more than a slow link carries between two heartbeats.
+  if (swarm.has(Fault::slow_catch_up) && seed % 3 != 0) out.log_cache_bytes = 1024 * 1024;
   if (swarm.forgets) out.log_cache_bytes = 16 * 1024;
   return out;
 }
@@ -68,7 +73,7 @@ ClusterLife::ClusterLife(std::uint64_t seed, std::size_t peers)
       town_(cluster_),
       watch_(town_, peers),
       members_(town_, watch_, peers),
-      faults_(town_, watch_, members_, swarm_) {
+      faults_(town_, watch_, members_, pipeliners_, swarm_) {
   settle_in();
 }
 
@@ -76,6 +81,7 @@ ClusterLife::ClusterLife(std::uint64_t seed, std::size_t peers)
 ClusterLife::~ClusterLife() {
   town_.end_work();
   for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.lose(i);
+  clients_.clear();
   producers_.clear();
   consumers_.clear();
   repeater_.reset();
@@ -104,9 +110,32 @@ void ClusterLife::make_queues(Node& node) {
                   .deduplication_window = long_window});
   create("line",
          {.type = QueueType::fifo, .visibility_timeout = cluster_lease, .deduplication_window = long_window});
+  create(ClusterPipeliner::target, {.type = QueueType::fifo});
+  create(ClusterDrills::backlog, {});
   create(
       ClusterRepeater::target,
       {.deduplication_window = std::chrono::duration_cast<Milliseconds>(Microseconds(window().length_us))});
+}
+
+/// Each knows all machines, and begins with a random one.
+void ClusterLife::connect_clients(Node& node) {
+  std::vector<std::size_t> peers(cluster_.size());
+  std::iota(peers.begin(), peers.end(), std::size_t{0});
+  try {
+    for (const char* user : remote_users) {
+      node.add_user(user).value();
+      node.grant(user, "*", Right::send | Right::receive).value();
+    }
+    cluster_.scheduler().run_for(500ms);  // until the followers know the users
+    for (const char* user : remote_users) {
+      const auto first = static_cast<std::ptrdiff_t>(cluster_.scheduler().below(peers.size()));
+      std::rotate(peers.begin(), peers.begin() + first, peers.end());
+      const Client& client = clients_.emplace_back(cluster_.connect(user, peers).value());
+      pipeliners_.emplace_back(town_, static_cast<std::uint32_t>(40 + clients_.size()), client);
+    }
+  } catch (const BadResult& bad) {
+    town_.violation(std::string("a client cannot connect: ") + bad.what());
+  }
 }
 
 void ClusterLife::settle_in() {
@@ -120,11 +149,15 @@ void ClusterLife::settle_in() {
     operator_.emplace(town_).begin(node);
     faults_.disturb_work([this] { operator_->act(); });
   }
+  connect_clients(node);
   for (std::uint32_t i = 1; i <= 3 && town_.violations().empty(); ++i) {
-    const auto session = node.open_session();
+    const bool is_remote = i == 3;
+    const auto session = is_remote ? clients_.front().open_session() : node.open_session();
     if (!session) return town_.violation("no session: " + session.error().text());
-    producers_.push_back(std::make_unique<ClusterProducer>(town_, i, session->id()));
-    consumers_.push_back(std::make_unique<ClusterConsumer>(town_, 10 + i));
+    producers_.push_back(
+        std::make_unique<ClusterProducer>(town_, i, session->id(), is_remote ? &clients_.front() : nullptr));
+    consumers_.push_back(
+        std::make_unique<ClusterConsumer>(town_, 10 + i, is_remote ? &clients_.back() : nullptr));
   }
   repeater_ = std::make_unique<ClusterRepeater>(town_, 21);
   for (const auto& producer : producers_) producer->start();
@@ -197,12 +230,15 @@ void ClusterLife::see_work_end() {
   for (const auto& consumer : consumers_) clients.push_back(consumer.get());
   auto& scheduler = cluster_.scheduler();
   const auto ended = [&] {
-    return std::all_of(clients.begin(), clients.end(),
-                       [](const auto* client) { return client->has_ended(); });
+    return std::all_of(clients.begin(), clients.end(), std::mem_fn(&ClusterClient::has_ended)) &&
+           std::all_of(pipeliners_.begin(), pipeliners_.end(), std::mem_fn(&ClusterPipeliner::is_idle));
   };
   if (scheduler.run_until(ended, scheduler.now() + 60s)) return;
   for (const auto* client : clients) {
     if (!client->has_ended()) town_.violation("does not end: " + client->doing());
+  }
+  for (const ClusterPipeliner& one : pipeliners_) {
+    if (!one.is_idle()) town_.violation("a pipelined send is never answered");
   }
 }
 
@@ -282,7 +318,10 @@ void ClusterLife::check() {
   check_messages(town_, swarm_.drift_thousandths);
   check_groups(town_);
   if (seed_ % replayed_lives == 0) watch_.log().check();
-  if (const auto leader = cluster_.leader()) repeater_->check(*leader, window());
+  if (const auto leader = cluster_.leader()) {
+    repeater_->check(*leader, window());
+    for (ClusterPipeliner& one : pipeliners_) one.check(*leader);
+  }
   if (operator_) operator_->check();
   if (!town_.violations().empty()) return;
   // Nothing is under way, and nothing more gets from one to the other.

@@ -2,11 +2,12 @@
 // A cluster that lives through what may happen to its peers, with clients that go on all the time; then
 // peace, in which everything has to end, and the proof that it kept all its promises (I1-I16).
 //
-// cluster_clients who uses it; cluster_repeater who sends the same again; cluster_operator who does all else
-// that its API has; cluster_faults what happens to it; cluster_members who belongs to it; cluster_watch,
-// cluster_consensus and cluster_log what it does inside; cluster_checks what must be true in the end.
+// Workload: cluster_clients, cluster_pipeliner, cluster_repeater, and cluster_operator for the rest of the
+// API. Faults: cluster_faults, cluster_drills, cluster_members. Checks while it runs: cluster_watch,
+// cluster_consensus, cluster_log. Checks at the end: cluster_checks.
 
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,6 +18,7 @@
 #include "support/sim/cluster_faults.hpp"
 #include "support/sim/cluster_members.hpp"
 #include "support/sim/cluster_operator.hpp"
+#include "support/sim/cluster_pipeliner.hpp"
 #include "support/sim/cluster_repeater.hpp"
 #include "support/sim/cluster_watch.hpp"
 #include "support/sim/sometimes.hpp"
@@ -66,6 +68,7 @@ class ClusterLife {
   history::DeduplicationWindow window() const;
   void settle_in();
   void make_queues(Node& node);
+  void connect_clients(Node& node);
 
   // The end.
   void see_majority_serve();
@@ -84,6 +87,9 @@ class ClusterLife {
   ClusterTown town_;
   ClusterWatch watch_;
   ClusterMembers members_;
+  /// One for each of `remote_users`.
+  std::deque<Client> clients_;
+  std::deque<ClusterPipeliner> pipeliners_;
   ClusterFaults faults_;
   std::vector<std::unique_ptr<ClusterProducer>> producers_;
   std::vector<std::unique_ptr<ClusterConsumer>> consumers_;

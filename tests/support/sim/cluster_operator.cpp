@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <map>
 #include <string>
@@ -277,7 +278,10 @@ bool ClusterOperator::change_users(Node& node) {
   node.revoke("guest", "work", Right::send).value();
   const auto users = node.list_users().value();
   const std::map<std::string, Rights> wanted{{"work", Right::look}};
-  if (users.size() != 1 || users.front().rights != wanted)
+  const auto is_guest = [&](const UserDescription& user) {
+    return user.name == "guest" && user.rights == wanted;
+  };
+  if (users.size() != remote_users.size() + 1 || std::none_of(users.begin(), users.end(), is_guest))
     town_.violation("a user has other rights than he was given");
   return true;
 }

@@ -23,7 +23,7 @@ void ClusterRepeater::begin() {
 /// A send is known by the number in its body, whatever was tried before.
 void ClusterRepeater::retry() {
   const auto to = queue(target);
-  if (!to) return try_elsewhere();
+  if (!to) return retry_soon();
   to->send_async(history::make_body({number_, sends_.size()}), {.deduplication_id = sends_.back().id},
                  [this](const Result<Sent>& sent) { answered(sent); });
 }
@@ -32,13 +32,13 @@ void ClusterRepeater::answered(const Result<Sent>& sent) {
   if (!sent) {
     const Error& error = sent.error();
     if (!is_of_failover(error)) town_.violation(doing() + ": " + error.text());
-    return try_elsewhere();
+    return retry_soon();
   }
   history::KeyedSend& send = sends_.back();
   send.end_us = town_.now_us();
   send.message = to_string(sent->id);
-  const auto [known, is_new] = accepted_by_.emplace(send.message, peer());
-  if (!is_new && known->second != peer()) town_.meet(Sometimes::duplicate_known_to_new_leader);
+  const auto [known, is_new] = accepted_by_.emplace(send.message, town_.serving());
+  if (!is_new && known->second != town_.serving()) town_.meet(Sometimes::duplicate_known_to_new_leader);
   rest();
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,8 +31,8 @@ class ClusterRepeater final : public ClusterClient {
   void answered(const Result<Sent>& sent);
 
   std::vector<history::KeyedSend> sends_;
-  /// By message, who said first that it has it.
-  std::map<std::string, std::size_t> accepted_by_;
+  /// By message, the leader when it was first acknowledged.
+  std::map<std::string, std::optional<std::size_t>> accepted_by_;
 };
 
 }  // namespace peerq::test

@@ -23,7 +23,9 @@ namespace peerq::test {
   X(message_cancelled) X(queue_updated) X(queue_replaced) X(request_answered) X(schedule_run) \
   X(queue_paused) X(users_changed) X(leadership_handed_over) X(counters_added_up) X(stale_state_read) \
   X(redrive_stopped) X(message_taken_at_once) X(group_parked) X(window_closed) X(deliveries_limited) \
-  X(sender_waited) X(bound_lease_ended) X(home_asked) X(peer_drained)
+  X(sender_waited) X(bound_lease_ended) X(home_asked) X(peer_drained) \
+  X(unanswered_send_stored) X(unanswered_send_dropped) X(slow_catch_up_by_snapshot) X(slow_catch_up_by_log) \
+  X(clients_left_frozen_leader) X(clients_left_isolated_leader) X(follower_frozen) X(leader_cut_briefly)
 // clang-format on
 
 enum class Sometimes : std::uint8_t {
