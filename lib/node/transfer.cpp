@@ -134,7 +134,10 @@ bool Core::tend_source(const Shard& shard, PeerId peer, StateSource& source) {
   read_chunk(shard, peer, source);
   const bool stands_still =
       source.wanted_end == 0 || (!source.is_reading && now_ - source.moved_at >= silence_max);
-  if (stands_still && now_ - source.offered_at >= offer_pause) offer_state(shard, peer, source);
+  // A busy link explains the silence. An offer would make the follower ask again for chunks that are on their
+  // way.
+  const bool is_busy = parts_.network->unsent_bytes(peer).value_or(0) > unsent_max;
+  if (stands_still && !is_busy && now_ - source.offered_at >= offer_pause) offer_state(shard, peer, source);
   return now_ - source.moved_at < idle_max;
 }
 

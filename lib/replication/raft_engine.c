@@ -166,9 +166,7 @@ RaftEngine* raft_engine_open(const RaftEngineOptions* options) {
   engine->raft.tracer = NULL;
   raft_seed(&engine->raft, options->seed);
   raft_set_pre_vote(&engine->raft, true);
-  raft_set_max_inflight_entries(&engine->raft, options->entries_in_flight_max);
   raft_set_election_timeout(&engine->raft, options->election_timeout_ms);
-  raft_set_heartbeat_timeout(&engine->raft, options->heartbeat_timeout_ms);
   return engine;
 }
 

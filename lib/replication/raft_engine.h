@@ -90,9 +90,6 @@ typedef struct {
   uint64_t id;
   unsigned seed;
   unsigned election_timeout_ms;
-  /* A timeout of who leads sends to whom nothing was sent for so long. */
-  unsigned heartbeat_timeout_ms;
-  unsigned entries_in_flight_max;
 } RaftEngineOptions;
 
 enum RaftEngineState {

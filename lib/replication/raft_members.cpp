@@ -110,7 +110,7 @@ MemberStep RaftReplicator::remove(PeerId peer, RaftUpdate& update) {
   auto servers = members();
   std::erase_if(servers, [&](const port::Server& server) { return server.id == peer; });
   const MemberStep step = change(servers, MemberStep::removing, update);
-  if (step == MemberStep::removing) outgoing_.erase(peer);
+  if (step == MemberStep::removing) answered_ms_.erase(peer);
   return step;
 }
 
@@ -187,9 +187,9 @@ void RaftReplicator::give_way(RaftUpdate& update) {
 
 /// Whether it has answered within an election timeout.
 bool RaftReplicator::is_heard(PeerId peer) const {
-  const auto found = outgoing_.find(peer);
-  return found != outgoing_.end() &&
-         now_ms_ - found->second.heard_ms < static_cast<std::uint64_t>(options_.election_timeout.count());
+  const auto found = answered_ms_.find(peer);
+  return found != answered_ms_.end() &&
+         now_ms_ - found->second < static_cast<std::uint64_t>(options_.election_timeout.count());
 }
 
 bool RaftReplicator::hears_majority_of(const std::vector<port::Server>& servers) const {

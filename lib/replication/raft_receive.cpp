@@ -41,16 +41,6 @@ RaftEngineMessage head_of(int type, const port::PeerMessage& message) noexcept {
   return out;
 }
 
-/// For the engine a beat is always due, so it answers each "yes" with one, which is answered too: without end
-/// where a round trip takes a millisecond (D82). One that names no entry tells of a peer that needs the
-/// state.
-bool is_echo(const RaftEngineMessage& heard, const RaftEngineUpdate& step) noexcept {
-  if (heard.type != raft_message_append_result || heard.rejected != 0 || step.message_count != 1)
-    return false;
-  const RaftEngineMessage& said = step.messages[0];
-  return said.type == raft_message_append && said.entry_count == 0 && said.index != 0;
-}
-
 }  // namespace
 
 Result<void> RaftReplicator::receive(SteadyTime now, port::PeerMessage&& message, RaftUpdate& update) {
@@ -103,7 +93,6 @@ void RaftReplicator::feed(const RaftEngineMessage& message, std::span<const port
                           RaftUpdate& update) {
   RaftEngineUpdate step;
   if (!check(raft_engine_receive(engine_.get(), now_ms_, &message, &step), "receive")) return;
-  if (is_echo(message, step)) step.message_count = 0;
   carry_out(step, offered, update);
 }
 
@@ -111,9 +100,7 @@ void RaftReplicator::take(const port::PeerMessage& message, port::AppendEntries&
   if (message.term < term() && !PEERQ_PLANTED(raft_old_leader_answered_by_engine)) {
     // The engine's own answer can be a success that it never meant.
     const LogIndex rejected(std::max<std::uint64_t>(append.previous.value, 1));
-    return hold(
-        {.message = {message.peer, term(), port::AppendResult{LogIndex(rejected.value - 1), rejected}}},
-        update);
+    return hold({message.peer, term(), port::AppendResult{LogIndex(rejected.value - 1), rejected}}, update);
   }
   if (message.term == term() && leading()) return;  // there is one leader for each term
   leader_heard_ms_ = now_ms_;
@@ -174,18 +161,32 @@ void RaftReplicator::take(const port::PeerMessage& message, const port::AppendRe
                           RaftUpdate& update) {
   std::uint64_t match = 0;
   const bool known = raft_engine_match(engine_.get(), message.peer.value, &match);
-  // A late "no" to something that was answered with "yes" since.
-  outgoing_[message.peer].heard_ms = now_ms_;
+  answered_ms_[message.peer] = now_ms_;
+  // A late rejection of an entry that the follower has acknowledged since.
   const bool is_late =
       message.term == term() && result.rejected > LogIndex(0) && known && result.rejected.value <= match;
   if (is_late && !PEERQ_PLANTED(raft_late_rejection_accepted)) return;
   // The engine never counts who has an entry of an earlier term.
   if (PEERQ_PLANTED(raft_old_term_committed) && known && result.rejected == LogIndex(0))
     committed_ = std::max(committed_, std::min(result.last, stable()));
+  if (message.term == term()) track(message.peer, result, update);
+  // The engine does not choose what is sent, so a rejection tells it only the follower's term and that it is
+  // alive.
   RaftEngineMessage out = head_of(raft_message_append_result, message);
-  out.index = result.last.value;
-  out.rejected = result.rejected.value;
+  out.index = result.rejected == LogIndex(0) ? result.last.value : 0;
   feed(out, {}, update);
+}
+
+void RaftReplicator::track(PeerId peer, const port::AppendResult& result, RaftUpdate& update) {
+  const auto found = followers_.find(peer);
+  if (found == followers_.end()) return;
+  Follower& follower = found->second;
+  if (result.rejected == LogIndex(0)) {
+    follower.progress.on_acknowledged(std::min(result.last, last()));
+    return;
+  }
+  if (follower.progress.on_rejected(result.rejected, result.last)) follower.needs_heartbeat = true;
+  if (!log_continues(follower.progress.sent())) update.behind.push_back(peer);
 }
 
 /// Who votes is for the one that asks to know: this peer may be the last to hear that it does. The engine

@@ -8,16 +8,6 @@
 
 namespace peerq::replication {
 
-namespace {
-
-constexpr unsigned entries_in_flight_max = 1024;
-/// Every beat sends to whom nothing was sent since: the caller decides how often. A peer that the engine is
-/// not sure of gets an entry no sooner than so long after the last message, so more would hold up writes.
-constexpr unsigned heartbeat_timeout_ms = 1;
-constexpr unsigned usual_heartbeat_timeout_ms = 100;
-
-}  // namespace
-
 RaftReplicator::RaftReplicator(const RaftOptions& options, const port::ShardLogState& found)
     : options_(options),
       terms_(LogIndex(found.first.value - 1),
@@ -30,10 +20,7 @@ RaftReplicator::RaftReplicator(const RaftOptions& options, const port::ShardLogS
   const RaftEngineOptions engine{
       .id = options.self.value,
       .seed = options.seed,
-      .election_timeout_ms = static_cast<unsigned>(options.election_timeout.count()),
-      .heartbeat_timeout_ms =
-          PEERQ_PLANTED(raft_write_waits_for_beat) ? usual_heartbeat_timeout_ms : heartbeat_timeout_ms,
-      .entries_in_flight_max = entries_in_flight_max};
+      .election_timeout_ms = static_cast<unsigned>(options.election_timeout.count())};
   engine_.reset(raft_engine_open(&engine));
   PEERQ_ASSERT(engine_ != nullptr);
 }
@@ -157,6 +144,7 @@ void RaftReplicator::persisted(SteadyTime now, RaftUpdate& update) {
   if (done.installs) installed(update);
   report_stored(update);
   release(update);
+  replicate(update);
   tell_committed(update);
 }
 
@@ -202,6 +190,10 @@ void RaftReplicator::wake(SteadyTime now, RaftUpdate& update) {
 void RaftReplicator::beat(SteadyTime now, RaftUpdate& update) {
   at(now);
   if (!leading() || stopped_.code != errc::ok) return;
+  for (auto& [peer, follower] : followers_) {
+    follower.needs_heartbeat = true;
+    follower.progress.on_heartbeat();
+  }
   RaftEngineUpdate step;
   if (check(raft_engine_timeout(engine_.get(), now_ms_, &step), "beat")) carry_out(step, {}, update);
 }
@@ -215,8 +207,7 @@ void RaftReplicator::carry_out(const RaftEngineUpdate& step, std::span<const por
   if (PEERQ_PLANTED(raft_commit_falls)) committed_ = told_ = LogIndex();
   committed_ = std::max(committed_, LogIndex(raft_engine_commit(engine_.get())));
   confirm_changes(committed_, update);
-  release(update);
-  if (options_.announces_commits) announce_commit(update);
+  replicate(update);
   give_way(update);
   tell_committed(update);
   if (PEERQ_PLANTED(ack_before_sync) && step.entry_count > 0) report_stored(update);

@@ -23,6 +23,7 @@
 #include "peerq/base/time.hpp"
 #include "peerq/port/consensus.hpp"
 #include "peerq/port/log.hpp"
+#include "replication/follower_progress.hpp"
 #include "replication/log_sizes.hpp"
 #include "replication/log_terms.hpp"
 #include "replication/raft_engine.h"
@@ -106,24 +107,19 @@ class RaftReplicator final : public port::Consensus {
     PeerId peer;
     std::uint64_t until_ms = 0;
   };
-  /// A message that waits for a write, for records, or for those before it.
+  /// A message that waits until the write numbered `gate` is durable.
   struct Held {
     std::uint64_t gate = 0;
     port::PeerMessage message;
-    /// Of an AppendEntries: how many records follow `previous` that are not in it yet.
-    std::size_t missing = 0;
   };
-  struct Outgoing {
-    std::deque<Held> held;
-    /// Behind which entry those begin that are in line.
-    LogIndex begun_at;
-    /// The newest that went out since `begun_at`, and when.
-    LogIndex sent;
-    std::uint64_t sent_ms = 0;
+  /// What the leader keeps for each follower and learner during its term.
+  struct Follower {
+    FollowerProgress progress;
     /// The newest entry that it was told of by `announce_commit`.
-    LogIndex announced;
-    /// When it last answered.
-    std::uint64_t heard_ms = 0;
+    LogIndex announced = {};
+    /// Any AppendEntries serves as the heartbeat.
+    bool needs_heartbeat = true;
+    /// Its next entries are being read from the log.
     bool is_reading = false;
   };
 
@@ -172,6 +168,7 @@ class RaftReplicator final : public port::Consensus {
   void take(const port::PeerMessage& message, const port::RequestVote& vote, RaftUpdate& update);
   void take(const port::PeerMessage& message, const port::VoteResult& result, RaftUpdate& update);
   void take(const port::PeerMessage& message, const port::TakeOver& take_over, RaftUpdate& update);
+  void track(PeerId peer, const port::AppendResult& result, RaftUpdate& update);
   void skip_checkpointed(port::AppendEntries& append) const;
   void take_part(const port::PeerMessage& message, LogIndex committed, Place before,
                  std::span<const port::LogRecord> part, RaftUpdate& update);
@@ -179,17 +176,16 @@ class RaftReplicator final : public port::Consensus {
 
   // raft_send.cpp
   void send(const RaftEngineMessage& message, RaftUpdate& update);
-  void hold(Held&& held, RaftUpdate& update);
-  bool join(Outgoing& outgoing, Held& held, RaftUpdate& update);
-  bool skip_sent(const Outgoing& outgoing, Held& held) const;
-  void show_life(const port::PeerMessage& message, RaftUpdate& update);
+  void hold(port::PeerMessage&& message, RaftUpdate& update);
   void release(RaftUpdate& update);
-  void release(Outgoing& outgoing, RaftUpdate& update);
-  void announce_commit(RaftUpdate& update);
-  bool is_outdated(const Held& held) const;
-  bool waits_for_voters(const Held& held) const;
-  bool fill(Outgoing& outgoing, RaftUpdate& update);
-  bool hand_out(Outgoing& outgoing, std::span<const port::LogRecord> records, RaftUpdate& update);
+  void replicate(RaftUpdate& update);
+  bool log_continues(LogIndex index) const noexcept;
+  LogIndex last_for(PeerId peer) const;
+  LogIndex send_limit(PeerId peer, const Follower& follower) const;
+  void send_entries(PeerId peer, Follower& follower, RaftUpdate& update);
+  void send_append(PeerId peer, Follower& follower, LogIndex previous, std::vector<port::LogRecord>&& records,
+                   RaftUpdate& update);
+  void announce_commit(PeerId peer, Follower& follower, RaftUpdate& update);
 
   RaftOptions options_;
   std::unique_ptr<RaftEngine, EngineCloser> engine_;
@@ -228,7 +224,11 @@ class RaftReplicator final : public port::Consensus {
   /// The last entry in the log on disk, as it is now.
   LogIndex durable_;
 
-  std::map<PeerId, Outgoing> outgoing_;
+  std::deque<Held> held_;
+  /// Empty unless this peer is the leader.
+  std::map<PeerId, Follower> followers_;
+  /// When each peer last answered an AppendEntries.
+  std::map<PeerId, std::uint64_t> answered_ms_;
   /// When this peer last heard from who leads.
   std::uint64_t leader_heard_ms_ = 0;
 };
