@@ -26,8 +26,14 @@ constexpr milliseconds peer_silence_max{2'000};
 /// Short, so that a network that comes back is noticed; every fourth try has time for a slow server of names.
 constexpr milliseconds dial_timeout_short{2'000};
 constexpr milliseconds dial_timeout_long{10'000};
-/// With more than this unsent nothing more is taken. What is said again and again must not pile up.
+/// With more than this unsent, messages are dropped. Flow control of entries and snapshots stays below it.
 constexpr std::size_t words_unsent_max = 16 * 1024 * 1024;
+/// The limit is higher on a link that carries very large frames, so that flow control stays below it there
+/// too.
+constexpr std::size_t unsent_frames_max = 4;
+static_assert((unsent_frames_max + 1) * peer_frame_bytes_max < port::ConnectionLimits().unsent_bytes_max);
+/// A batch is split into frames of about this size: the receiver writes one while the next is on its way.
+constexpr std::size_t frame_bytes_aim = 1024 * 1024;
 /// Of a welcome, with everybody who is in the cluster.
 constexpr std::size_t welcome_bytes_max = 1024 * 1024;
 
@@ -122,19 +128,26 @@ void PeerLink::send(std::vector<port::PeerWord>&& words) const {
     const std::lock_guard lock(mutex_);
     if (stage_ == Stage::ready) connection = connection_;
   }
-  if (connection == nullptr || connection->unsent_bytes() > words_unsent_max) return;
+  if (connection == nullptr) return;
+  for (auto word = words.begin(); word != words.end();) {
+    port::PeerWords frame;
+    std::size_t bytes = 0;
+    do {
+      bytes += bytes_of(*word);
+      frame.words.push_back(std::move(*word));
+    } while (++word != words.end() && bytes + bytes_of(*word) <= frame_bytes_aim);
+    if (bytes > largest_frame_) largest_frame_ = bytes;
+    if (connection->unsent_bytes() > std::max(words_unsent_max, unsent_frames_max * largest_frame_)) return;
+    transmit(*connection, std::move(frame));
+  }
+}
+
+/// A failure is reported by the end of the connection.
+void PeerLink::transmit(port::Connection& connection, const port::ProtocolMessage& message) const {
+  const auto parts = parts_.protocol->encode(message);
   std::size_t bytes = 0;
-  for (const auto& word : words) bytes += bytes_of(word);
-  // When the connection has ended, its end tells.
-  if (bytes <= peer_frame_bytes_max) {
-    (void)connection->send(parts_.protocol->encode(port::PeerWords{std::move(words)}));
-    return;
-  }
-  for (auto& word : words) {
-    port::PeerWords alone;
-    alone.words.push_back(std::move(word));
-    (void)connection->send(parts_.protocol->encode(std::move(alone)));
-  }
+  for (const SharedBytes& part : parts) bytes += part.size();
+  if (connection.send(parts)) queued_bytes_.fetch_add(bytes, std::memory_order_relaxed);
 }
 
 std::optional<std::size_t> PeerLink::unsent_bytes() const {
@@ -155,6 +168,7 @@ SteadyTime PeerLink::look() {
     // Who comes late itself asks before it gives the other side up.
     const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ask_interval < now;
     if (is_late) silent_at_ = std::max(silent_at_, now + ask_interval);
+    if (stage_ == Stage::ready && pinged_at_ + ask_interval <= now) check_backlog();
     next = silent_at_;
     if (silent_at_ <= now) silent = talk_;
     if (stage_ == Stage::ready && silent == 0) {
@@ -171,10 +185,23 @@ SteadyTime PeerLink::look() {
   return SteadyTime::never();  // the alarm is set
 }
 
+/// Pings wait behind a backlog, so their answers are late. A backlog only moves while the other side
+/// acknowledges bytes, which therefore counts as an answer. Called under the lock, before each ping.
+void PeerLink::check_backlog() {
+  const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
+  const std::size_t unsent = connection_->unsent_bytes();
+  const std::uint64_t gone = queued - std::min<std::uint64_t>(queued, unsent);
+  if (backlog_from_ && gone > *backlog_from_)
+    silent_at_ = std::max(silent_at_, pinged_at_ + peer_silence_max);
+  backlog_from_ = unsent > 0 ? std::optional(gone) : std::nullopt;
+}
+
 /// Under the lock: a dial never calls back before it returned.
 void PeerLink::dial(SteadyTime now) {
   const milliseconds timeout = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
   stage_ = Stage::connecting;
+  dialled_at_ = now;
+  backlog_from_.reset();
   silent_at_ = now + timeout + peer_silence_max;
   auto talk = std::make_shared<Talk>(weak_from_this(), ++talk_, parts_, to_.id);
   connection_ = transport_->dial(to_.address, {.timeout = timeout}, std::move(talk));
@@ -186,7 +213,7 @@ std::shared_ptr<port::Connection> PeerLink::connection_of(std::uint64_t talk) co
 }
 
 void PeerLink::say(std::uint64_t talk, const port::ProtocolMessage& message) const {
-  if (const auto connection = connection_of(talk)) (void)connection->send(parts_.protocol->encode(message));
+  if (const auto connection = connection_of(talk)) transmit(*connection, message);
 }
 
 void PeerLink::heard(std::uint64_t talk) {
@@ -226,7 +253,9 @@ void PeerLink::ended(std::uint64_t talk, const Error& why) {
     const bool is_unwanted = is_refusal && failures_ > refused_failures_max;
     const std::chrono::nanoseconds pause =
         is_unwanted ? refused_redial_max : std::min(redial_min * (1U << doublings), redial_max);
-    dial_at_ = now + pause / 2 + pause / 2 * (parts_.entropy->number() % 1024) / 1024;
+    // A dial that timed out has waited already, and the network may be back at any moment.
+    const SteadyTime from = stage_ == Stage::connecting && why.code == errc::timeout ? dialled_at_ : now;
+    dial_at_ = from + pause / 2 + pause / 2 * (parts_.entropy->number() % 1024) / 1024;
     stage_ = Stage::waiting;
     ++talk_;
     connection = std::move(connection_);

@@ -1,6 +1,7 @@
 #pragma once
 // The way to one other peer: a connection, made anew whenever it ends.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -43,7 +44,8 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
 
   const port::Server& to() const noexcept { return to_; }
 
-  /// In one frame, unless it is more than fits. Dropped without a connection, or when that has much to send.
+  /// In one frame, or in several if they are large. Dropped without a connection, or if its backlog is too
+  /// long.
   void send(std::vector<port::PeerWord>&& words) const;
   /// None: there is no connection.
   std::optional<std::size_t> unsent_bytes() const;
@@ -60,6 +62,8 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   enum class Stage : std::uint8_t { waiting, connecting, ready, closed };
 
   void dial(SteadyTime now);
+  void check_backlog();
+  void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
   std::shared_ptr<port::Connection> connection_of(std::uint64_t talk) const;
   void say(std::uint64_t talk, const port::ProtocolMessage& message) const;
   void heard(std::uint64_t talk);
@@ -78,10 +82,16 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   std::uint64_t talk_ = 0;
   std::shared_ptr<port::Connection> connection_;
   SteadyTime dial_at_;
+  SteadyTime dialled_at_;
   SteadyTime welcomed_at_;
   SteadyTime pinged_at_;
   /// When the other side is taken for gone, unless it says something.
   SteadyTime silent_at_;
+  mutable std::atomic<std::size_t> largest_frame_{0};
+  /// Bytes given to connections in total.
+  mutable std::atomic<std::uint64_t> queued_bytes_{0};
+  /// How many of them had left at the last ping, if others were waiting then.
+  std::optional<std::uint64_t> backlog_from_;
   /// Tries in a row that came to little.
   unsigned failures_ = 0;
   /// What the log says of this link; not again and again.
