@@ -36,10 +36,17 @@ Connector::Endpoints Connector::in_turns(const std::vector<boost::asio::ip::addr
   return turns;
 }
 
+void Connector::start() {
+  try_next();
+  retry_after(first_retry);
+}
+
 void Connector::cancel() {
   done_ = {};
   timer_.cancel();
+  retry_timer_.cancel();
   boost::system::error_code ignored;
+  if (retry_ != nullptr) retry_->close(ignored);
   for (Socket& socket : attempts_) socket.close(ignored);
 }
 
@@ -58,6 +65,25 @@ void Connector::try_next() {
   timer_.expires_after(stagger);
   timer_.async_wait([self = shared_from_this(), expected = next_](const auto& error) {
     if (!error && self->done_ && self->next_ == expected) self->try_next();
+  });
+}
+
+void Connector::retry_after(std::chrono::milliseconds pause) {
+  retry_timer_.expires_after(pause);
+  retry_timer_.async_wait([self = shared_from_this()](const auto& error) {
+    if (!error && self->done_) self->retry();
+  });
+}
+
+void Connector::retry() {
+  retry_after(retry_interval);
+  boost::system::error_code ignored;
+  if (retry_ != nullptr) retry_->close(ignored);
+  retry_ = std::make_shared<Socket>(context_);
+  const auto& endpoint = endpoints_[retries_++ % next_];
+  if (open_socket(*retry_, endpoint.protocol())) return;
+  retry_->async_connect(endpoint, [self = shared_from_this(), socket = retry_](const auto& error) {
+    if (!error && self->done_ && socket->is_open() && !is_own_echo(*socket)) self->finish(std::move(*socket));
   });
 }
 

@@ -1,6 +1,9 @@
 #pragma once
 // Connecting to whichever address of a name answers first (RFC 8305): one after the other, each a little
 // later than the one before, or at once when that one failed.
+//
+// The kernel repeats an unanswered SYN at growing intervals, so it is slow to notice that a network is back.
+// While the attempts are pending, an additional one is therefore started afresh at a fixed interval.
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -27,7 +30,7 @@ class Connector : public std::enable_shared_from_this<Connector> {
   Connector(boost::asio::io_context& context, Endpoints endpoints, Done done)
       : context_(context), endpoints_(std::move(endpoints)), done_(std::move(done)) {}
 
-  void start() { try_next(); }
+  void start();
   void cancel();
 
   /// Both families in turns, beginning with that of the first; the order within each stays.
@@ -35,8 +38,13 @@ class Connector : public std::enable_shared_from_this<Connector> {
 
  private:
   static constexpr auto stagger = std::chrono::milliseconds(250);
+  /// The kernel's own first repetition comes after a second.
+  static constexpr auto first_retry = std::chrono::milliseconds(1'500);
+  static constexpr auto retry_interval = std::chrono::milliseconds(750);
 
   void try_next();
+  void retry_after(std::chrono::milliseconds pause);
+  void retry();
   void connected(Socket& socket, const boost::asio::ip::tcp::endpoint& endpoint,
                  const boost::system::error_code& error);
   void failed(const boost::asio::ip::tcp::endpoint& endpoint, const std::string& why);
@@ -51,6 +59,10 @@ class Connector : public std::enable_shared_from_this<Connector> {
   std::size_t failed_count_ = 0;
   std::string failures_;
   boost::asio::steady_timer timer_{context_};
+  /// The additional attempt. Its failure is ignored, since the first attempt at that address fails too.
+  std::shared_ptr<Socket> retry_;
+  std::size_t retries_ = 0;
+  boost::asio::steady_timer retry_timer_{context_};
 };
 
 }  // namespace peerq::tcp

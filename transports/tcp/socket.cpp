@@ -14,6 +14,9 @@ namespace peerq::tcp {
 namespace {
 
 constexpr int socket_flags = SOCK_CLOEXEC | SOCK_NONBLOCK;
+/// The kernel would otherwise queue several MiB, seconds of a slow link, that `unsent_bytes` does not show
+/// and that keep arriving after this process has died. Bytes in flight are not limited by this.
+constexpr int kernel_unsent_max = 256 * 1024;
 
 /// Gives Asio the result of `socket` or `accept4`.
 template <class Socket>
@@ -38,6 +41,7 @@ void set_options(int socket, std::chrono::seconds keepalive_time) noexcept {
     ::setsockopt(socket, level, name, &value, sizeof value);
   };
   set(IPPROTO_TCP, TCP_NODELAY, 1);
+  set(IPPROTO_TCP, TCP_NOTSENT_LOWAT, kernel_unsent_max);
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
   set(IPPROTO_TCP, TCP_KEEPIDLE, seconds);
   set(IPPROTO_TCP, TCP_KEEPINTVL, std::max(seconds / 3, 1));
