@@ -23,6 +23,10 @@ constexpr std::size_t entries_max = 4;
 /// A peer that is far behind gets its records in pieces of this size.
 constexpr std::size_t records_bytes_max = 1024 * 1024;
 
+std::chrono::nanoseconds beat_interval(std::chrono::milliseconds election_timeout) {
+  return std::min(election_timeout / beats_per_timeout, beat_interval_max);
+}
+
 bool is_internal(Kind kind) noexcept {
   switch (kind) {
     case Kind::move:
@@ -144,8 +148,7 @@ void Core::arm_beat() {
   const auto leads = [this](const Shard& shard) { return takes_part(shard) && shard.group->leading(); };
   if (closed_.load(std::memory_order_relaxed)) return;
   if (beat_at_ != SteadyTime::never() || std::none_of(shards_.begin(), shards_.end(), leads)) return;
-  const std::int64_t interval =
-      std::chrono::nanoseconds(std::min(parts_.handover_time / beats_per_timeout, beat_interval_max)).count();
+  const std::int64_t interval = beat_interval(parts_.handover_time).count();
   beat_at_ = SteadyTime{(now_.ns / interval + 1) * interval};
 }
 
@@ -192,8 +195,26 @@ void Core::heard(PeerId from, std::vector<port::PeerWord>&& words) {
   submit(std::move(request));
 }
 
+/// No words at all mean that a part of a frame has arrived.
 void Core::admit_words(WordsRequest& request) {
   heard_at_[request.from] = now_;
+  // This step may have spent a long time applying entries. An election timer must not count that as silence.
+  const SteadyTime now = parts_.clock->steady();
+  const auto receive = [&](Shard& shard, port::PeerMessage&& message) {
+    port::ReplicatorUpdate update;
+    auto received = shard.group->receive(now, std::move(message), update);
+    carry_out(shard, std::move(update));
+    if (received) return;
+    parts_.observer->log(LogLevel::error, shard.name + " shard: rejected a message from peer " +
+                                              std::to_string(request.from.value) + ": " +
+                                              received.error().text());
+  };
+  for (auto& shard : shards_) {
+    if (!request.words.empty() || !takes_part(shard)) continue;
+    auto heartbeat = shard.leader_contact.on_partial_frame(request.from, shard.group->term(), now,
+                                                           beat_interval(parts_.handover_time));
+    if (heartbeat) receive(shard, std::move(*heartbeat));
+  }
   for (auto& word : request.words) {
     if (word.shard.value >= shard_count) continue;
     Shard& shard = this->shard(word.shard);
@@ -202,6 +223,7 @@ void Core::admit_words(WordsRequest& request) {
       continue;
     }
     if (const auto* standing = std::get_if<port::Standing>(&word.what)) {
+      for (auto& any : shards_) any.leader_contact.on_report(request.from);
       take_standing(shard, request.from, *standing);
       continue;
     }
@@ -210,21 +232,20 @@ void Core::admit_words(WordsRequest& request) {
       take_state_word(shard, request.from, word);
       continue;
     }
-    if (has_no_room_for(shard, *message)) continue;
+    if (auto* append = std::get_if<port::AppendEntries>(&message->body)) {
+      if (has_no_room_for(shard, *message)) append->records.clear();
+      if (message->term >= shard.group->term())
+        shard.leader_contact.on_append(request.from, message->term, now);
+    }
     if (std::holds_alternative<port::TakeOver>(message->body) && !stands(shard))
       continue;  // it was not known
     message->peer = request.from;
-    port::ReplicatorUpdate update;
-    auto received = shard.group->receive(now_, std::move(*message), update);
-    carry_out(shard, std::move(update));
-    if (received) continue;
-    parts_.observer->log(LogLevel::error, shard.name + " shard: peer " + std::to_string(request.from.value) +
-                                              " was not listened to: " + received.error().text());
+    receive(shard, std::move(*message));
   }
 }
 
-/// A peer whose disk does not keep up says so by its silence: what it drops comes again. What only waits to
-/// hear that it is committed must hear it.
+/// A follower whose disk does not keep up drops the entries and takes the message as a heartbeat; the leader
+/// sends them again later. It must accept them if its own entries only wait to be committed.
 bool Core::has_no_room_for(const Shard& shard, const port::PeerMessage& message) const {
   const auto* append = std::get_if<port::AppendEntries>(&message.body);
   if (append == nullptr || append->records.empty()) return false;

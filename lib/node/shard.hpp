@@ -15,6 +15,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "node/leader_contact.hpp"
 #include "node/move_chains.hpp"
 #include "node/pending.hpp"
 #include "node/request.hpp"
@@ -140,6 +141,7 @@ struct Shard {
   /// What the last checkpoint holds.
   port::SnapshotMeta saved;
   StateTransfer transfer;
+  LeaderContact leader_contact;
   /// Of the peers that answer this one, or that it answers.
   std::map<PeerId, PeerStanding> standings;
   /// All peers as who leads last told of them; and when that was told, also by this peer.

@@ -23,6 +23,7 @@ class Server::Visit final : public port::ConnectionHandler,
 
   void on_open() override;
   void on_frame(SharedBytes frame) override;
+  void on_partial_frame() override;
   void on_writable() override;
   void on_end(const Error& why) override;
   void waits(std::uint64_t call_number, bool is_elsewhere) override;
@@ -93,6 +94,9 @@ class Server::Visit final : public port::ConnectionHandler,
   const PeerAuthenticator* guests_ = nullptr;
   std::atomic<bool> is_peers_{false};
   std::uint64_t peer_login_ = 0;
+  /// When a partial frame may next be reported. Never until the connection has carried Raft messages: one
+  /// that forwards calls says nothing about who leads.
+  SteadyTime report_partial_at_ = SteadyTime::never();
   /// Of the sends that the peer passes on.
   std::shared_ptr<node::PassingWay> way_;
 

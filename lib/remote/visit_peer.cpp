@@ -13,6 +13,8 @@ namespace {
 
 /// Who asks waits for 2 s.
 constexpr auto admission_max = std::chrono::milliseconds(1'500);
+/// Well below any heartbeat interval that is of use on a network.
+constexpr auto partial_report_interval = std::chrono::milliseconds(10);
 
 }  // namespace
 
@@ -78,7 +80,16 @@ void Server::Visit::take(port::PeerWords& said) {
   for (port::PeerWord& word : said.words) {
     if (auto* message = std::get_if<port::PeerMessage>(&word.what)) message->peer = peer_;
   }
+  if (report_partial_at_ == SteadyTime::never()) report_partial_at_ = {};
   if (!server_->hearing_.hear(peer_, peer_login_, std::move(said.words))) connection_->cancel();
+}
+
+void Server::Visit::on_partial_frame() {
+  if (report_partial_at_ == SteadyTime::never()) return;
+  const SteadyTime now = parts().service->clock().steady();
+  if (now < report_partial_at_) return;
+  report_partial_at_ = now + partial_report_interval;
+  if (!server_->hearing_.hear(peer_, peer_login_, {})) connection_->cancel();
 }
 
 void Server::Visit::take(const port::Founding& asked) {

@@ -206,6 +206,7 @@ void Link::read_turn() {
     if (has_closed_) continue;  // what comes after `close` is dropped
     if (!std::exchange(has_read_, true)) unlimit();
     splitter_.filled(step.count);
+    has_new_bytes_ = true;
     received_bytes_.fetch_add(step.count, std::memory_order_relaxed);
   }
   post(&Link::read_turn);
@@ -217,7 +218,10 @@ bool Link::deliver() {
     splitter_.allow_frames(frame_bytes_max_.load());
     auto frame = splitter_.next();
     if (!frame) return fail(frame.error()), false;
-    if (!*frame) return true;
+    if (!*frame) {
+      if (std::exchange(has_new_bytes_, false) && splitter_.is_inside_frame()) handler_->on_partial_frame();
+      return true;
+    }
     handler_->on_frame(std::move(**frame));
   }
   return is_reading_ = false;

@@ -150,6 +150,8 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   std::shared_ptr<void> place_;
   Task undo_;
   bool has_read_ = false;
+  /// Bytes were read since the handler last heard of a partial frame.
+  bool has_new_bytes_ = false;
   bool has_opened_ = false;
   bool has_closed_ = false;
   bool has_ended_ = false;

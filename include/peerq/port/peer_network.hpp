@@ -84,7 +84,7 @@ struct PeerWord {
 class PeerListener {
  public:
   virtual ~PeerListener() = default;
-  /// `from` has proved who it is.
+  /// `from` has proved who it is. No words: a part of a frame has arrived, so the peer is alive.
   virtual void heard(PeerId from, std::vector<PeerWord>&& words) = 0;
 };
 

@@ -80,6 +80,9 @@ class ConnectionHandler {
   /// (it cancelled, refused, or found an error) is told as well as the transport can know: unreachable or
   /// closed, or more exactly. A stream that breaks off inside a frame is never told as closed.
   virtual void on_end(const Error& why) = 0;
+  /// More bytes of an incomplete frame have arrived. A transport on which a frame can take long should call
+  /// this: it lets a follower tell a leader that is sending a large entry from one that is dead.
+  virtual void on_partial_frame() {}
 };
 
 /// One way between two sides, for frames in both directions.
