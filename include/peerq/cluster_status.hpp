@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "peerq/base/export.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/port/membership.hpp"
 
@@ -15,6 +17,12 @@ namespace peerq {
 /// `catching_up` (`lag` says how far it is; then it votes), `leaving`; or `damaged`: a part of it has
 /// stopped, and after damage is rebuilt from the others.
 using port::PeerStage;
+
+/// Why a peer does not keep up with the leader.
+using port::PeerProblem;
+
+/// The cause and the remedy, worded to follow "peer 7 ". Empty for `none`.
+PEERQ_API std::string_view explanation_of(PeerProblem problem) noexcept;
 
 /// What is known of a peer. Who leads hears from all, and tells the others: theirs is up to a second older.
 struct PeerStatus {
@@ -40,6 +48,11 @@ struct PeerStatus {
   std::optional<std::uint64_t> term = {};
   std::optional<std::uint64_t> applied = {};
   std::optional<std::string> digest = {};
+  /// Whether the leader can reach it now or, without a leader, the peer that was asked. None: not known.
+  /// Unless this is true, `term`, `applied` and `digest` may be out of date.
+  std::optional<bool> reachable = {};
+  /// Always `none` for an unreachable peer.
+  PeerProblem problem = PeerProblem::none;
 };
 
 /// As one peer sees it.
@@ -53,6 +66,11 @@ struct ClusterStatus {
   std::string digest = {};
   /// None: this node is alone.
   std::vector<PeerStatus> peers = {};
+  /// The peer that was asked is the active leader or hears from it. True for a single node.
+  bool has_leader = true;
+  /// There is a leader, and a majority of the voters is reachable and can store entries, so requests can be
+  /// committed. True for a single node.
+  bool has_quorum = true;
 
   /// Nobody is on the way in or out, neither of the queues nor of the catalog.
   bool is_settled() const noexcept {

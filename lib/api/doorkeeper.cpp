@@ -16,9 +16,18 @@ using port::LoginMethod;
 
 constexpr PrincipalId owner{0};
 
-/// Of a peer that has lost its catalog, and gets it back. Not a refusal: the client goes on to another
-/// address.
-Error users_unknown() { return {errc::unreachable, "this peer does not know its users yet"}; }
+/// Not a refusal: the client keeps its calls and tries its other addresses.
+Error users_unknown() {
+  return {errc::unreachable, "this peer cannot check logins until it has caught up with a leader"};
+}
+
+/// A peer that is behind may not know of a new user, password or key, so its rejection is not final.
+Result<PrincipalId> verdict(Result<PrincipalId> who, port::Freshness freshness) {
+  if (who || who.error().code != errc::auth_failed || freshness == port::Freshness::current) return who;
+  return Error(
+      errc::unreachable,
+      "the login does not match this peer's users, which may be out of date until it has caught up with a leader");
+}
 
 /// Default deny: only this process and this system user need no login.
 class NodeDoorkeeper final : public remote::Doorkeeper {
@@ -37,8 +46,11 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
     }
     const auto users = service_->permissions();
     if (!users->are_known()) return answer(users_unknown());
-    authenticator_->identify(users->find(login.user), login, facts_of(handshake, login.user, client),
-                             std::move(answer));
+    authenticator_->identify(
+        users->find(login.user), login, facts_of(handshake, login.user, client),
+        [answer = std::move(answer), freshness = users->freshness()](Result<PrincipalId> who) mutable {
+          answer(verdict(std::move(who), freshness));
+        });
   }
 
  private:
@@ -49,7 +61,7 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
       if (!users->are_known()) return users_unknown();
       const auto user = users->find(client.certificate_name);
       if (user != nullptr) return user->principal();
-      return Error(errc::auth_failed);
+      return verdict(Error(errc::auth_failed), users->freshness());
     }
     if (insecure_) return owner;
     return Error(errc::auth_required);

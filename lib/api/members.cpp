@@ -3,10 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "api/node_state.hpp"
+#include "node/peer_problems.hpp"
 #include "peerq/engine/members.hpp"
 #include "peerq/queue_service.hpp"
 
@@ -40,6 +43,44 @@ std::string hex_of(const StateDigest& digest) {
   return fmt::format("{:016x}{:016x}", digest.high, digest.low);
 }
 
+/// An older server or leader reports only how long a peer has been silent.
+std::optional<bool> is_reachable(const port::PeerView& peer, const port::ClusterView& cluster) {
+  constexpr auto six_slowest_heartbeats = std::chrono::seconds(3);
+  if (peer.reachability != port::Reachability::unknown)
+    return peer.reachability == port::Reachability::reachable;
+  if (peer.server.id == cluster.self) return true;
+  // Followers do not talk to each other: their silence counts only as the leader has measured it.
+  const bool is_polled = peer.has.has_value() || peer.server.id == cluster.serving;
+  if (peer.server.id == PeerId(0) || !is_polled) return std::nullopt;
+  return peer.silent_for && *peer.silent_for < six_slowest_heartbeats;
+}
+
+/// Whether the voter's acknowledgement can be counted on. A disk at its limit may still have its reserve.
+bool can_acknowledge(const PeerStatus& peer) {
+  switch (peer.problem) {
+    case PeerProblem::disk_full:
+    case PeerProblem::disk_stalled:
+    case PeerProblem::disk_full_or_stalled: return peer.lag.value_or(0) == 0;
+    case PeerProblem::old_copy:
+    case PeerProblem::shard_stopped:
+    case PeerProblem::version_too_old: return false;
+    default: return peer.reachable.value_or(true);
+  }
+}
+
+void judge_quorum(ClusterStatus& status) {
+  std::size_t voters = 0;
+  std::size_t able = 0;
+  status.has_leader = false;
+  for (const PeerStatus& peer : status.peers) {
+    if (peer.serves && peer.reachable.value_or(true)) status.has_leader = true;
+    if (!peer.votes) continue;
+    ++voters;
+    if (can_acknowledge(peer)) ++able;
+  }
+  status.has_quorum = status.has_leader && 2 * able > voters;
+}
+
 PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
   PeerStatus out{.id = peer.server.id.value,
                  .address = std::move(peer.server.address),
@@ -53,6 +94,8 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
     out.lag_bytes = peer.lacks_bytes;
   }
   out.silent_for = peer.silent_for;
+  out.reachable = is_reachable(peer, cluster);
+  if (out.reachable.value_or(true)) out.problem = peer.problem;
   if (peer.progress) {
     out.term = peer.progress->term.value;
     out.applied = peer.progress->applied.value;
@@ -63,6 +106,8 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
 
 }  // namespace
 
+std::string_view explanation_of(PeerProblem problem) noexcept { return node::explain(problem); }
+
 Result<ClusterStatus> QueueService::cluster_status() {
   auto request = std::make_shared<node::ClusterRequest>();
   state_->call(request, state_->call_timeout());
@@ -71,6 +116,7 @@ Result<ClusterStatus> QueueService::cluster_status() {
   const auto& [term, applied, digest] = cluster.progress;
   ClusterStatus out{.term = term.value, .applied = applied.value, .digest = hex_of(digest)};
   for (auto& peer : cluster.peers) out.peers.push_back(shown(std::move(peer), cluster));
+  if (!out.peers.empty()) judge_quorum(out);
   return out;
 }
 

@@ -127,13 +127,16 @@ namespace detail {
 
 /// Of a shard that other peers have too. One with a damaged log is there to be rebuilt.
 Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entropy, std::size_t cache_bytes) {
+  const port::StateMachine& machine =
+      id == catalog_shard ? static_cast<port::StateMachine&>(core.store->catalog()) : core.store->queues(id);
   const replication::RaftOptions options{.shard = id,
                                          .self = core.store->identity().peer,
                                          .seed = static_cast<std::uint32_t>(entropy.number()),
                                          .election_timeout = core.handover_time,
                                          .cache_bytes_max = cache_bytes,
                                          // Each peer goes by its own copy for logins and rights.
-                                         .announces_commits = id == catalog_shard};
+                                         .announces_commits = id == catalog_shard,
+                                         .applied = machine.applied()};
   node::GroupPart& group = core.groups[id.value] = {};
   auto opened = replication::open_raft(core.store->log(), options, core.clock->steady(), group.begun);
   group.damage = std::move(opened.error);

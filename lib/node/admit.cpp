@@ -41,6 +41,8 @@ void Core::admit(const std::shared_ptr<Request>& request) {
   if (closing_.load(std::memory_order_relaxed)) return finish(request, Error(errc::closed));
   if ((homes_ != nullptr && homes_->sees_to(request)) || waits_at_gate(request)) return;
   if (!is_served_here(*request)) return turn_away(request);
+  if (Error error = check_caught_up(*request); error.code != errc::ok)
+    return finish(request, std::move(error));
   if (is_for_node(request->kind)) return admit_to_node(request);
   Shard& shard = this->shard(request->shard);
   if (has_stopped(shard)) return finish(request, shard.stopped);

@@ -38,6 +38,9 @@ bool goes_on(const Request& request) {
 }  // namespace
 
 bool Core::apply_committed(Shard& shard) {
+  // The mark of a clean close says how far this peer has applied: it must be superseded on disk first.
+  const Shard& interval = this->shard(interval_shard);
+  if (shard.group != nullptr && interval.close_mark && is_opening(interval)) return false;
   bool applied = false;
   while (!shard.is_stopped() && !shard.under_way.empty() &&
          shard.under_way.front().index <= shard.committed && !rests_from_applying(shard)) {
@@ -77,6 +80,8 @@ void Core::apply_entry(Shard& shard, EntryUnderWay& entry) {
   PEERQ_ASSERT(entry.requests.empty() || shard.effects.replies.size() == entry.requests.size());
   if (!shard.effects.users.empty()) refresh_users(shard.effects.users);
   if (shard.effects.members) refresh_members();
+  if (shard.group != nullptr && (!shard.effects.users.empty() || shard.effects.members))
+    shard.access_changed = true;
   if (homes_ != nullptr) homes_->applied(shard);
   shard.reclaims = shard.effects.reclaims;
   if (shard.serves) {
@@ -105,7 +110,9 @@ void Core::pass_entry(Shard& shard, const EntryUnderWay& entry) {
   auto passed = shard.machine->pass(entry.index, entry.term, is_configuration, entry.bytes.bytes());
   if (!passed) return stop_shard(shard, passed.error());
   const bool moves_peers = is_configuration && shard.group != nullptr && shard.id == catalog_shard;
-  if (moves_peers) connect_peers();
+  if (!moves_peers) return;
+  if (entry.index > LogIndex(1)) shard.access_changed = true;
+  connect_peers();
 }
 
 /// What only the peer that serves the shard does about an entry.
@@ -368,7 +375,8 @@ void Core::stop_shard(Shard& shard, Error error) {
   shard.stopped = std::move(error);
   shard.machine->stop();
   begin_rebuild(shard);
-  parts_.observer->log(LogLevel::error, shard.name + " shard stopped: " + shard.stopped.text());
+  const std::string why = shard.lost_through ? shard.stopped.detail : shard.stopped.text();
+  parts_.observer->log(LogLevel::error, shard.name + " shard stopped: " + why);
   parts_.observer->event(NodeEvent::shard_stopped, shard.name, 1);
   fail_everything(shard, shard.stopped);
 }

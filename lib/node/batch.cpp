@@ -220,6 +220,7 @@ void Core::carry_out(Shard& shard, port::ReplicatorUpdate&& update) {
 /// The log goes on with these records: what another peer made is applied as our own is.
 void Core::take_up(Shard& shard, const port::LogWrite& write) {
   if (write.cut_from) cut_off(shard, *write.cut_from);
+  if (write.cut_from && !write.snapshot) shard.horizon.truncate(*write.cut_from);
   for (const port::LogRecord& record : write.records) {
     const bool is_there = !shard.under_way.empty() && record.index <= shard.under_way.back().index;
     if (is_there) continue;  // `cut` put it there

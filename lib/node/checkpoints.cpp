@@ -45,6 +45,10 @@ void Core::begin_due_checkpoint() {
     }
     if (begin_checkpoint(shard)) return;
   }
+  // Lets a peer that crashes check logins without a leader. It comes last, so it cannot starve other shards.
+  Shard& catalog = shard(catalog_shard);
+  if (catalog.access_changed && !catalog.is_stopped() && !catalog.transfer.installed)
+    begin_checkpoint(catalog);
 }
 
 bool Core::begin_checkpoint(Shard& shard) {
@@ -55,6 +59,7 @@ bool Core::begin_checkpoint(Shard& shard) {
     return false;
   }
   shard.log_bytes = shard.under_way_bytes;  // these are for the next one
+  shard.access_changed = false;
   if (!shard.machine->freeze(shard.durable)) return false;
   checkpointed_ = &shard;
   post_checkpoint();

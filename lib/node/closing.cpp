@@ -9,9 +9,20 @@
 
 namespace peerq::node {
 
+namespace {
+
+/// Each retry halves the batch, so a few of them may still find room for a write that frees more.
+constexpr int failed_writes_max = 10;
+
+}  // namespace
+
 Result<void> Core::close(SteadyTime deadline) {
   closing_.store(true, std::memory_order_relaxed);
-  return await(deadline, [this] { return closed_.load(std::memory_order_acquire); });
+  auto closed = await(deadline, [this] { return closed_.load(std::memory_order_acquire); });
+  if (!closed || !closed_on_full_disk_) return closed;
+  return Error(errc::storage_full,
+               "the node is closed, but its last writes found no space on the disk. No acknowledged message "
+               "of a sync queue is lost; free space before the next start");
 }
 
 void Core::abandon() {
@@ -40,6 +51,7 @@ Result<void> Core::await(SteadyTime deadline, const std::function<bool()>& reach
 /// Under the token, while closing: one thing after the other until nothing is left.
 void Core::advance_closing() {
   abandoned_ = abandoned_ || abandon_requested_.load(std::memory_order_relaxed);
+  if (!abandoned_ && failed_writes_ >= failed_writes_max) abandoned_ = closed_on_full_disk_ = true;
   for (auto& shard : shards_) end_waiters(shard);
   end_handovers();
   if (abandoned_) {
@@ -117,8 +129,13 @@ bool Core::mark_clean() {
   marked_clean_ = true;
   Shard& shard = this->shard(interval_shard);
   if (shard.is_stopped()) return false;
+  const auto highest = [this](ShardId id) {
+    return shards_[id.value].horizon.highest(shards_[id.value].committed);
+  };
+  SharedBytes body;
+  if (homes_ != nullptr) body = CloseMark{highest(catalog_shard), highest(data_shard)}.encode();
   port::ReplicatorUpdate update;
-  if (!shard.replicator->propose(now_, port::EntryType::barrier, SharedBytes(), update)) return false;
+  if (!shard.replicator->propose(now_, port::EntryType::barrier, std::move(body), update)) return false;
   carry_out(shard, std::move(update));
   apply_committed(shard);
   writer_.hurry();

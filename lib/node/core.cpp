@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "node/health.hpp"
 #include "node/homes.hpp"
 #include "node/retries.hpp"
 #include "peerq/base/assert.hpp"
@@ -54,7 +55,9 @@ Core::Core(CoreParts parts) : Service(parts), parts_(std::move(parts)), writer_(
     shard.entry_version = parts_.entry_versions.common;
     find_machine(shard);
   }
-  if (shard(data_shard).group != nullptr) homes_ = std::make_unique<Homes>(*this);
+  if (shard(data_shard).group == nullptr) return;
+  homes_ = std::make_unique<Homes>(*this);
+  health_ = std::make_unique<Health>(*this);
 }
 
 Core::~Core() = default;
@@ -236,6 +239,10 @@ void Core::step(bool stopped) {
   }
   consider_checkpoints();
   consider_leftovers();
+  if (health_ != nullptr) {
+    refresh_freshness();
+    health_->poll();
+  }
   if (closing_.load(std::memory_order_relaxed)) advance_closing();
   say_words();
   start_writer();
@@ -293,6 +300,7 @@ void Core::take_written() {
   parts_.executor->wake(progress_);
   if (!outcome->result) return write_failed(outcome->result.error(), std::move(outcome->writes));
   retry_write_at_ = SteadyTime::never();
+  failed_writes_ = 0;
   parts_.observer->counter("log.commits", 1);
   parts_.observer->counter("log.bytes", LogWriter::bytes_of(outcome->writes));
   for (auto write = outcome->writes.begin() + outcome->trims; write != outcome->writes.end(); ++write) {
@@ -317,6 +325,7 @@ void Core::write_failed(const Error& error, std::vector<port::LogWrite>&& writes
     // Nothing happened: the batch is kept until there is room again.
     writer_.requeue(std::move(writes));
     retry_write_at_ = now_ + write_retry;
+    failed_writes_ = closing_.load(std::memory_order_relaxed) ? failed_writes_ + 1 : 0;
     set_accepts_sends(false);
     return;
   }

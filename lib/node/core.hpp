@@ -5,15 +5,7 @@
 // (`work_`): whoever raises it from 0. The holder runs steps until nothing new arrived. User code and
 // blocking calls never run under the token: finished requests are collected and completed after it is given
 // up.
-//
-// Where what is: core.cpp token and steps; admit.cpp gate and routing, transact.cpp of transactions;
-// batch.cpp cutting entries; apply.cpp what entries cause; blocked.cpp senders that wait for room;
-// session_flow.cpp sessions; catalog_flow.cpp creating and deleting queues; timing.cpp deadlines and ticks;
-// checkpoints.cpp; leftovers.cpp of states that were replaced; recovery.cpp; closing.cpp; moves.cpp messages
-// between shards; calendar_flow.cpp windows and schedules; outcomes.cpp who waits for what becomes of a
-// message; users_flow.cpp users and what they may do; groups.cpp several peers; standings.cpp which of
-// them can lead; transfer.cpp states that one of them needs; rebuild.cpp shards that damage has stopped;
-// send_order.cpp sends that would overtake others; homes.hpp queues that one peer alone has.
+// Each group of private functions below is headed by the name of the file that defines it.
 
 #include <array>
 #include <atomic>
@@ -103,6 +95,7 @@ class Core final : public Service, public port::PeerListener, public std::enable
   template <class Fetch>
   class FetchTask;
   class Homes;
+  class Health;
   enum class Runner : std::uint8_t { caller, submitter, core_lane, writer_lane, stopped };
   /// Who comes into question to lead: each has those before it too.
   enum class Heirs : std::uint8_t { with_room, wanted, any };
@@ -376,6 +369,8 @@ class Core final : public Service, public port::PeerListener, public std::enable
   void admit_users(const std::shared_ptr<Request>& request);
   void list_users(UserRequest& request) const;
   void refresh_users(const std::vector<std::string>& names);
+  void refresh_freshness();
+  Error check_caught_up(const Request& request) const;
 
   // moves.cpp
   void carry_moves();
@@ -450,6 +445,7 @@ class Core final : public Service, public port::PeerListener, public std::enable
   Result<void> replay(Shard& shard);
   Result<void> replay_record(Shard& shard, const port::LogRecord& record, engine::Effects& effects);
   Result<void> checkpoint_while_replaying(Shard& shard);
+  void find_horizons();
   void resume_duties();
   void begin_epochs();
   static bool closed_cleanly(const Shard& shard);
@@ -483,6 +479,8 @@ class Core final : public Service, public port::PeerListener, public std::enable
   bool writer_appointed_ = false;
   /// Storage had no room for what is to be written: nothing new joins it until a commit succeeds.
   SteadyTime retry_write_at_ = SteadyTime::never();
+  /// Commits in a row that found no room while closing.
+  int failed_writes_ = 0;
   SteadyTime armed_at_ = SteadyTime::never();
   std::atomic<bool> timer_fired_{false};
   /// When requests are looked at for those that are late.
@@ -543,6 +541,7 @@ class Core final : public Service, public port::PeerListener, public std::enable
   OrderGate forwarded_sends_;
   /// Of a peer among others. What it is asked too early waits at a gate until more was applied.
   std::unique_ptr<Homes> homes_;
+  std::unique_ptr<Health> health_;
   OrderGate early_;
   bool has_news_ = false;
   std::uint64_t last_arrival_ = 0;
@@ -584,6 +583,8 @@ class Core final : public Service, public port::PeerListener, public std::enable
   std::atomic<bool> closed_{false};
   bool abandoned_ = false;
   bool marked_clean_ = false;
+  /// Closing gave up on a full disk. May be read without the token once `closed_` is set.
+  bool closed_on_full_disk_ = false;
   /// Who leads lets another one lead before it closes; afterwards this peer takes no part any more.
   SteadyTime hand_over_by_ = SteadyTime::never();
   bool has_left_ = false;

@@ -109,8 +109,13 @@ void Core::hand_over(Elsewhere* elsewhere, std::shared_ptr<Request> request) {
 
 /// Who leads the data may have been heard of before anybody knew where that peer is.
 void Core::connect_peers() {
-  const Shard& catalog = shard(catalog_shard);
-  parts_.network->connect(catalog.group->settled_members(), catalog.group->members());
+  Shard& catalog = shard(catalog_shard);
+  const port::Membership settled = catalog.group->settled_members();
+  const auto is_self = [this](const port::Server& one) { return one.id == parts_.store->identity().peer; };
+  // Entry 1 names the initial members, before there was any user.
+  if (std::any_of(settled.servers.begin(), settled.servers.end(), is_self))
+    catalog.horizon.became_member(settled.index == LogIndex(1) ? LogIndex() : settled.index);
+  parts_.network->connect(settled, catalog.group->members());
   told_here_.reset();
 }
 

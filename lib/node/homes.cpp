@@ -26,7 +26,9 @@ bool Core::Homes::sees_to(const std::shared_ptr<Request>& request) {
   const bool is_of_queue = request->kind != Kind::session && request->kind != Kind::copier;
   if (shard.group != nullptr || !is_of_queue) return false;
   if (shard.queues->config(request->queue) != nullptr) {
-    if (meets_session(shard, *request)) return false;
+    const bool can_check =
+        request->origin.principal == PrincipalId() || core_.shard(catalog_shard).knows_access();
+    if (can_check && meets_session(shard, *request)) return false;
     return wait(request), true;
   }
   const auto config = catalog().find(request->queue);

@@ -7,7 +7,7 @@
 #include <tuple>
 #include <utility>
 
-#include "node/core.hpp"
+#include "node/health.hpp"
 #include "peerq/engine/members.hpp"
 
 namespace peerq::node {
@@ -121,24 +121,6 @@ void describe_follower(const Shard& data, port::PeerView& peer) {
   const auto standing = data.standings.find(id);
   if (standing != data.standings.end() && standing->second.said.view)
     peer.progress = standing->second.said.view->progress;
-}
-
-/// Who follows hears from who leads only. Who the members are, its own logs say.
-void add_leaders_view(const port::ClusterView& leaders, port::ClusterView& view) {
-  view.last = leaders.last;
-  for (port::PeerView& peer : view.peers) {
-    const PeerId id = peer.server.id;
-    const auto told = std::find_if(leaders.peers.begin(), leaders.peers.end(),
-                                   [id](const port::PeerView& one) { return one.server.id == id; });
-    if (told == leaders.peers.end()) continue;
-    peer.has = told->has;
-    peer.lacks_bytes = told->lacks_bytes;
-    if (id == view.self) continue;
-    peer.progress = told->progress;
-    if (id != leaders.self) peer.silent_for = told->silent_for;
-    if (peer.stage == port::PeerStage::member && told->stage == port::PeerStage::damaged)
-      peer.stage = told->stage;
-  }
 }
 
 }  // namespace
@@ -430,14 +412,15 @@ void Core::end_handovers() {
 // What is shown.
 
 void Core::describe_cluster(const std::shared_ptr<ClusterRequest>& request) {
+  if (Error error = check_caught_up(*request); error.code != errc::ok)
+    return finish(request, std::move(error));
   if (!permissions_->administrator(request->origin.principal))
     return finish(request,
                   Error(errc::permission_denied, "the peers of the cluster, for administrators only"));
   const Shard& data = shard(data_shard);
   if (data.group == nullptr || data.machine == nullptr) return finish(request);
   describe_members(request->view);
-  const bool was_told = data.leaders_view.self == data.group->leader() && is_recent(data.view_told_at);
-  if (was_told && !data.group->leading()) add_leaders_view(data.leaders_view, request->view);
+  health_->complete(request->view);
   finish(request);
 }
 
@@ -471,12 +454,14 @@ void Core::describe_members(port::ClusterView& view) {
     peer.stage = stage;
     peer.drained = drained;
   };
+  const Shard& catalog = shard(catalog_shard);
+  // After a crash the tables may still name peers that were removed. A new peer has no other list yet.
+  if (!catalog.knows_access() && find(there, view.self) != nullptr) return;
   for (const auto& [address, row] : members_) {
     if (row.peer != PeerId(0) && find(there, row.peer) != nullptr) continue;
     const auto stage = row.peer == PeerId(0) ? port::PeerStage::awaited : port::PeerStage::joining;
     add({row.peer, address, port::ServerRole::standby}, stage, row.drained);
   }
-  const Shard& catalog = shard(catalog_shard);
   if (catalog.is_stopped()) return;  // it hears of no changes
   for (const port::Server& server : catalog.group->members()) {
     const bool is_left_over =

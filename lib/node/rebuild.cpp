@@ -12,7 +12,7 @@
 #include <string>
 #include <utility>
 
-#include "node/core.hpp"
+#include "node/health.hpp"
 
 namespace peerq::node {
 
@@ -47,6 +47,7 @@ void Core::begin_rebuild(Shard& shard) {
 void Core::give_up_rebuild(Shard& shard, const Error& error) {
   stop_shard(shard, error);
   shard.rebuild = Rebuild::none;
+  shard.lost_through.reset();
   parts_.observer->log(LogLevel::error,
                        shard.name + " shard: cannot be rebuilt, replace this peer: " + error.text());
 }
@@ -97,12 +98,15 @@ void Core::take_set_aside() {
 /// Who leads says unasked how it stands, and is told what is needed here. Of all else only states are
 /// listened to: this peer does not know who leads, and whatever is in a state was decided on.
 void Core::hear_damaged(Shard& shard, PeerId from, port::PeerWord& word) {
+  if (const auto* report = std::get_if<port::Standing>(&word.what);
+      report != nullptr && shard.group != nullptr)
+    health_->answer_while_stopped(shard, from, *report);
   if (shard.rebuild != Rebuild::asking || abandoned_ || has_left_) return;
   if (auto* chunk = std::get_if<port::StateChunk>(&word.what)) return take_chunk(shard, from, *chunk);
   if (const auto* offer = std::get_if<port::StateOffer>(&word.what)) return take_offer(shard, from, *offer);
   if (!std::holds_alternative<port::Standing>(word.what) || now_ < shard.ask_at) return;
   shard.ask_at = now_ + ask_pause;
-  const port::PeerWord ask{shard.id, port::StateWanted{port::new_stream, shard.group->last().value}};
+  const port::PeerWord ask{shard.id, port::StateWanted{port::new_stream, shard.promised_through().value}};
   words_[from].push_back(ask);
 }
 
@@ -117,6 +121,7 @@ bool Core::come_back(Shard& shard) {
   take_group(shard);
   shard.stopped = {};
   shard.rebuild = Rebuild::none;
+  shard.lost_through.reset();
   shard.comparison = {};
   shard.sure_from = {};
   shard.committed = shard.machine->applied();

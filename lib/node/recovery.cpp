@@ -1,6 +1,8 @@
 // Opening: apply what the log holds beyond the tables, then finish what the catalog has open.
 
+#include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "node/core.hpp"
 #include "node/homes.hpp"
@@ -13,6 +15,23 @@ namespace {
 /// Whether the other peers can give it back. Who votes alone has none that could, and leads at once.
 bool can_be_rebuilt(const Shard& shard, const Error& damage) {
   return damage.code == errc::corrupt && shard.group != nullptr && !shard.group->leading();
+}
+
+bool changes_access(const engine::Command& command) {
+  const auto& body = command.body;
+  return std::holds_alternative<engine::PutUser>(body) || std::holds_alternative<engine::RemoveUser>(body) ||
+         std::holds_alternative<engine::GrantRights>(body) ||
+         std::holds_alternative<engine::RevokeRights>(body) ||
+         std::holds_alternative<engine::ChangeMembers>(body);
+}
+
+/// Whether the entry changes users, rights or members. One that cannot be decoded might.
+bool changes_access(const Shard& shard, const EntryUnderWay& entry) {
+  if (shard.id != catalog_shard) return false;
+  if (entry.type != port::EntryType::command) return entry.type == port::EntryType::change;
+  const auto view = shard.decoder->decode(entry.bytes);
+  return !view || std::any_of(view->commands.begin(), view->commands.end(),
+                              [](const engine::Command& command) { return changes_access(command); });
 }
 
 }  // namespace
@@ -34,10 +53,12 @@ Result<void> Core::recover() {
     shard.durable = shard.group == nullptr ? shard.committed : shard.replicator->last();
     shard.serves = shard.group == nullptr;
   }
+  if (homes_ != nullptr) find_horizons();
   begin_epochs();
   note_sync_intervals();
   refresh_usage();
   port::Permissions permissions(parts_.store->catalog().users());
+  if (homes_ != nullptr) permissions.set_freshness(port::Freshness::unknown);
   if (parts_.store->catalog().damage().code == errc::ok) set_permissions(std::move(permissions));
   // The links to other peers ask for timers as soon as they are told whom to reach: this is to end first.
   work_.fetch_add(1, std::memory_order_acquire);
@@ -46,6 +67,7 @@ Result<void> Core::recover() {
   }
   refresh_members();
   if (homes_ != nullptr) {
+    refresh_freshness();
     homes_->resume();
   } else {
     resume_duties();
@@ -58,6 +80,23 @@ Result<void> Core::recover() {
   }
   parts_.observer->event(NodeEvent::opened, "", 1);
   return {};
+}
+
+/// After a crash, any entry beyond the checkpoint may have been applied. A clean close records how many were.
+void Core::find_horizons() {
+  const std::optional<CloseMark>& mark = shard(interval_shard).close_mark;
+  shard(catalog_shard).horizon.await_membership();
+  for (const ShardId id : {catalog_shard, data_shard}) {
+    Shard& shard = this->shard(id);
+    LogIndex highest = shard.group->last();
+    if (mark) highest = std::min(highest, id == catalog_shard ? mark->catalog : mark->data);
+    const bool has_tables = shard.machine->damage().code == errc::ok;
+    if (shard.is_stopped() && (!has_tables || highest > shard.machine->applied()))
+      shard.horizon.await_snapshot();
+    for (const EntryUnderWay& entry : shard.under_way) {
+      if (entry.index <= highest) shard.horizon.include(entry.index, changes_access(shard, entry));
+    }
+  }
 }
 
 /// What was begun before this peer led, or before it was opened.
@@ -101,6 +140,8 @@ Result<void> Core::replay(Shard& shard) {
 
 Result<void> Core::replay_record(Shard& shard, const port::LogRecord& record, engine::Effects& effects) {
   shard.last_record_type = record.type;
+  shard.close_mark =
+      record.type == port::EntryType::barrier ? CloseMark::decode(record.body.bytes()) : std::nullopt;
   if (record.type != port::EntryType::command) {
     const bool configuration = record.type == port::EntryType::change;
     return shard.machine->pass(record.index, record.term, configuration, record.body.bytes());

@@ -5,6 +5,7 @@
 // request is in exactly one of pending, line of waiters, an entry under way; a waiter rides in at most one
 // entry.
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <memory>
@@ -18,6 +19,7 @@
 #include "node/move_chains.hpp"
 #include "node/pending.hpp"
 #include "node/request.hpp"
+#include "node/restart_horizon.hpp"
 #include "node/riding_attempts.hpp"
 #include "node/stamper.hpp"
 #include "node/transfer.hpp"
@@ -137,6 +139,12 @@ struct Shard {
   /// Until this entry is applied, another peer may lead already.
   LogIndex sure_from;
 
+  RestartHorizon horizon;
+  /// Set while the shard is rebuilt because it lost entries: the snapshot must reach beyond this index.
+  std::optional<LogIndex> lost_through;
+  /// Users or members have changed since the last checkpoint began.
+  bool access_changed = false;
+
   /// What the last checkpoint holds.
   port::SnapshotMeta saved;
   StateTransfer transfer;
@@ -200,6 +208,7 @@ struct Shard {
   LogIndex opened_at;
   /// Of the newest record found at open.
   port::EntryType last_record_type = port::EntryType::command;
+  std::optional<CloseMark> close_mark;
   /// Set when the shard stopped: every request gets it.
   Error stopped;
   Rebuild rebuild = Rebuild::none;
@@ -213,6 +222,10 @@ struct Shard {
   std::vector<std::pair<QueueId, Supply>> arriving;
 
   bool is_stopped() const noexcept { return stopped.code != errc::ok; }
+  /// Of the catalog: whether logins and rights can be checked here.
+  bool knows_access() const { return horizon.covers_access(machine->applied()); }
+  /// The last entry that this peer may have acknowledged. Of a replicated shard.
+  LogIndex promised_through() const { return std::max(group->last(), lost_through.value_or(LogIndex())); }
   /// Of a shard that all peers have.
   port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
 };

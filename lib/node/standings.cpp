@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/core.hpp"
+#include "node/health.hpp"
 
 namespace peerq::node {
 
@@ -71,7 +71,8 @@ port::Standing Core::own_standing(const Shard& shard) const {
                      .compared_at = digest ? shard.comparison.index : LogIndex(),
                      .digest = digest.value_or(StateDigest()),
                      .is_full = is_disk_full(),
-                     .wall = parts_.clock->wall()};
+                     .wall = parts_.clock->wall(),
+                     .problem = health_->own_problem()};
   if (shard.id == data_shard) own.view.emplace().progress = shard.progress();
   return own;
 }
@@ -103,14 +104,18 @@ void Core::say_standing(Shard& shard) {
   if (agreed && *agreed != *comparison.digest) return stop_shard(shard, differs(comparison));
   port::Standing own = own_standing(shard);
   own.is_agreed = agreed.has_value();
+  own.term = shard.group->term();
+  own.last = shard.group->last();
   if (own.view && now_ >= shard.view_told_at + view_interval) {
     describe_members(*own.view);
+    health_->assess_followers(*own.view);
     shard.leaders_view = *own.view;
     shard.view_told_at = now_;
   }
   std::uint16_t lowest = parts_.entry_versions.newest;
   for (const port::Server& server : shard.group->members()) {
     if (server.id == self) continue;
+    own.acknowledged = shard.group->match(server.id);
     words_[server.id].push_back({shard.id, own});
     const auto other = shard.standings.find(server.id);
     const bool is_known = other != shard.standings.end();
@@ -122,9 +127,9 @@ void Core::say_standing(Shard& shard) {
 void Core::take_standing(Shard& shard, PeerId from, const port::Standing& said) {
   shard.standings[from] = {said, now_};
   if (from != shard.group->leader()) return;
-  if (said.view && !said.view->peers.empty()) {
-    shard.leaders_view = *said.view;
-    shard.view_told_at = now_;
+  health_->take_view(shard, said);
+  if (health_->detect_old_copy(shard, said)) return;
+  if (said.view) {
     // If this peer leads next, it knows from its first moment who can be counted on.
     for (const port::PeerView& peer : said.view->peers) {
       const bool is_other = peer.server.id != parts_.store->identity().peer;

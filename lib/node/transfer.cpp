@@ -9,6 +9,7 @@
 #include <limits>
 #include <utility>
 
+#include "node/health.hpp"
 #include "node/homes.hpp"
 
 namespace peerq::node {
@@ -229,7 +230,7 @@ void Core::trim_log(Shard& shard) {
 
 /// Only who leads now is listened to; a damaged shard does not know who that is.
 bool Core::is_useful(const Shard& shard, PeerId from, const port::StateOffer& offer) {
-  if (shard.is_stopped()) return offer.meta.index > shard.group->last();
+  if (shard.is_stopped()) return offer.meta.index > shard.promised_through();
   const bool is_of_leader = offer.term == shard.group->term() && from == shard.group->leader();
   return is_of_leader && offer.meta.index > shard.committed;
 }
@@ -344,6 +345,7 @@ void Core::arrival_failed(Shard& shard, const Error& error) {
   shard.transfer.arrival.reset();
   shard.transfer.retry_at = now_ + retry_pause;
   if (error.code == errc::node_failed) return fail_node("state", error);
+  if (error.code == errc::storage_full) health_->snapshot_found_no_space();
   parts_.observer->log(LogLevel::warning, shard.name + " shard: the state of another peer: " + error.text());
 }
 
@@ -391,13 +393,16 @@ void Core::take_state_over(Shard& shard) {
   if (!taken) return give_up_rebuild(shard, taken.error());
   find_machine(shard);
   if (shard.is_stopped() && !come_back(shard)) return;
+  shard.horizon.snapshot_installed();
   shard.saved = state;
   shard.log_bytes = shard.under_way_bytes;
   shard.effects.clear();
   shard.due_known = false;
   shard.changed = true;
   if (shard.id == catalog_shard) {
-    set_permissions(port::Permissions(parts_.store->catalog().users()));
+    port::Permissions permissions(parts_.store->catalog().users());
+    permissions.set_freshness(permissions_->freshness());
+    set_permissions(std::move(permissions));
     connect_peers();
     refresh_members();
     homes_->resume();

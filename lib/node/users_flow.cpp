@@ -41,6 +41,40 @@ void Core::set_permissions(port::Permissions permissions) {
   permissions_.swap(now);
 }
 
+/// Tells the authenticator how far it can rely on the users.
+void Core::refresh_freshness() {
+  const Shard& catalog = shard(catalog_shard);
+  const auto is_current = [&] {
+    if (catalog.is_stopped()) return false;
+    if (catalog.group->leading()) return catalog.serves;
+    const auto leader = catalog.standings.find(catalog.group->leader());
+    return leader != catalog.standings.end() && is_recent(leader->second.at) && catalog.under_way.empty() &&
+           catalog.machine->applied() >= std::max(leader->second.said.last, leader->second.said.compared_at);
+  };
+  port::Freshness freshness = port::Freshness::unknown;
+  if (catalog.knows_access()) freshness = is_current() ? port::Freshness::current : port::Freshness::stale;
+  if (freshness == permissions_->freshness()) return;
+  port::Permissions permissions = *permissions_;
+  permissions.set_freshness(freshness);
+  set_permissions(std::move(permissions));
+}
+
+/// Refuses what this peer would answer from tables that may be older than they once were.
+Error Core::check_caught_up(const Request& request) const {
+  if (homes_ == nullptr) return {};
+  const auto is_behind = [](const Shard& shard) {
+    return !shard.is_stopped() && !shard.horizon.covers_state(shard.machine->applied());
+  };
+  const Shard& catalog = shards_[catalog_shard.value];
+  const bool reads_stale = request.stale_ok && shards_[request.shard.value].group != nullptr;
+  const bool lacks_state = reads_stale && (is_behind(catalog) || is_behind(shards_[data_shard.value]));
+  const bool lacks_users = request.origin.principal != PrincipalId() && !catalog.knows_access();
+  if (!lacks_state && !lacks_users) return {};
+  return {errc::no_quorum,
+          "this peer has not caught up with a leader since it started, and its copy may lack "
+          "changes that it had already applied"};
+}
+
 /// A queue of the node's own is a session's, for replies (S77): everything to the one who has the session,
 /// sending to everybody.
 Error Core::check_right(PrincipalId principal, Right right, std::string_view queue) {

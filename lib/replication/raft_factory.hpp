@@ -27,6 +27,8 @@ struct RaftOptions {
   std::size_t cache_bytes_max = std::size_t{16} * 1024 * 1024;
   /// Followers hear at once what is committed, at one more message each; else with the next heartbeat.
   bool announces_commits = false;
+  /// The last entry in the shard's tables at open. It is committed, whether or not a leader says so again.
+  LogIndex applied = {};
 };
 
 struct OpenedRaft {

@@ -29,8 +29,9 @@ std::vector<port::Server> RaftReplicator::members() const {
 /// The first one that is kept is: what is older was trimmed, or it began the log.
 port::Membership RaftReplicator::settled_members() const {
   if (configurations_.empty()) return {};
+  const LogIndex committed = std::max(committed_, options_.applied);
   auto settled = configurations_.begin();
-  while (std::next(settled) != configurations_.end() && std::next(settled)->index <= committed_) ++settled;
+  while (std::next(settled) != configurations_.end() && std::next(settled)->index <= committed) ++settled;
   return {decode_configuration(settled->body.bytes()).value_or(std::vector<port::Server>()), settled->index};
 }
 

@@ -143,5 +143,11 @@ struct Word {
     wallMs @7 :Int64;
     # Of the data shard; with peers only from who leads.
     view @8 :Protocol.Cluster;
+    # Of PeerProblem in port/membership.hpp.
+    problem @9 :UInt8;
+    # Only from a leader: its term, its last entry, and the last entry that the receiver acknowledged.
+    term @10 :UInt64;
+    last @11 :UInt64;
+    acknowledged @12 :UInt64;
   }
 }

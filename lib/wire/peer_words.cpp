@@ -1,5 +1,6 @@
 #include "wire/peer_words.hpp"
 
+#include <algorithm>
 #include <limits>
 #include <string>
 
@@ -104,6 +105,10 @@ struct WordWriter {
     out.setAgreed(standing.is_agreed);
     out.setFull(standing.is_full);
     out.setWallMs(standing.wall.ms);
+    out.setProblem(static_cast<std::uint8_t>(standing.problem));
+    out.setTerm(standing.term.value);
+    out.setLast(standing.last.value);
+    out.setAcknowledged(standing.acknowledged.value);
     if (standing.view) write_cluster(out.initView(), *standing.view);
   }
 };
@@ -146,7 +151,11 @@ port::Standing read_standing(Word::Standing::Reader from, std::size_t words) {
                           .digest = {from.getDigestHigh(), from.getDigestLow()},
                           .is_agreed = from.getAgreed(),
                           .is_full = from.getFull(),
-                          .wall = {from.getWallMs()}};
+                          .wall = {from.getWallMs()},
+                          .problem = read_problem(from.getProblem()),
+                          .term = Term(from.getTerm()),
+                          .last = LogIndex(from.getLast()),
+                          .acknowledged = LogIndex(from.getAcknowledged())};
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
   return standing;
 }
@@ -189,7 +198,9 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
 }  // namespace
 
 std::size_t guess_words(const port::PeerWords& said) noexcept {
-  constexpr std::size_t largest = capnp::sizeInWords<Word>() + capnp::sizeInWords<Word::Offer>() + 1;
+  constexpr std::size_t body =
+      std::max(capnp::sizeInWords<Word::Offer>(), capnp::sizeInWords<Word::Standing>());
+  constexpr std::size_t largest = capnp::sizeInWords<Word>() + body + 1;
   std::size_t words = 3 + said.words.size() * largest;
   for (const port::PeerWord& word : said.words) {
     if (const auto* offer = std::get_if<port::StateOffer>(&word.what))

@@ -332,5 +332,8 @@ struct Cluster {
     applied @11 :UInt64;
     digestHigh @12 :UInt64;
     digestLow @13 :UInt64;
+    # Of Reachability and PeerProblem in port/membership.hpp.
+    reachability @14 :UInt8;
+    problem @15 :UInt8;
   }
 }

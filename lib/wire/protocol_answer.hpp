@@ -37,6 +37,8 @@ void read_answer(schema::Answer::Reader from, std::size_t words, const SharedByt
 
 /// Of a peer in it, as the first version wrote one.
 inline constexpr std::size_t peer_view_words_min = 6;
+/// A problem that only a newer version knows is read as `not_applying`.
+port::PeerProblem read_problem(std::uint8_t number) noexcept;
 
 std::size_t guess_words(const port::ClusterView& cluster) noexcept;
 void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluster);

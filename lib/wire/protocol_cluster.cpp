@@ -1,5 +1,7 @@
 // What is said of the cluster, in an answer of its own or between peers.
 
+#include <algorithm>
+
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/segment.hpp"
@@ -21,6 +23,10 @@ port::PeerProgress read_progress(auto from) {
 }
 
 }  // namespace
+
+port::PeerProblem read_problem(std::uint8_t number) noexcept {
+  return std::min(static_cast<port::PeerProblem>(number), port::PeerProblem::not_applying);
+}
 
 std::size_t guess_words(const port::ClusterView& cluster) noexcept {
   std::size_t words = capnp::sizeInWords<schema::Cluster>() + 1;
@@ -45,6 +51,8 @@ void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluste
     peers[i].setHas(peer.has.value_or(LogIndex()).value);
     peers[i].setLacksBytes(peer.lacks_bytes);
     peers[i].setSilentMs(peer.silent_for.value_or(Milliseconds(-1)).count());
+    peers[i].setReachability(static_cast<std::uint8_t>(peer.reachability));
+    peers[i].setProblem(static_cast<std::uint8_t>(peer.problem));
     peers[i].setHasProgress(peer.progress.has_value());
     if (peer.progress) write_progress(peers[i], *peer.progress);
     if (!peer.server.address.empty()) peers[i].setAddress(to_text(peer.server.address));
@@ -64,6 +72,9 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
     out.server = {PeerId(peer.getId()), std::string(from_text(peer.getAddress())),
                   enumerator(peer.getRole(), port::ServerRole::spare, "an unknown role")};
     out.stage = enumerator(peer.getStage(), port::PeerStage::damaged, "an unknown stage");
+    out.reachability =
+        enumerator(peer.getReachability(), port::Reachability::unreachable, "an unknown reachability");
+    out.problem = read_problem(peer.getProblem());
     out.drained = peer.getDrained();
     if (peer.getIsKnown()) out.has = LogIndex(peer.getHas());
     out.lacks_bytes = peer.getLacksBytes();

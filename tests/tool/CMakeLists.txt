@@ -1,7 +1,7 @@
 # The command line tool as its users have it: processes, exit statuses, words.
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/tool.sh")
 foreach(step messages arguments writing full batches commands users strangers copies cluster
-    cluster_address leaving replacing forming failure pages)
+    cluster_address leaving replacing quorum removed_user old_copy full_peer forming failure pages)
   add_test(NAME "tool: ${step}" COMMAND "${script}" $<TARGET_FILE:peerq_peerq> ${step})
   set_tests_properties("tool: ${step}" PROPERTIES LABELS tool TIMEOUT 120
     ENVIRONMENT "PEERQ_PRELOAD_FAIL=$<TARGET_FILE:preload_fail>")

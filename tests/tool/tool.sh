@@ -439,6 +439,136 @@ replacing() {
   stop KILL
 }
 
+# soon STATUS TEXT COMMAND...: as `expect`, within 30 s.
+soon() {
+  deadline=$(($(date +%s) + 30))
+  until (expect "$@") 2>/dev/null; do
+    [ "$(date +%s)" -lt $deadline ] || { expect "$@"; break; }
+    sleep 0.1
+  done
+}
+
+# start_peer NAME: one of the initial members a, b and c, with its directory in NAME.disk.
+start_peer() {
+  mkdir -p "$1.disk"
+  "$tool" serve "$1.disk/data" --listen "shm://$work/$1" --peer "shm://$work/a,shm://$work/b,shm://$work/c" \
+    >/dev/null 2>>"$1.log" &
+  eval "pid_$1=$!"
+  other="$other $!"
+}
+
+# stop_peer SIGNAL NAME: leaves its exit status in `ended`.
+stop_peer() {
+  eval "pid=\$pid_$2"
+  kill "-$1" "$pid"
+  ended=0
+  wait "$pid" 2>/dev/null || ended=$?
+  other=$(for one in $other; do [ "$one" = "$pid" ] || echo "$one"; done)
+}
+
+at() {
+  name=$1
+  shift
+  "$tool" --server "shm://$work/$name" "$@"
+}
+
+# Three peers with the queue `orders`; a leads.
+three_peers() {
+  for name in a b c; do start_peer $name; done
+  soon 0 'orders' at a queue create orders
+  soon 0 'transfer' at a cluster transfer "shm://$work/a"
+}
+
+quorum() {
+  three_peers
+  soon 0 '/c *voter *member .* ok$' at b cluster status
+  stop_peer KILL c
+  for name in a b; do
+    soon 0 '/c *voter *member .* - *unreachable$' at $name cluster status
+    expect 0 '"health":"unreachable","reachable":false,.*"has_quorum":true' at $name --json cluster status
+  done
+  stop_peer KILL b
+  soon 3 'no quorum: this peer reaches 1 of 3 voters and needs 2; unreachable: shm.*, shm' at a cluster status
+  stop_peer KILL a
+  start_peer b
+  soon 3 '/a is unreachable' at b cluster status
+  expect 3 '"state":"member",.*"has_leader":false,"has_quorum":false' at b --json cluster status
+  start_peer c
+  soon 0 'leader *member' at b cluster status
+  for name in b c; do stop_peer KILL $name; done
+}
+
+removed_user() {
+  three_peers
+  for name in ann eve; do echo "a long password" >$name.secret && chmod 600 $name.secret; done
+  ann="--user ann --password-file ann.secret"
+  eve="--user eve --password-file eve.secret"
+  expect 0 'eve' at a user add eve --administrator --new-password-file eve.secret
+  expect 0 'sent 1' at a send orders secret
+  soon 0 'secret' at c $eve peek orders --stale
+  stop_peer TERM c # its checkpoint has eve
+  start_peer c
+  expect 0 'ann' at a user add ann --administrator --new-password-file ann.secret
+  expect 0 'eve' at a user remove eve
+  soon 4 'auth_failed' at c $eve cluster status
+  soon 0 'leader' at c $ann cluster status
+  for name in a b c; do stop_peer KILL $name; done
+  start_peer c
+  soon 3 'no quorum' at c cluster status
+  expect 3 'unreachable' at c $eve peek orders --stale
+  start_peer a
+  soon 0 'secret' at c $ann peek orders --stale
+  soon 4 'auth_failed' at c $eve peek orders --stale
+  for name in c a; do stop_peer TERM $name; done
+  start_peer c
+  soon 3 'no quorum: this peer reaches 1 of 3' at c $ann cluster status
+  expect 0 'secret' at c $ann peek orders --stale
+  stop_peer KILL c
+}
+
+old_copy() {
+  three_peers
+  stop_peer TERM c
+  cp -a c.disk old
+  start_peer c
+  expect 0 'sent 1' at a send orders one
+  soon 0 'one' at c peek orders --stale
+  soon 0 '/c","role":"voter","state":"member","lag_entries":0' at a --json cluster status
+  stop_peer TERM c
+  rm -r c.disk
+  mv old c.disk
+  start_peer c
+  expect 0 'sent 1' at a send orders two
+  soon 0 'two' at c peek orders --stale
+  for name in a b c; do stop_peer KILL $name; done
+}
+
+full_peer() {
+  mkdir c.disk
+  mount -t tmpfs -o size=8m tmpfs c.disk
+  trap 'kill -9 $other 2>/dev/null || true; umount -l "$work/c.disk"; rm -rf "$work"' EXIT
+  three_peers
+  head -c 200000 /dev/zero >body
+  fill() {
+    cat /dev/zero >c.disk/filler 2>/dev/null || true
+    for _ in $(seq "$1"); do expect 0 'sent 1' at a send orders --file body; done
+    soon 0 '/c has a full disk; free space' at b cluster status
+  }
+  fill 20
+  soon 0 'this peer has a full disk; free space' cat c.log
+  soon 0 'peer [0-9]* has a full disk; free space' cat a.log
+  mount -o remount,size=48m c.disk
+  soon 0 '/c *voter *member *0 .* ok$' at a cluster status
+  fill 60
+  stop_peer TERM c
+  [ "$ended" = 1 ] || fail "status $ended, not 1: $(cat c.log)"
+  expect 0 'closed, but its last writes found no space' cat c.log
+  mount -o remount,size=128m c.disk
+  start_peer c
+  soon 0 '/c *voter *member *0 .* ok$' at a cluster status
+  for name in a b c; do stop_peer KILL $name; done
+}
+
 # Who waits for other founders can be ended.
 forming() {
   expect 124 'waiting for the other peers' timeout --kill-after 30 3 \

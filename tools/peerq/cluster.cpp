@@ -5,13 +5,13 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
-#include <map>
 #include <optional>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "cluster_status.hpp"
 #include "tool.hpp"
 
 namespace peerq::tool {
@@ -32,56 +32,6 @@ struct PeerRequest {
   /// Why nothing was changed, though that is no failure.
   std::string notice;
 };
-
-std::string stage_text(const PeerStatus& peer) {
-  switch (peer.stage) {
-    case PeerStage::member: return peer.drained ? "drained" : "member";
-    case PeerStage::awaited: return "awaited";
-    case PeerStage::joining: return "joining";
-    case PeerStage::catching_up: return "catching up";
-    case PeerStage::leaving: return "leaving";
-    case PeerStage::damaged: return "damaged";
-  }
-  return "unknown";
-}
-
-Json row_of(const PeerStatus& peer) {
-  Json row{{"peer", peer.id},
-           {"address", peer.address},
-           {"role", peer.serves  ? "leader"
-                    : peer.votes ? "voter"
-                                 : "learner"},
-           {"state", stage_text(peer)}};
-  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
-  row["lag_entries"] = or_null(peer.lag);
-  row["lag_bytes"] = or_null(peer.lag_bytes);
-  row["silent_ms"] = peer.silent_for ? Json(peer.silent_for->count()) : Json();
-  row["term"] = or_null(peer.term);
-  row["applied"] = or_null(peer.applied);
-  row["digest"] = or_null(peer.digest);
-  return row;
-}
-
-void show(const Common& common) {
-  const ClusterStatus status = need(reach(common).cluster_status());
-  if (status.peers.empty()) return say(common, "this node is alone", {{"peers", 0}});
-  std::vector<Json> rows;
-  std::map<std::uint64_t, std::string> digests;
-  bool agree = true;
-  for (const PeerStatus& peer : status.peers) {
-    Json row = row_of(peer);
-    if (peer.applied && peer.digest) {
-      agree = digests.emplace(*peer.applied, *peer.digest).first->second == *peer.digest && agree;
-      if (!common.json) row["digest"] = peer.digest->substr(0, 8);
-    }
-    for (Json& value : row) {
-      if (!common.json && value.is_null()) value = "-";
-    }
-    rows.push_back(std::move(row));
-  }
-  print(common, rows);
-  if (!agree) say(common, "\nPeers that have applied the same have different digests: one of them is wrong");
-}
 
 /// By its id or its address.
 std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::string& name) {
@@ -351,9 +301,8 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
   auto& cluster = *app.add_subcommand("cluster", "The peers of a cluster");
   cluster.require_subcommand(1);
   const auto wanted = std::make_shared<PeerRequest>();
-  cluster.add_subcommand("status", "Show the peers, and how far each of them is")->callback([&common] {
-    show(common);
-  });
+  cluster.add_subcommand("status", "Show the peers and their health; exit status 3 without a quorum")
+      ->callback([&common] { show_cluster_status(common); });
   add_id(cluster, common, wanted);
   add_members(cluster, common, wanted);
   add_leading(cluster, common, wanted);

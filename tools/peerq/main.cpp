@@ -12,8 +12,8 @@ namespace peerq::tool {
 namespace {
 
 constexpr std::string_view footer =
-    "Exit status: 0 done; 1 refused or failed; 2 wrong usage; 3 no server answered in time; 4 not allowed;\n"
-    "5 it is unknown whether it was done; 6 there was nothing.\n"
+    "Exit status: 0 done; 1 refused or failed; 2 wrong usage; 3 no answer in time, or no quorum;\n"
+    "4 not allowed; 5 it is unknown whether it was done; 6 there was nothing.\n"
     "TIME is a number and its unit: 250ms, 30s, 5m, 12h, 7d. SIZE may have one: 64KB, 16MB (of 1,024).\n"
     "PEERQ_SERVER names servers, PEERQ_USER a user, as the options of the same names do.";
 
@@ -126,7 +126,7 @@ int run(int argc, char** argv) {
     return code == 0 ? 0 : static_cast<int>(Exit::wrong_usage);
   } catch (const Failure& failure) {
     end_progress();
-    std::cerr << "peerq: " << failure.error.text() << '\n';
+    std::cerr << "peerq: " << (failure.detail_only ? failure.error.detail : failure.error.text()) << '\n';
     return static_cast<int>(exit_for(failure.error.code));
   }
   std::cout.flush();

@@ -129,7 +129,7 @@ void serve(const Serve& wanted, const Common& common) {
   if (server) server->close();
   const auto closed = node.close();
   if (log->node_failed()) throw Failure{{errc::node_failed, wanted.directory}};
-  need(closed);
+  if (!closed) throw Failure{.error = closed.error(), .detail_only = closed.error() == errc::storage_full};
 }
 
 void add_cluster_options(CLI::App& command, const std::shared_ptr<Serve>& wanted) {

@@ -33,6 +33,8 @@ enum class Exit : std::uint8_t {
 /// Ends a command: told once, in one line, with the exit status that fits.
 struct Failure {
   Error error;
+  /// The general advice for the error's code does not apply.
+  bool detail_only = false;
 };
 
 /// The value, or the end of the command.

@@ -49,6 +49,22 @@ enum class PeerStage : std::uint8_t {
   damaged = 5       ///< A shard has stopped there: if it was for damage, it is rebuilt from the others.
 };
 
+/// Whether a peer can be reached now. Numbers are bytes of the protocol.
+enum class Reachability : std::uint8_t { unknown = 0, reachable = 1, unreachable = 2 };
+
+/// Why a peer does not keep up with the leader. Numbers are bytes of the protocol.
+enum class PeerProblem : std::uint8_t {
+  none = 0,                  ///< No problem is known.
+  disk_full = 1,             ///< Its disk, or `max_disk_bytes`, is full.
+  disk_stalled = 2,          ///< A write has been in progress for five election timeouts.
+  disk_full_or_stalled = 3,  ///< Reported by an older version, which does not tell the two apart.
+  old_copy = 4,              ///< It has lost entries that it acknowledged, and is being rebuilt.
+  shard_stopped = 5,         ///< A shard has stopped there, usually because of corruption.
+  version_too_old = 6,       ///< It cannot read the entries that the cluster writes.
+  receiving_snapshot = 7,    ///< It needs entries that the leader's log no longer has.
+  not_applying = 8           ///< It has stopped applying committed entries, and reports no cause.
+};
+
 /// How far a peer is with the data shard, by its own word.
 struct PeerProgress {
   Term term;
@@ -73,6 +89,9 @@ struct PeerView {
   std::optional<Milliseconds> silent_for;
   /// The last that was heard.
   std::optional<PeerProgress> progress = {};
+  /// Older versions send neither of these.
+  Reachability reachability = Reachability::unknown;
+  PeerProblem problem = PeerProblem::none;
 
   friend bool operator==(const PeerView&, const PeerView&) = default;
 };

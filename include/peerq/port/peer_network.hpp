@@ -71,6 +71,15 @@ struct Standing {
   WallTime wall = {};
   /// Of the data shard, for the status: how far it is. Who leads adds all peers now and then.
   std::optional<ClusterView> view = {};
+  /// The sender's own problem, in any shard.
+  PeerProblem problem = PeerProblem::none;
+
+  // Set only by a leader, and not by older versions.
+
+  Term term = {};
+  /// The leader's last entry, and the last one that the receiver has acknowledged in this term.
+  LogIndex last = {};
+  LogIndex acknowledged = {};
 };
 
 /// One thing that one peer tells another about a shard.

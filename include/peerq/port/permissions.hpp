@@ -88,6 +88,15 @@ class User {
   std::vector<Granted> beginnings_;
 };
 
+/// How far a peer can rely on its copy of the users.
+enum class Freshness : std::uint8_t {
+  /// The copy is missing, or may lack changes that this peer applied before it restarted.
+  unknown,
+  /// The copy has every change that this peer ever applied, but the leader may have newer ones.
+  stale,
+  current
+};
+
 /// All users. Principal 0, who owns the directory, is none of them and may do everything.
 /// **Thread** any; constant.
 class Permissions {
@@ -95,7 +104,7 @@ class Permissions {
   using UserPointer = std::shared_ptr<const User>;
 
   Permissions() = default;
-  explicit Permissions(std::vector<engine::UserInfo> users) : are_known_(true) {
+  explicit Permissions(std::vector<engine::UserInfo> users) : freshness_(Freshness::current) {
     for (auto& user : users) by_name_.push_back(std::make_shared<const User>(std::move(user)));
     std::sort(by_name_.begin(), by_name_.end(),
               [](const auto& a, const auto& b) { return a->name() < b->name(); });
@@ -118,8 +127,10 @@ class Permissions {
     return out;
   }
 
-  /// Whether the catalog was read: without it nobody can be told from a stranger.
-  bool are_known() const noexcept { return are_known_; }
+  /// Whether logins and rights can be checked against this copy.
+  bool are_known() const noexcept { return freshness_ != Freshness::unknown; }
+  Freshness freshness() const noexcept { return freshness_; }
+  void set_freshness(Freshness freshness) noexcept { freshness_ = freshness; }
 
   /// Null = there is none.
   UserPointer find(std::string_view name) const { return at(by_name_, name, &User::name); }
@@ -163,7 +174,7 @@ class Permissions {
     return found != list.end() && ((**found).*member)() == key ? *found : nullptr;
   }
 
-  bool are_known_ = false;
+  Freshness freshness_ = Freshness::unknown;
   List by_name_;
   List by_principal_;
 };

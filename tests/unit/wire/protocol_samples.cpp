@@ -60,9 +60,9 @@ PEERQ_FIELDS(port::StateOffer, a, b, c, d)
 PEERQ_FIELDS(port::StateWanted, a, b)
 PEERQ_FIELDS(port::StateChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g, h)
+PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g, h, i, j, k, l)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
-PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g)
+PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
 
@@ -116,6 +116,8 @@ constexpr auto last_of(GroupState) { return GroupState::paused; }
 constexpr auto last_of(port::Question) { return port::Question::list_users; }
 constexpr auto last_of(port::LoginMethod) { return port::LoginMethod::key; }
 constexpr auto last_of(port::PeerStage) { return port::PeerStage::damaged; }
+constexpr auto last_of(port::Reachability) { return port::Reachability::unreachable; }
+constexpr auto last_of(port::PeerProblem) { return port::PeerProblem::not_applying; }
 constexpr auto last_of(port::ServerRole) { return port::ServerRole::spare; }
 /// Not the last any more: golden frames are made of it.
 constexpr auto last_of(errc) { return errc::shm_corrupt; }

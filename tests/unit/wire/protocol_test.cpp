@@ -348,6 +348,18 @@ TEST_CASE("a peer of an older version does not say what its calendar shows, nor 
   CHECK_FALSE(standing.view);
 }
 
+TEST_CASE("a report of an older version names no problem and no acknowledged entry") {
+  const auto decoder = protocol_codec().make_decoder();
+  const auto decoded = decoder->decode_from_peer(test::from_hex("protocol_1/standing_without_problem.hex"));
+  REQUIRE(decoded);
+  const auto& standing =
+      std::get<port::Standing>(std::get<port::PeerWords>(*decoded->message).words.at(0).what);
+  CHECK(standing.problem == port::PeerProblem::none);
+  CHECK(standing.term == Term(0));
+  CHECK(standing.acknowledged == LogIndex(0));
+  CHECK(standing.view.value().peers.at(0).reachability == port::Reachability::unknown);
+}
+
 TEST_CASE("errors have the numbers that the protocol's page says") {
   std::ifstream page(test::source_dir() + "docs/formats_protocol.md");
   std::string line;

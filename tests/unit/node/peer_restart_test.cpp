@@ -1,0 +1,164 @@
+// A restarted peer never answers from tables that are older than what it had applied, in virtual time.
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <memory>
+
+#include "api/node_state.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+using namespace peerq;
+using namespace std::chrono_literals;
+using port::Freshness;
+using testkit::SimCluster;
+
+namespace {
+
+/// Three peers. The follower `peer` has a checkpoint with the user eve and one message.
+struct RestartedPeer {
+  explicit RestartedPeer(const testkit::SimClusterOptions& options = {}) : cluster(options) {
+    for (std::size_t i = 0; i < 3; ++i) REQUIRE(cluster.start(i));
+    REQUIRE(cluster.leader());
+    run(1s);
+    peer = (cluster.leader().value() + 1) % 3;
+    REQUIRE(leader().create_queue("orders").value().send("secret"));
+    REQUIRE(leader().add_user("eve"));
+    REQUIRE(leader().grant("eve", "*", Right::look));
+    run(1s);
+    REQUIRE(cluster.close(peer));
+    REQUIRE(cluster.start(peer));
+    run(1s);
+  }
+  Node& leader() { return cluster.node(cluster.leader().value()); }
+  void run(std::chrono::milliseconds time) { cluster.scheduler().run_for(time); }
+  std::shared_ptr<const port::Permissions> users(std::size_t at) {
+    return detail::Access::state(cluster.node(at))->service()->permissions();
+  }
+  void isolate(std::size_t at) {
+    for (std::size_t i = 0; i < cluster.size(); ++i) {
+      cluster.cut(i, at);
+      cluster.cut(at, i);
+    }
+  }
+  /// Kills the peer the moment that it has applied a change, before a checkpoint can hold it.
+  template <class Applied>
+  void crash_when(Applied applied) {
+    REQUIRE(cluster.scheduler().run_until(applied, cluster.scheduler().now() + 5s));
+    cluster.kill(peer);
+    restart_alone();
+  }
+  void restart_alone() {
+    isolate(peer);
+    REQUIRE(cluster.start(peer));
+    run(2s);
+  }
+  Result<ListPage> peek() {
+    const auto queue = cluster.node(peer).open_queue("orders", {.stale_ok = true});
+    return queue ? queue->peek({.stale_ok = true}) : Result<ListPage>(queue.error());
+  }
+
+  SimCluster cluster;
+  std::size_t peer = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a crash does not undo a change of users that the peer had applied") {
+  RestartedPeer stage;
+  const PrincipalId eve = stage.users(stage.peer)->find("eve")->principal();
+  const auto is_locked_out = [&] { return !stage.users(stage.peer)->allowed(eve, Right::look, "orders"); };
+  const bool removes = GENERATE(true, false);
+  REQUIRE((removes ? stage.leader().remove_user("eve") : stage.leader().revoke("eve", "*", Right::look)));
+  stage.crash_when(is_locked_out);
+  CHECK_FALSE(stage.users(stage.peer)->are_known());
+
+  // A clean close must not pass the old checkpoint off as all that was applied.
+  REQUIRE(stage.cluster.close(stage.peer));
+  stage.restart_alone();
+  CHECK_FALSE(stage.users(stage.peer)->are_known());
+  CHECK(stage.cluster.node(stage.peer).cluster_status());
+
+  stage.cluster.heal();
+  stage.run(2s);
+  CHECK(stage.users(stage.peer)->freshness() == Freshness::current);
+  CHECK(is_locked_out());
+}
+
+TEST_CASE("a peer that crashes some time after a change of users knows them without a leader") {
+  RestartedPeer stage;
+  REQUIRE(stage.leader().remove_user("eve"));
+  REQUIRE(stage.leader().add_user("ann"));
+  stage.run(1s);
+  stage.cluster.cut_power(stage.peer);
+  stage.restart_alone();
+  const auto users = stage.users(stage.peer);
+  CHECK(users->freshness() == Freshness::stale);
+  CHECK(users->find("eve") == nullptr);
+  CHECK(users->find("ann") != nullptr);
+}
+
+TEST_CASE("a stale read after a crash does not show a deleted message or queue") {
+  RestartedPeer stage;
+  const bool purges = GENERATE(true, false);
+  if (purges) REQUIRE(stage.leader().open_queue("orders").value().purge());
+  if (!purges) REQUIRE(stage.leader().delete_queue("orders"));
+  stage.run(1s);
+  stage.crash_when([] { return true; });
+  CHECK(stage.peek().error() == errc::no_quorum);
+  stage.cluster.heal();
+  stage.run(2s);
+  if (purges) CHECK(stage.peek().value().messages.empty());
+  if (!purges) CHECK(stage.peek().error() == errc::queue_not_found);
+}
+
+TEST_CASE("entries that were never committed hold up no peer that closed cleanly, nor one that crashed") {
+  RestartedPeer stage;
+  stage.peer = stage.cluster.leader().value();
+  const LogIndex last = stage.cluster.progress(stage.peer, catalog_shard).last;
+  stage.isolate(stage.peer);
+  REQUIRE_FALSE(stage.cluster.node(stage.peer).remove_user("eve"));
+  REQUIRE(stage.cluster.progress(stage.peer, catalog_shard).last > last);
+  const bool crashes = GENERATE(false, true);
+  if (crashes) stage.cluster.kill(stage.peer);
+  if (!crashes) REQUIRE(stage.cluster.close(stage.peer));
+  stage.restart_alone();
+  CHECK(stage.users(stage.peer)->are_known() == !crashes);
+  CHECK(stage.peek().has_value() == !crashes);
+  stage.cluster.heal();
+  stage.run(2s);
+  CHECK(stage.users(stage.peer)->freshness() == Freshness::current);
+  CHECK(stage.peek().value().messages.size() == 1);
+}
+
+TEST_CASE("a new peer knows no users until it is a member, and a cut-off learner does not trust its own") {
+  RestartedPeer stage({.peers = 4, .founders = 3});
+  REQUIRE(stage.leader().add_peer(SimCluster::address(3), {.votes = false}));
+  REQUIRE(stage.cluster.start(3));
+  stage.run(1s);
+  CHECK_FALSE(stage.users(3)->are_known());
+  REQUIRE(stage.cluster.admit(3));
+  stage.run(3s);
+  CHECK(stage.users(3)->freshness() == Freshness::current);
+  stage.isolate(3);
+  stage.run(3s);
+  CHECK(stage.users(3)->freshness() == Freshness::stale);
+  CHECK_FALSE(stage.cluster.node(3).cluster_status().value().has_leader);
+}
+
+TEST_CASE("a peer that starts with a damaged catalog log does not fall back to its checkpoint's users") {
+  RestartedPeer stage;
+  REQUIRE(stage.leader().remove_user("eve"));
+  const LogIndex removal = stage.cluster.progress(stage.cluster.leader().value(), catalog_shard).last;
+  stage.cluster.disk(stage.peer).fail_next_checkpoint(errc::storage_full);
+  REQUIRE(stage.leader().add_user("ann"));
+  stage.run(10ms);
+  stage.cluster.kill(stage.peer);
+  REQUIRE(stage.cluster.disk(stage.peer).damage_record(catalog_shard, removal));
+  stage.restart_alone();
+  const auto users = stage.users(stage.peer);
+  CHECK((!users->are_known() || users->find("eve") == nullptr));
+  stage.cluster.heal();
+  stage.run(5s);
+  CHECK(stage.users(stage.peer)->freshness() == Freshness::current);
+  CHECK(stage.users(stage.peer)->find("eve") == nullptr);
+}
