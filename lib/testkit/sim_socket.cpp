@@ -129,7 +129,8 @@ void SimSocket::arrive(std::size_t bytes, std::optional<Packet> packet) {
     return notify();
   }
   other->received_bytes_ += bytes;
-  if (!packet) return;
+  other->has_partial_frame_ = !packet;
+  if (!packet) return other->notify();
   other->unread_bytes_ += packet->frame.size();
   other->incoming_.push_back(std::move(*packet));
   other->notify();
@@ -221,6 +222,8 @@ void SimSocket::call_handler() {
     unread_bytes_ -= packet.frame.size();
     read(std::move(packet));
   }
+  const bool reads = process_runs() && is_reading_ && !is_closing_ && !end_;
+  if (reads && std::exchange(has_partial_frame_, false)) handler_->on_partial_frame();
   if (const auto other = other_.lock()) other->transmit();
   is_notified_ = false;
   if (!process_runs()) return;

@@ -82,6 +82,8 @@ class SimSocket final : public port::Connection, public std::enable_shared_from_
   std::deque<Packet> incoming_;
   std::size_t unread_bytes_ = 0;
   std::uint64_t received_bytes_ = 0;
+  /// More of an incomplete frame has arrived since the handler was last told.
+  bool has_partial_frame_ = false;
 
   bool is_open_ = false;
   bool is_reading_ = true;
