@@ -1,10 +1,11 @@
-// Sends keep their order while it changes who leads (S61). Those that would overtake older ones wait at a
+// Sends keep their order across a change of leader (S61). A send that could overtake an older one waits at a
 // gate of this peer:
-// - while it leads and has yet to apply what was in its log: turned away, they would come again too late;
-// - while older ones come back that it had passed on to who led before;
-// - after it led, while it is not known what became of older ones that it had proposed: if they did not
-//   happen, they are sent again.
-// Each of these ends by itself, the last one by the deadlines of what was proposed.
+// - while this peer is the leader but has not applied its whole log: a refused send would come back too late;
+// - while older sends are coming back that it had forwarded to the previous leader;
+// - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
+//   ahead of older ones that are still in the data shard's log;
+// - after it has stepped down, until it knows the outcome of the sends that it proposed: lost ones are
+// resent. Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
 
 #include <algorithm>
 #include <utility>
@@ -45,7 +46,8 @@ bool Core::is_closed(const OrderGate& gate) const {
   if (closing_.load(std::memory_order_relaxed)) return false;
   if (&gate == &early_) return !has_news_;
   if (is_about_to_serve()) return true;
-  return &gate == &own_sends_ && (returning_ != nullptr || is_undecided_);
+  const bool serves_data_only = shards_[data_shard.value].serves && !shards_[catalog_shard.value].serves;
+  return &gate == &own_sends_ && (returning_ != nullptr || is_undecided_ || serves_data_only);
 }
 
 /// Also while somebody older is still there, who goes with the next step.

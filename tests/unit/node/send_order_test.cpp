@@ -78,7 +78,7 @@ std::string body_of(std::size_t peer, std::size_t number) {
 }
 
 struct Scene {
-  Scene() {
+  explicit Scene(std::uint64_t seed = 1) : cluster({.seed = seed, .disk = {.log_sync = {20ms, 20ms}}}) {
     for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
     first = cluster.leader().value();
     town.add(cluster.node(first).create_queue("orders").value());
@@ -98,7 +98,7 @@ struct Scene {
     }
   }
 
-  SimCluster cluster{{.disk = {.log_sync = {20ms, 20ms}}}};
+  SimCluster cluster;
   test::ClusterTown town{cluster};
   std::size_t first = 0;
   std::vector<std::shared_ptr<Beyond>> beyond;
@@ -151,6 +151,33 @@ TEST_CASE("who led passes on no send before it knows what became of older ones t
   scene.beyond[scene.first]->refuse();
   scene.cluster.scheduler().run_for(10ms);
   CHECK(scene.answers[scene.first] == std::vector<errc>(sends, errc::no_quorum));
+}
+
+TEST_CASE("a leader that is cut off forwards a user's sends in their order (S61)") {
+  // The seed decides whether the catalog or the data shard steps down first, and how long before the other.
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    INFO("seed " << seed);
+    Scene scene(seed);
+    auto& scheduler = scene.cluster.scheduler();
+    const auto core = test::core_of(scene.cluster, scene.first);
+    REQUIRE(scene.cluster.node(scene.first).add_user("ann", {.administrator = true}));
+    const PrincipalId ann = core->store().catalog().user("ann")->row.principal;
+    const Queue queue = *scene.town.queue(scene.first, "orders", 30s);
+    scheduler.run_for(seed * 17ms);
+    test::cut_off(scene.cluster, scene.first);
+    constexpr std::size_t sends = 150;
+    for (std::size_t i = 0; i < sends; ++i) {
+      const auto send = test::made_send(queue, body_of(scene.first, i));
+      send->origin.principal = ann;
+      core->submit(send);
+      scheduler.run_for(10ms);
+    }
+    scene.cluster.heal();
+    scheduler.run_for(3s);
+    CHECK(scene.beyond[scene.first]->bodies() == numbers(scene.first, sends));
+    scene.beyond[scene.first]->refuse();
+    scheduler.run_for(10ms);
+  }
 }
 
 TEST_CASE("without a majority each send has its one answer by its deadline, also behind undecided ones") {
