@@ -47,11 +47,11 @@ struct ClientOptions {
   std::vector<std::shared_ptr<port::Transport>> transports = {};
 };
 
-/// A connection that mends itself: when it breaks it is made anew, and a server that says nothing for 15 s is
-/// left for the next address; pauses grow while none lets it in. What had no answer is asked again there, and
-/// made once: sends and whatever else changes something under numbers of a session (S18), receives under
-/// attempt ids (S21). So a server that is restarted is noticed by a delay only. Where that is not possible, a
-/// call ends with `outcome_unknown`; every call ends by its timeout.
+/// A connection to a server that reconnects by itself. With several addresses, it leaves a server that is
+/// frozen, unreachable or without a leader after about a second, as soon as another one works. Unanswered
+/// calls are sent again and applied once: changes under the numbers of a session (S18), receives under
+/// attempt ids (S21). So a restart or failover shows only as a delay. Where that is not possible, a call
+/// ends with `outcome_unknown`. Every call ends by its timeout, and is not started after that.
 ///
 /// Any peer of a cluster will do: it passes calls on. After some seconds the client goes to the peer that
 /// serves, at an address that it was given or at that peer's own, if it can.

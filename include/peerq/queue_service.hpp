@@ -70,8 +70,8 @@ struct NodeStatistics {
 ///
 /// Over a connection every call may also end with `unreachable` (no server in time, nothing was done),
 /// `permission_denied`, and with `outcome_unknown` when the server was lost before its answer came and the
-/// call could not be made again safely. In that case a change of queues, users, rights or peers succeeds only
-/// if it is found to be in effect: applying it a second time could undo another caller's later change.
+/// call could not be repeated safely. A change of queues, users, rights or peers is not applied a second
+/// time, because that could undo another caller's later change.
 /// **Thread** any.
 class PEERQ_API QueueService {
  public:

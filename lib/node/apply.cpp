@@ -75,6 +75,9 @@ void Core::apply_entry(Shard& shard, EntryUnderWay& entry) {
     return stop_shard(shard, applied.error());
   }
   PEERQ_ASSERT(entry.requests.empty() || shard.effects.replies.size() == entry.requests.size());
+  if (shard.id == catalog_shard) {
+    for (const engine::Command& command : view->commands) shard.applied_changes.record(command, now_);
+  }
   if (!shard.effects.users.empty()) refresh_users(shard.effects.users);
   if (shard.effects.members) refresh_members();
   if (homes_ != nullptr) homes_->applied(shard);
@@ -149,7 +152,7 @@ void Core::deliver_reply(Shard& shard, const std::shared_ptr<Request>& request, 
   if (request->stage == Stage::finished) return;  // its deadline passed: the outcome was reported as unknown
   if (is_answered_by_state(request->kind)) return admit(request);  // it has waited for this entry
   if (std::exchange(request->guard.skipped, false)) {
-    Error refusal = check_guard(*request, parts_.store->catalog());
+    Error refusal = check_guard(*request, parts_.store->catalog(), shard);
     return refusal.code == errc::ok ? admit(request) : finish(request, std::move(refusal));
   }
   if (request->kind == Kind::move) return move_applied(std::static_pointer_cast<MoveRequest>(request));

@@ -16,13 +16,19 @@ bool changes_queue(Kind kind) noexcept { return kind >= Kind::create_queue && ki
 bool changes_user(Kind kind) noexcept { return kind >= Kind::put_user && kind <= Kind::revoke_rights; }
 
 /// `may_have_happened`: this peer forwarded the request, got no answer, and is the leader now.
-bool has_guard(const Request& request) {
-  return request.guard.is_set() || (request.may_have_happened && can_undo_later_change(request));
+bool has_guard(const Request& request, const AppliedChanges& applied) {
+  if (request.guard.expected_version != 0) return true;
+  if (!has_change_id(request)) return false;
+  const std::uint64_t id = request.origin.sequence;
+  if (applied.contains(id)) return true;
+  if (id != 0 && applied.covers(request.guard.first_sent_at)) return false;
+  return (request.guard.repeated || request.may_have_happened) && can_undo_later_change(request);
 }
 
 bool guard_holds(const CatalogRequest& request, port::CatalogMachine& catalog) {
   const auto queue = catalog.find(request.name);
   if (request.kind == Kind::delete_queue) return !queue;
+  if (request.kind == Kind::create_queue) return queue.has_value();
   if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
   // Equal options would prove nothing here: another caller's edit may have had the same result.
   if (request.guard.expected_version != 0) return queue->version == request.guard.expected_version;
@@ -76,7 +82,7 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 }  // namespace
 
 /// Ids of queues and peers are never reused, a voter is never demoted, and leadership is not stored. Creating
-/// a queue is repeated freely: programs do it at every start, and at worst an empty queue comes back.
+/// a queue is repeated unless it is known to have been applied: at worst an empty queue comes back.
 bool can_undo_later_change(const Request& request) {
   if (request.kind == Kind::delete_queue) return request.queue == QueueId();
   if (request.kind == Kind::create_queue) return false;
@@ -92,8 +98,12 @@ bool can_undo_later_change(const Request& request) {
   }
 }
 
-Error check_guard(const Request& request, port::CatalogMachine& catalog) {
-  if (!has_guard(request)) return {};
+bool has_change_id(const Request& request) {
+  return request.kind == Kind::create_queue || can_undo_later_change(request);
+}
+
+Error check_guard(const Request& request, port::CatalogMachine& catalog, const Shard& shard) {
+  if (!has_guard(request, shard.applied_changes)) return {};
   const bool holds =
       changes_queue(request.kind)  ? guard_holds(static_cast<const CatalogRequest&>(request), catalog)
       : changes_user(request.kind) ? guard_holds(static_cast<const UserRequest&>(request), catalog)
@@ -106,8 +116,10 @@ Error check_guard(const Request& request, port::CatalogMachine& catalog) {
 /// A leader starts to serve with nothing in flight, so every unapplied entry is its own and has its requests.
 bool may_propose_change(const Request& request, port::CatalogMachine& catalog, const Shard& shard,
                         const EntryUnderWay& entry) {
-  if (!has_guard(request)) return true;
-  if (check_guard(request, catalog).code != errc::ok) return false;
+  const bool is_guarded = has_guard(request, shard.applied_changes);
+  const std::uint64_t id = has_change_id(request) ? request.origin.sequence : 0;
+  if (!is_guarded && id == 0) return true;
+  if (check_guard(request, catalog, shard).code != errc::ok) return false;
   std::string dead_letter_queue;
   if (changes_queue(request.kind)) {
     const auto queue = catalog.find(static_cast<const CatalogRequest&>(request).name);
@@ -115,8 +127,8 @@ bool may_propose_change(const Request& request, port::CatalogMachine& catalog, c
   }
   const auto has_conflict = [&](const EntryUnderWay& unapplied) {
     return std::any_of(unapplied.requests.begin(), unapplied.requests.end(), [&](const auto& earlier) {
-      return earlier != nullptr && !earlier->guard.skipped &&
-             interferes(*earlier, request, dead_letter_queue);
+      if (earlier == nullptr || earlier->guard.skipped) return false;
+      return is_guarded ? interferes(*earlier, request, dead_letter_queue) : earlier->origin.sequence == id;
     });
   };
   return !has_conflict(entry) && std::none_of(shard.under_way.begin(), shard.under_way.end(), has_conflict);

@@ -30,6 +30,7 @@ Result<void> Core::recover() {
     if (PEERQ_PLANTED(delay_ignored_on_restart)) newest.wall = newest.wall + limits::delay_max;
     shard.stamper.emplace(*parts_.clock, newest);
     shard.stamped_at = now_;
+    shard.applied_changes.note_gap(now_);
     shard.committed = shard.machine->applied();
     shard.durable = shard.group == nullptr ? shard.committed : shard.replicator->last();
     shard.serves = shard.group == nullptr;

@@ -44,7 +44,7 @@ Error told_of_both_tries(const Request& request, Error error) {
     case errc::user_exists: return unknown();
     // The repeat was refused by its guard (catalog_guard.hpp), or by a server that has none.
     case errc::in_use:
-    case errc::not_supported: return can_undo_later_change(request) ? unknown() : error;
+    case errc::not_supported: return has_change_id(request) ? unknown() : error;
     // There is nothing left to be revoked, or the peer has left.
     case errc::invalid_argument:
       return request.kind == Kind::revoke_rights || request.kind == Kind::change_members ? unknown() : error;

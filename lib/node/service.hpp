@@ -68,6 +68,8 @@ class Service {
   virtual bool was_member() const { return false; }
   /// The peer to which this one passes on what it is asked; none: it serves itself, or knows nobody.
   virtual std::optional<port::Server> leader() const { return std::nullopt; }
+  /// Whether requests can be served now, here or by a leader that this peer is connected to.
+  virtual bool reaches_leader() const { return true; }
   /// The calendar jumped, and that is right (S64).
   virtual void confirm_clock() = 0;
   /// A message that was handed out is damaged (S55).

@@ -15,6 +15,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "node/applied_changes.hpp"
 #include "node/move_chains.hpp"
 #include "node/pending.hpp"
 #include "node/request.hpp"
@@ -148,6 +149,9 @@ struct Shard {
   Comparison comparison;
   /// The newest entry version that all peers read. Only rises.
   std::uint16_t entry_version = 0;
+
+  /// Of the catalog only.
+  AppliedChanges applied_changes;
 
   Waiters waiters;
   /// Queues whose waiters are to be looked at when the next entry is cut.

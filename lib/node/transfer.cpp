@@ -392,6 +392,7 @@ void Core::take_state_over(Shard& shard) {
   find_machine(shard);
   if (shard.is_stopped() && !come_back(shard)) return;
   shard.saved = state;
+  shard.applied_changes.note_gap(now_);
   shard.log_bytes = shard.under_way_bytes;
   shard.effects.clear();
   shard.due_known = false;

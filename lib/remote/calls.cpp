@@ -183,7 +183,8 @@ void name_deleted(node::TransactRequest& request) {
 
 }  // namespace
 
-port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now, CallRoom& room) {
+port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
+                   CallRoom& room) {
   port::Call call;
   call.number = number;
   call.shard = request.shard;
@@ -209,6 +210,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   call.proofs = room.proofs;
   call.expected_version = request.guard.expected_version;
   call.repeated = request.guard.repeated;
+  call.first_sent_at = time.there(request.guard.first_sent_at);
+  if (call.timeout_ms != 0) call.deadline = time.there(request.deadline);
   return call;
 }
 

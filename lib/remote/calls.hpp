@@ -17,8 +17,9 @@ struct CallRoom {
   std::vector<port::LeaseProof> proofs;
 };
 
-/// A view of `request` and `room`; times are what is left at `now`.
-port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, CallRoom& room);
+/// A view of `request` and `room`. Durations are what is left at `now`; times are by the server's clock.
+port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
+                   CallRoom& room);
 
 /// Puts the outcome into the request. What the answer lacks is a fault of the server: `frame_invalid`.
 void take_answer(node::Request& request, port::Answer&& answer, const ServerTime& time);

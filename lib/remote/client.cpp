@@ -99,6 +99,7 @@ void Client::begin(const std::shared_ptr<Request>& request) {
   open.waiting_bytes = waiting_bytes_of(*request);
   waiting_bytes_ += open.waiting_bytes;
   enqueue(number, open);
+  watch_server();
 }
 
 /// Under the lock.
@@ -186,7 +187,9 @@ void Client::answered(std::uint64_t link, port::Answer&& answer) {
     if (link != link_ || found == calls_.end()) return;
     Open& open = found->second;
     heard_at_ = clock().steady();
-    if (way_.is_open) arm(heard_at_);
+    health_.reacted();
+    health_.call_answered();
+    if (way_.is_logged_in) arm(heard_at_);
     if (open.given_up) {
       lost = std::move(open.request);
       unclaimed = std::move(answer);
@@ -314,8 +317,7 @@ void Client::send_away(bool senders) {
   {
     const std::lock_guard lock(mutex_);
     for (const auto& [number, open] : calls_) {
-      const Kind kind = open.request->kind;
-      const bool waits = kind == Kind::receive || kind == Kind::outcome || (senders && kind == Kind::send);
+      const bool waits = is_long_poll(*open.request) || (senders && open.request->kind == Kind::send);
       if (!open.given_up && waits) waiting.push_back(open.request);
     }
   }
@@ -344,17 +346,18 @@ bool Client::await_calls(SteadyTime deadline) {
 void Client::abandon() {
   Done done;
   Way way;
+  ServerSearch::Connections candidates;
   std::shared_ptr<port::Connection> connection;
   {
     const std::lock_guard lock(mutex_);
     stage_ = Stage::closed;
+    candidates = search_.stop();
     link_ = ++links_;
     connection = std::move(connection_);
     std::swap(way, way_);
     end_all(errc::closed, done);
   }
-  tried_.store(1, std::memory_order_release);
-  executor().wake(tried_);
+  end_first_connect();
   node::complete(executor(), done);
 }
 

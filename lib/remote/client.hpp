@@ -10,8 +10,9 @@
 // `mutex_` guards all of it. It is never held while something is encoded, sent or completed: whoever has
 // something to send and finds nobody sending sends for all.
 //
-// Where what is: client.cpp calls; client_send.cpp what goes out, and the session; client_link.cpp
-// connections; client_leader.cpp the way to who serves; client_time.cpp deadlines and timers.
+// Files: client.cpp calls; client_send.cpp sending, and the session; client_link.cpp connections;
+// client_leader.cpp moving to the leader; client_failover.cpp leaving a stalled server; client_time.cpp
+// deadlines and timers.
 
 #include <array>
 #include <atomic>
@@ -31,6 +32,8 @@
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"
 #include "remote/login.hpp"
+#include "remote/server_health.hpp"
+#include "remote/server_search.hpp"
 #include "remote/server_time.hpp"
 
 namespace peerq::remote {
@@ -68,6 +71,8 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   /// As `redirect` to nowhere, and hands the requests back, to be made here: with their numbers, so that each
   /// is made once.
   std::vector<std::shared_ptr<node::Request>> withdraw();
+  /// Whether the client has no connection, or its server has stopped reacting.
+  bool is_stalled() const;
   PrincipalId principal() const noexcept override {
     return PrincipalId(principal_.load(std::memory_order_relaxed));
   }
@@ -108,8 +113,8 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
     bool numbered = false;
     /// It changes more when it is repeated, and has no number: passed on for somebody who gave it none.
     bool goes_once = false;
-    /// A ping found it without an answer.
-    bool is_slow = false;
+    /// When `find_waits` first saw it without an answer.
+    SteadyTime slow_since = SteadyTime::never();
     /// It waits there no longer than the server takes to say so, and goes again.
     bool is_recalled = false;
     /// The caller has had its answer: what still comes is given back.
@@ -133,18 +138,12 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
     Error error = {};
   };
 
-  /// A connection to who serves, beside the one to a peer that passes calls on.
-  struct Way {
-    /// 0: there is none.
-    std::uint64_t link = 0;
-    std::shared_ptr<port::Connection> connection;
-    std::string address;
-    /// Who is to be there.
+  /// A second connection, to the leader, while the client is at a peer that forwards its calls. Once it is
+  /// logged in, no new call is sent until the client has moved there.
+  struct Way : Candidate {
+    /// The peer that is expected at the address.
     PeerId leader;
-    /// It let this client in: nothing new is asked before it is taken.
-    bool is_open = false;
-    std::uint64_t features = 0;
-    ServerTime server_time;
+    /// When the attempt is given up.
     SteadyTime until = SteadyTime::never();
   };
 
@@ -157,6 +156,7 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   /// What one turn of sending takes along.
   struct Batch {
     std::shared_ptr<port::Connection> connection;
+    ServerTime server_time;
     std::vector<std::pair<std::uint64_t, std::shared_ptr<node::Request>>> calls;
     /// Calls that the server is to end; all of them went out before, or are among `calls`.
     std::vector<port::CancelCall> cancelled;
@@ -166,7 +166,6 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   /// Who is to be told of which call that it waits.
   using Waits = std::vector<std::pair<std::shared_ptr<node::WaitObserver>, std::uint64_t>>;
 
-  static constexpr std::chrono::seconds ping_interval{3};
   /// A server that says nothing for so long is taken for gone: early enough for a call with the usual timeout
   /// to be answered by the next one, and later than the server's own ping, which comes after 10 s in which a
   /// slow link was busy with one frame.
@@ -195,6 +194,10 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   static Error error_of(const Open& open, Error unsent);
   errc without_server() const noexcept { return parts_.passes_on ? errc::no_quorum : errc::unreachable; }
   static bool may_go_again(const Open& open);
+  /// Whether the answer may take long although nothing is wrong. Such a call can be cancelled at any time.
+  static bool is_long_poll(const node::Request& request) noexcept {
+    return request.kind == node::Kind::receive || request.kind == node::Kind::outcome;
+  }
 
   // client_send.cpp
   void enqueue(std::uint64_t number, Open& open);
@@ -218,6 +221,17 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   void recall_waiting();
   void stay(SteadyTime now);
 
+  // client_failover.cpp
+  bool has_other_address() const;
+  SteadyTime next_ping() const;
+  void watch_server();
+  SteadyTime search_at() const;
+  ServerSearch::Actions poll_search(SteadyTime now);
+  bool candidate_welcomed(std::uint64_t link, const port::Welcome& welcome, SteadyTime asked);
+  bool candidate_answered(std::uint64_t link, const port::Pong& pong);
+  bool candidate_ended(std::uint64_t link, bool was_refused);
+  std::shared_ptr<port::Connection> move_to(Candidate next, SteadyTime now, Done& done);
+
   // client_link.cpp
   void dial();
   std::shared_ptr<port::Connection> dial(const std::string& address, std::uint64_t link);
@@ -226,9 +240,12 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   std::shared_ptr<port::Connection> connection_of(std::uint64_t link) const;
   void send_on(std::uint64_t link, const port::ProtocolMessage& message) const;
   void welcomed(std::uint64_t link, const port::Welcome& welcome, SteadyTime asked);
+  void begin_ready(PrincipalId principal, SteadyTime now);
+  void end_first_connect();
   void heard(std::uint64_t link);
   void heard(std::uint64_t link, const port::Pong& pong);
   void ended(std::uint64_t link, Error why);
+  void schedule_dial(bool was_ready, bool all_tried);
   void call_again(Done& done);
   void refuse_calls(Done& done);
 
@@ -239,7 +256,8 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   SteadyTime ends_at(const Open& open) const;
   Error unanswered(const Open& open) const;
   bool wake_resting(SteadyTime now);
-  Waits find_waits();
+  void note_traffic(SteadyTime now);
+  Waits find_waits(SteadyTime now);
   SteadyTime next_look() const;
   SteadyTime silent_at() const;
   int patience() const;
@@ -268,6 +286,11 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   std::uint32_t failures_ = 0;
   Error last_error_;
   std::minstd_rand random_;
+
+  /// Whether `principal_` is known.
+  bool has_logged_in_ = false;
+  ServerHealth health_;
+  ServerSearch search_;
 
   Named named_;
   Way way_;
@@ -304,6 +327,7 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   SteadyTime heard_at_;
   /// By this connection, when it was last looked at: a large answer takes long.
   std::uint64_t received_bytes_ = 0;
+  std::size_t unsent_bytes_ = 0;
   SteadyTime pinged_at_;
 
   std::multimap<SteadyTime, std::shared_ptr<node::Request>> timers_;

@@ -23,11 +23,6 @@ constexpr auto answers_max = std::chrono::seconds(1);
 /// could not be reached is not there a moment later.
 constexpr std::chrono::nanoseconds stay_min = std::chrono::seconds(30);
 
-/// Whether its answer may take long without anything being wrong, and it can be ended at any time.
-bool waits(const node::Request& request) {
-  return request.kind == node::Kind::receive || request.kind == node::Kind::outcome;
-}
-
 }  // namespace
 
 /// Under the lock, at a pong of the present server. Who serves is believed when he is named twice. While a
@@ -37,7 +32,9 @@ void Client::look_for_leader(const port::Pong& pong) {
   const Named before = std::exchange(named_, {leader, next_call_});
   if (parts_.passes_on || leader == PeerId() || leader != before.leader) return;
   if (stage_ != Stage::ready || closing_ || way_.link != 0 || heard_at_ < stays_until_) return;
-  const auto takes_long = [](const auto& call) { return call.second.sent && !waits(*call.second.request); };
+  const auto takes_long = [](const auto& call) {
+    return call.second.sent && !is_long_poll(*call.second.request);
+  };
   if (std::any_of(calls_.begin(), calls_.lower_bound(before.next_call), takes_long)) return;
   way_.address = way_to(pong.leader->address);
   if (way_.address.empty()) return stay(heard_at_);
@@ -66,8 +63,13 @@ std::string Client::way_to(const std::string& address) const {
 bool Client::is_expected(std::uint64_t link, const port::Greeting& greeting) {
   std::unique_lock lock(mutex_);
   if (link == link_) features_ = greeting.features;
-  if (link == way_.link) way_.features = greeting.features;
-  if (link == way_.link) return greeting.cluster == cluster_ && greeting.peer == way_.leader;
+  if (Candidate* const candidate = link == way_.link ? &way_ : search_.find(link)) {
+    candidate->cluster = greeting.cluster;
+    candidate->features = greeting.features;
+    if (link == way_.link) return greeting.cluster == cluster_ && greeting.peer == way_.leader;
+    search_.greeted(link, clock().steady());
+    return greeting.cluster == cluster_ || cluster_ == ClusterId();
+  }
   if (link != link_ || greeting.cluster == ClusterId()) return true;  // a founder has none yet
   const ClusterId before = std::exchange(cluster_, greeting.cluster);
   const std::string place = place_;
@@ -86,10 +88,11 @@ bool Client::opens_way(std::uint64_t link, const port::Welcome& welcome, SteadyT
   const std::lock_guard lock(mutex_);
   if (link != way_.link) return false;
   const SteadyTime now = clock().steady();
-  way_.is_open = welcome.principal == principal();
-  way_.until = way_.is_open ? now + answers_max : now;
+  way_.principal = welcome.principal;
+  way_.is_logged_in = welcome.principal == principal();
+  way_.until = way_.is_logged_in ? now + answers_max : now;
   way_.server_time.heard(asked, now, welcome.now);
-  if (way_.is_open) recall_waiting();
+  if (way_.is_logged_in) recall_waiting();
   arm(now);
   return true;
 }
@@ -98,7 +101,7 @@ bool Client::opens_way(std::uint64_t link, const port::Welcome& welcome, SteadyT
 void Client::recall_waiting() {
   for (auto& [number, open] : calls_) {
     const node::Request& request = *open.request;
-    if (!waits(request) || !open.sent || open.given_up || open.ends_with != errc::ok) continue;
+    if (!is_long_poll(request) || !open.sent || open.given_up || open.ends_with != errc::ok) continue;
     const bool has_attempt = request.kind == node::Kind::receive &&
                              !static_cast<const node::ReceiveRequest&>(request).attempt_id.empty();
     open.is_recalled = true;
@@ -121,23 +124,16 @@ bool Client::loses_way(std::uint64_t link) {
 std::shared_ptr<port::Connection> Client::take_way(SteadyTime now, Done& done) {
   if (way_.link == 0) return nullptr;
   const auto is_sent = [](const auto& call) { return call.second.sent; };
-  const bool goes = way_.is_open && std::none_of(calls_.begin(), calls_.end(), is_sent);
+  const bool goes = way_.is_logged_in && std::none_of(calls_.begin(), calls_.end(), is_sent);
   if (!goes && way_.until > now) return nullptr;
   Way way = std::exchange(way_, Way());
-  if (way.is_open) {
+  if (way.is_logged_in) {
     stay(now);
   } else {
     in_vain_.insert(way.address);
   }
   if (!goes) return std::move(way.connection);
-  link_ = way.link;
-  place_ = std::move(way.address);
-  features_ = way.features;
-  server_time_ = way.server_time;
-  heard_at_ = pinged_at_ = now;
-  received_bytes_ = 0;
-  call_again(done);
-  return std::exchange(connection_, std::move(way.connection));
+  return move_to(std::move(way), now, done);
 }
 
 /// Under the lock.

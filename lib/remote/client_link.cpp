@@ -22,6 +22,8 @@ constexpr auto dial_timeout = std::chrono::seconds(5);
 /// Between tries when every address has failed: from the first to the second, doubled each time.
 constexpr auto pause_min = std::chrono::milliseconds(50);
 constexpr auto pause_max = std::chrono::seconds(5);
+/// The same while nobody listens: such a dial costs the server nothing, and its return is noticed soon.
+constexpr auto unreachable_pause_max = std::chrono::seconds(1);
 /// Of a peer, which knows that somebody leads there.
 constexpr auto peer_pause_max = std::chrono::milliseconds(250);
 /// But one that is turned away more often than that, as it has left the cluster perhaps, fills logs.
@@ -160,7 +162,8 @@ void Client::dial() {
   place_ = parts_.addresses[address_];
   link_ = ++links_;
   connection_ = dial(place_, link_);
-  arm(silent_at());
+  health_.asked(heard_at_);
+  arm(std::min(silent_at(), search_at()));
 }
 
 /// Under the lock.
@@ -173,7 +176,7 @@ std::shared_ptr<port::Connection> Client::dial(const std::string& address, std::
 std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) const {
   const std::lock_guard lock(mutex_);
   if (link == way_.link) return way_.connection;
-  return link == link_ ? connection_ : nullptr;
+  return link == link_ ? connection_ : search_.connection_of(link);
 }
 
 void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) const {
@@ -182,40 +185,59 @@ void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) c
 
 void Client::welcomed(std::uint64_t link, const port::Welcome& welcome, SteadyTime asked) {
   if (opens_way(link, welcome, asked)) return send_waiting();
+  if (candidate_welcomed(link, welcome, asked)) return;
   {
     const std::lock_guard lock(mutex_);
     if (link != link_ || stage_ != Stage::connecting) return;
-    stage_ = Stage::ready;
-    failures_ = 0;
-    heard_at_ = pinged_at_ = clock().steady();
+    const SteadyTime now = clock().steady();
     server_time_ = {};  // it may be another server
-    server_time_.heard(asked, heard_at_, welcome.now);
-    principal_.store(welcome.principal.value, std::memory_order_relaxed);
-    arm(heard_at_ + ping_interval);
+    server_time_.heard(asked, now, welcome.now);
+    begin_ready(welcome.principal, now);
   }
+  end_first_connect();
+  send_waiting();
+}
+
+/// Under the lock. The connection `link_` has logged in.
+void Client::begin_ready(PrincipalId principal, SteadyTime now) {
+  stage_ = Stage::ready;
+  failures_ = 0;
+  dial_at_ = SteadyTime::never();
+  heard_at_ = pinged_at_ = now;
+  has_logged_in_ = true;
+  principal_.store(principal.value, std::memory_order_relaxed);
+  health_.connected();
+  arm(search_.is_running() ? now : next_ping());
+}
+
+void Client::end_first_connect() {
   tried_.store(1, std::memory_order_release);
   executor().wake(tried_);
-  send_waiting();
 }
 
 void Client::heard(std::uint64_t link) {
   const std::lock_guard lock(mutex_);
-  if (link == link_) heard_at_ = clock().steady();
+  if (link != link_) return;
+  heard_at_ = clock().steady();
+  if (stage_ == Stage::ready) health_.reacted();
 }
 
 void Client::heard(std::uint64_t link, const port::Pong& pong) {
+  if (candidate_answered(link, pong)) return;
   const std::lock_guard lock(mutex_);
   if (link != link_) return;
   heard_at_ = clock().steady();
+  health_.reacted();
+  health_.reported(!pong.has_no_leader, heard_at_);
   // The number of a ping is the time at which it left.
   server_time_.heard({static_cast<std::int64_t>(pong.number)}, heard_at_, pong.now);
   look_for_leader(pong);
+  arm(search_at());
 }
 
-/// Tries the next address: at once while one is left that has not been tried, then after a pause that grows.
-/// Chance in it keeps a thousand clients of a server that comes back from knocking together.
 void Client::ended(std::uint64_t link, Error why) {
   if (loses_way(link)) return send_waiting();
+  if (candidate_ended(link, is_refusal(why.code))) return;
   Done done;
   Way way;
   std::shared_ptr<port::Connection> connection;
@@ -244,22 +266,26 @@ void Client::ended(std::uint64_t link, Error why) {
     // A peer that has left its cluster says nothing of the others.
     const bool is_for_all = last_error_.code != errc::peer_rejected || parts_.addresses.size() == 1;
     if (all_tried && is_refusal(last_error_.code) && is_for_all && !parts_.passes_on) refuse_calls(done);
-    const auto rounds = std::min<std::size_t>(failures_ / parts_.addresses.size(), 8);
-    const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;
-    const std::chrono::nanoseconds longest = parts_.passes_on && !is_unwanted ? peer_pause_max : pause_max;
-    const auto pause = all_tried
-                           ? std::min<std::chrono::nanoseconds>(pause_min * (1U << rounds), longest)
-                           : std::chrono::nanoseconds(was_ready ? pause_min : std::chrono::milliseconds(0));
-    dial_at_ = clock().steady() + pause * (random_() % 1024) / 1024;
-    arm(dial_at_);
+    schedule_dial(was_ready, all_tried);
   }
   if (connection != nullptr) connection->cancel();
-  if (all_tried) {
-    tried_.store(1, std::memory_order_release);
-    executor().wake(tried_);
-  }
+  if (all_tried) end_first_connect();
   tell_progress();
   node::complete(executor(), done);
+}
+
+/// Under the lock. The next dial starts at once while an address is untried, and then after a growing pause.
+/// The pause is random, so that the clients of a restarted server do not all return together.
+void Client::schedule_dial(bool was_ready, bool all_tried) {
+  std::chrono::nanoseconds longest =
+      last_error_.code == errc::unreachable ? unreachable_pause_max : pause_max;
+  const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;
+  if (parts_.passes_on && !is_unwanted) longest = peer_pause_max;
+  const auto rounds = std::min<std::size_t>(failures_ / parts_.addresses.size(), 8);
+  std::chrono::nanoseconds pause = was_ready ? pause_min : Milliseconds(0);
+  if (all_tried) pause = std::min<std::chrono::nanoseconds>(pause_min * (1U << rounds), longest);
+  dial_at_ = clock().steady() + pause * (random_() % 1024) / 1024;
+  arm(dial_at_);
 }
 
 void Client::redirect(std::vector<std::string> addresses) {

@@ -30,7 +30,7 @@ constexpr std::uint64_t numbers_open_max = limits::session_window - 24;
 constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
 /// Calls that change something when they are repeated. A delete does not (S34). The catalog has no sessions:
-/// its changes are repeated under a guard (node/catalog_guard.hpp).
+/// its changes have ids and a guard instead (node/catalog_guard.hpp).
 bool needs_number(const Request& request) {
   if (request.origin.session.value != 0) return false;
   switch (request.kind) {
@@ -101,7 +101,7 @@ void Client::send_waiting() {
     const SteadyTime now = clock().steady();
     for (const auto& [number, request] : batch.calls) {
       // When the connection has ended, its end sends everything again.
-      port::Call call = call_of(*request, number, now, room);
+      port::Call call = call_of(*request, number, now, batch.server_time, room);
       if (parts_.passes_on) call.principal = request->origin.principal;
       (void)batch.connection->send(parts_.protocol->encode(call));
     }
@@ -121,7 +121,7 @@ Client::Batch Client::take_waiting(Done& refused) {
   if (stage_ == Stage::ready) {
     if (!to_number_.empty() && !may_number() && session_.awaited == 0) open_session();
     // Else `on_writable` goes on, or who takes the way.
-    const bool waits = way_.is_open || connection_->unsent_bytes() > calls_unsent_max;
+    const bool waits = way_.is_logged_in || connection_->unsent_bytes() > calls_unsent_max;
     const std::size_t room = waits ? 0 : batch_max;
     while (!plain_.empty() && batch.calls.size() < room) take(plain_, batch, refused);
     while (!to_number_.empty() && batch.calls.size() < room && may_number()) take(to_number_, batch, refused);
@@ -131,6 +131,7 @@ Client::Batch Client::take_waiting(Done& refused) {
     sending_ = false;
   } else {
     batch.connection = connection_;
+    batch.server_time = server_time_;
   }
   return batch;
 }
@@ -152,6 +153,11 @@ void Client::take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused) 
   if (open.sent_before && node::can_undo_later_change(*open.request)) guard.repeated = true;
   if (guard.is_set() && (features_ & port::feature_guarded_calls) == 0)
     return finish(number, unguarded(open.sent_before), refused);
+  if (node::has_change_id(*open.request) && open.request->origin.sequence == 0) {
+    open.request->origin.sequence = parts_.entropy->number() | 1U;
+    // A peer or client that sent it before gave it no id, so that attempt would not be recognised.
+    if (!guard.repeated) guard.first_sent_at = clock().steady();
+  }
   if (&from == &to_number_) {
     open.numbered = true;
     open.request->origin.session = session_.id;

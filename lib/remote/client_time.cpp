@@ -11,6 +11,8 @@ namespace {
 
 /// Of a peer: a receive that nobody served may go on for so long after its wait. By then another one leads.
 constexpr auto election_patience = std::chrono::seconds(5);
+/// A forwarded send that has had no answer for this long is assumed to wait for room in its queue.
+constexpr auto blocked_after = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -27,7 +29,7 @@ void Client::look() {
   Done done;
   std::shared_ptr<port::Connection> before;
   Waits waits;
-  std::uint64_t ping = 0;
+  ServerSearch::Actions actions;
   std::uint64_t silent = 0;
   bool sends = false;
   {
@@ -41,34 +43,46 @@ void Client::look() {
     before = parts_.passes_on ? renew(now, done) : take_way(now, done);
     sends = wake_resting(now) || before != nullptr;
     if (stage_ == Stage::waiting && dial_at_ <= now) dial();
-    if (connection_ != nullptr) {
-      const std::uint64_t received = connection_->received_bytes();
-      if (std::exchange(received_bytes_, received) != received) heard_at_ = now;
-    }
+    if (connection_ != nullptr) note_traffic(now);
     if (stage_ != Stage::waiting && silent_at() <= now) silent = link_;
-    if (stage_ == Stage::ready && pinged_at_ + ping_interval <= now) {
+    actions = poll_search(now);
+    if (next_ping() <= now) {
       pinged_at_ = now;
-      ping = link_;
-      if (parts_.passes_on) waits = find_waits();  // nobody else asks for it
+      health_.asked(now);
+      actions.ping.push_back(link_);
+      if (parts_.passes_on) waits = find_waits(now);  // nobody else asks for it
     }
     arm(next_look());
   }
   if (before != nullptr) before->cancel();
   if (silent != 0) ended(silent, Error(errc::timeout, "the server does not answer"));
-  if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(clock().steady().ns)});
+  for (const auto& connection : actions.cancel) connection->cancel();
+  for (const std::uint64_t link : actions.ping)
+    send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns)});
   if (!done.empty()) tell_progress();
   node::complete(executor(), done);
   for (const auto& [observer, number] : waits) observer->waits(number, true);
   if (sends) send_waiting();
 }
 
-/// Under the lock. Servers do not say that a send waits for room in its queue. One that had no answer from
-/// one ping to the next is taken for that: who handed it over goes on with what may make that room.
-Client::Waits Client::find_waits() {
+/// Under the lock. A large frame takes long in either direction, and pings and pongs wait behind it.
+void Client::note_traffic(SteadyTime now) {
+  const std::uint64_t received = connection_->received_bytes();
+  const std::size_t unsent = connection_->unsent_bytes();
+  const bool has_received = std::exchange(received_bytes_, received) != received;
+  const bool has_sent = unsent < std::exchange(unsent_bytes_, unsent);
+  if (has_received) heard_at_ = now;
+  if (stage_ == Stage::ready && (has_received || has_sent)) health_.reacted();
+}
+
+/// Under the lock. Servers do not report that a send waits for room in its queue, so a slow one is assumed
+/// to. Its observer then reads further calls, which may make that room.
+Client::Waits Client::find_waits(SteadyTime now) {
   Waits out;
   for (auto& [number, open] : calls_) {
     if (!open.sent || open.given_up || open.request->wait_observer == nullptr) continue;
-    if (!std::exchange(open.is_slow, true)) continue;
+    open.slow_since = std::min(open.slow_since, now);
+    if (now - open.slow_since < blocked_after) continue;
     out.emplace_back(std::exchange(open.request->wait_observer, nullptr), open.request->call_number);
   }
   return out;
@@ -86,11 +100,10 @@ bool Client::wake_resting(SteadyTime now) {
 
 /// Under the lock.
 SteadyTime Client::next_look() const {
-  SteadyTime next = std::min({next_deadline_, rest_ends_at_, renew_at_, way_.until});
+  SteadyTime next = std::min({next_deadline_, rest_ends_at_, renew_at_, way_.until, next_ping()});
+  next = std::min(next, search_.is_running() ? search_.next_poll() : search_at());
   if (!timers_.empty()) next = std::min(next, timers_.begin()->first);
-  if (stage_ == Stage::waiting) return std::min(next, dial_at_);
-  next = std::min(next, silent_at());
-  return stage_ == Stage::ready ? std::min(next, pinged_at_ + ping_interval) : next;
+  return std::min(next, stage_ == Stage::waiting ? dial_at_ : silent_at());
 }
 
 /// Under the lock. When the server is taken for gone unless it says something.

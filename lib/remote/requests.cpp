@@ -460,9 +460,15 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   request.shard = call.shard;
   if (request.kind == Kind::update_queue) request.guard.expected_version = call.expected_version;
   request.guard.repeated = call.repeated && node::can_undo_later_change(request);
+  if (call.first_sent_at > SteadyTime()) request.guard.first_sent_at = std::min(call.first_sent_at, now);
   request.origin.principal = context.principal;
   if (call.timeout_ms > 0)
     request.deadline = now + Milliseconds(std::min(call.timeout_ms, limits::expiry_max.count()));
+  if (call.deadline == SteadyTime()) return made;
+  // The call may have waited in a socket while this process was frozen or the network was down. Once its
+  // caller has given up, applying it would put it behind that caller's later calls (S61).
+  if (call.deadline <= now) return Error(errc::timeout, "the call reached the server after its deadline");
+  request.deadline = std::min(request.deadline, call.deadline);
   return made;
 }
 

@@ -20,6 +20,12 @@ std::shared_ptr<Server> Router::server() const {
 /// The next one is asked before the last has answered where that is far.
 std::size_t Router::standing_receives() const noexcept { return parts_.core->serves_queues() ? 1 : 2; }
 
+/// A learner remembers a leader that it no longer hears, so the connections count as well.
+bool Router::reaches_leader() const {
+  if (parts_.core->serves_queues()) return true;
+  return parts_.links->unsent_bytes(PeerId(leader_.load())).has_value() && !parts_.others->is_stalled();
+}
+
 /// What another peer handed out is not damaged here.
 void Router::report_damage(ShardId shard, Error damage) {
   const bool is_own = shard == interval_shard || shard == memory_shard || parts_.core->serves_queues();

@@ -61,6 +61,7 @@ class Router final : public node::Service,
   bool is_outsider() const override { return !parts_.core->serves_queues() && parts_.known->is_outsider(); }
   bool was_member() const override { return parts_.known->was_member(); }
   std::optional<port::Server> leader() const override { return parts_.known->find(PeerId(leader_.load())); }
+  bool reaches_leader() const override;
   void confirm_clock() override { parts_.core->confirm_clock(); }
   void report_damage(ShardId shard, Error damage) override;
 

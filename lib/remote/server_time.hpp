@@ -18,6 +18,9 @@ class ServerTime {
  public:
   void heard(SteadyTime asked, SteadyTime answered, SteadyTime server) noexcept {
     const std::chrono::nanoseconds offset = asked - server;
+    const std::chrono::nanoseconds aged = offset_max_ + (answered - heard_at_) / drift_divisor;
+    offset_max_ = has_heard_ ? std::min(answered - server, aged) : answered - server;
+    heard_at_ = answered;
     if (!has_heard_ || answered - since_ > window) {
       before_ = has_heard_ ? newest_ : offset;
       newest_ = offset;
@@ -32,13 +35,24 @@ class ServerTime {
     return server == SteadyTime() ? server : server + std::max(before_, newest_);
   }
 
+  /// The reverse of `here`, and likewise never later than the true time: the server read its clock before its
+  /// answer arrived. No time stays none.
+  SteadyTime there(SteadyTime local) const noexcept {
+    return local == SteadyTime() ? local : SteadyTime{local.ns - offset_max_.count()};
+  }
+
  private:
+  /// The clocks are assumed to drift apart by at most one part in this many.
+  static constexpr int drift_divisor = 100;
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
   bool has_heard_ = false;
   SteadyTime since_;
   std::chrono::nanoseconds newest_{0};
   std::chrono::nanoseconds before_{0};
+  /// An upper bound of the local time minus the server's, as of `heard_at_`.
+  std::chrono::nanoseconds offset_max_{0};
+  SteadyTime heard_at_;
 };
 
 }  // namespace peerq::remote

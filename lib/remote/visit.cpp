@@ -116,7 +116,10 @@ void Server::Visit::take(const port::Ping& ping) {
   // One that only follows has nothing else to say, and would never learn that it has left.
   if (peer_ != PeerId() && !is_guest() && !is_member()) return;
   port::Pong pong{.number = ping.number, .now = parts().service->clock().steady()};
-  if (!is_peers()) pong.leader = parts().service->leader();
+  if (!is_peers()) {
+    pong.has_no_leader = !parts().service->reaches_leader();
+    if (!pong.has_no_leader) pong.leader = parts().service->leader();
+  }
   send(pong);
 }
 

@@ -61,6 +61,15 @@ struct LeaderPong {
   address @3 :Text;
 }
 
+# A pong from a peer that can neither serve nor forward calls now. It starts with the fields of a LeaderPong.
+struct NoLeaderPong {
+  number @0 :UInt64;
+  nowNs @1 :Int64;
+  leader @2 :UInt64;
+  address @3 :Text;
+  hasNoLeader @4 :Bool;
+}
+
 struct CancelCall {
   number @0 :UInt64;
   # What a receive is granted meanwhile stays leased: whoever made it has gone, and may make it again.
@@ -77,7 +86,7 @@ struct Call {
   epochs @5 :List(UInt32);
 }
 
-# A catalog change with a condition. It starts with the fields of a call, whose own encoding stays as it was.
+# A command with a condition. It starts with the fields of a call, whose own encoding stays as it was.
 struct GuardedCall {
   number @0 :UInt64;
   timeoutMs @1 :Int64;
@@ -89,6 +98,10 @@ struct GuardedCall {
   expectedVersion @6 :UInt64;
   # An earlier attempt may have been applied.
   repeated @7 :Bool;
+  # By the server's clock; 0 = none. The command is not started after its deadline.
+  deadlineNs @8 :Int64;
+  # No attempt of this catalog change was sent before this time.
+  firstSentNs @9 :Int64;
 }
 
 struct Ask {

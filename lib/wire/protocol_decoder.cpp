@@ -237,8 +237,9 @@ void MessageDecoder::read(const Frame& frame) {
     }
     case FrameKind::ping: message_ = port::Ping{head_alone<schema::Ping>(head, frame).getNumber()}; return;
     case FrameKind::pong: {
-      const auto from = head_alone<schema::LeaderPong>(head, frame);
+      const auto from = head_alone<schema::NoLeaderPong>(head, frame);
       auto& pong = message_.emplace<port::Pong>(port::Pong{from.getNumber(), {from.getNowNs()}});
+      pong.has_no_leader = from.getHasNoLeader();
       if (from.getLeader() != 0)
         pong.leader = {PeerId(from.getLeader()), std::string(from_text(from.getAddress()))};
       return;
@@ -249,6 +250,8 @@ void MessageDecoder::read(const Frame& frame) {
       read_call(from, call);
       call.expected_version = from.getExpectedVersion();
       call.repeated = from.getRepeated();
+      call.deadline = {from.getDeadlineNs()};
+      call.first_sent_at = {from.getFirstSentNs()};
       return read_command(frame, call);
     }
     case FrameKind::ask: {

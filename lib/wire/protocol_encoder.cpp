@@ -56,7 +56,10 @@ std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& wr
   return with_head<Root>(kind, root_words<Root> + words_of(blobs) + 8, {}, write).finish();
 }
 
-bool is_guarded(const port::Call& call) noexcept { return call.expected_version != 0 || call.repeated; }
+bool is_guarded(const port::Call& call) noexcept {
+  return call.expected_version != 0 || call.repeated || call.deadline != SteadyTime() ||
+         call.first_sent_at != SteadyTime();
+}
 
 void write_call(auto to, const port::Call& call) {
   to.setNumber(call.number);
@@ -123,6 +126,8 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
     write_call(guarded, call);
     guarded.setExpectedVersion(call.expected_version);
     guarded.setRepeated(call.repeated);
+    guarded.setDeadlineNs(call.deadline.ns);
+    guarded.setFirstSentNs(call.first_sent_at.ns);
   } else {
     write_call(head.initRoot<schema::Call>(), call);
   }
@@ -225,6 +230,12 @@ struct Encoder {
     return head_only<schema::Ping>(FrameKind::ping, 0, [&](auto to) { to.setNumber(ping.number); });
   }
   std::vector<SharedBytes> operator()(const port::Pong& pong) const {
+    if (pong.has_no_leader) {
+      return head_only<schema::NoLeaderPong>(FrameKind::pong, 0, [&](auto to) {
+        write_pong(to, pong);
+        to.setHasNoLeader(true);
+      });
+    }
     if (!pong.leader)
       return head_only<schema::Pong>(FrameKind::pong, 0, [&](auto to) { write_pong(to, pong); });
     return head_only<schema::LeaderPong>(FrameKind::pong, pong.leader->address.size(), [&](auto to) {

@@ -1,11 +1,8 @@
 #pragma once
-// What a client and a server say to each other, and the peers of a cluster, as plain data, and the seam that
-// turns it into frames and back. One implementation, on Cap'n Proto (lib/wire); bytes in
-// docs/formats_protocol.md, rules in docs/protocol.md.
+// The messages between clients, servers and peers as plain data, and the codec that turns them into frames.
+// The codec is in lib/wire, the bytes in docs/formats_protocol.md and the rules in docs/protocol.md.
 //
-// Everything that is read may come from somebody who means harm: views are checked against the frame and
-// against the limits of the library before they are given out. Whether a call makes sense is for the server
-// to say.
+// Input is untrusted: the decoder checks views against frame and limits, and the server checks the meaning.
 
 #include <array>
 #include <cstddef>
@@ -102,6 +99,7 @@ struct Pong {
   /// now + the time at which the ping was sent: so a deadline is never taken for later than it is (S65).
   SteadyTime now;
   std::optional<Server> leader = {};  ///< to a client, from a peer that passes calls on: who serves them
+  bool has_no_leader = false;         ///< to a client: this peer can neither serve nor forward calls now
 };
 
 /// What a lease must show besides its numbers: the epoch of its receipt, and the seal that the server gave
@@ -154,6 +152,8 @@ struct Call {
   std::optional<PrincipalId> principal = {};
   std::uint64_t expected_version = 0;  ///< update of a queue: only if it has this version; 0 = any
   bool repeated = false;               ///< catalog change: an earlier attempt may have been applied
+  SteadyTime deadline = {};            ///< command: not started after this time of the server; 0 = none
+  SteadyTime first_sent_at = {};       ///< catalog change: no attempt is older than this; 0 = unknown
 };
 
 /// Gives a call up: it is answered all the same, soon.

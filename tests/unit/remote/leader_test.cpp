@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "fake_peer_service.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "served_node.hpp"
 #include "support/test_peer.hpp"
@@ -19,45 +20,20 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Serves as the node does, and says that another peer does.
-class PassingOn final : public node::Service {
- public:
-  explicit PassingOn(std::shared_ptr<node::Service> node)
-      : Service(node->surroundings()), node_(std::move(node)) {}
-
-  void submit(std::shared_ptr<node::Request> request) override { node_->submit(std::move(request)); }
-  void call(const std::shared_ptr<node::Request>& request) override { node_->call(request); }
-  void await_word(std::atomic<std::uint32_t>& word) override { node_->await_word(word); }
-  void cancel(std::shared_ptr<node::Request> target) override { node_->cancel(std::move(target)); }
-  Result<void> close(SteadyTime) override { return {}; }
-  void abandon() override {}
-  bool quiet(SteadyTime) override { return true; }
-  void shut() override {}
-  std::shared_ptr<const port::Permissions> permissions() const override { return node_->permissions(); }
-  std::optional<port::Server> leader() const override { return serving; }
-  void confirm_clock() override {}
-  void report_damage(ShardId, Error) override {}
-
-  std::optional<port::Server> serving;
-
- private:
-  const std::shared_ptr<node::Service> node_;
-};
-
 /// Two peers, which share a node as if it were their log, and a client that is at the first.
 struct LedScene {
   explicit LedScene(const std::vector<std::string>& addresses = {first_address},
                     const testkit::SimDiskOptions& disk = {})
       : simulation({.disk = disk}), client(connect_client(simulation, wire, addresses)) {}
 
-  std::shared_ptr<PassingOn> passing() const {
-    return std::make_shared<PassingOn>(detail::Access::state(node)->service());
+  std::shared_ptr<FakePeerService> passing() const {
+    return std::make_shared<FakePeerService>(detail::Access::state(node)->service());
   }
   TestPeerOptions peer(std::uint64_t id, const std::string& address) const {
     return {.id = PeerId(id), .address = address, .transports = {wire}};
   }
   TestPeerOptions passing_peer(std::uint64_t id, const std::string& address,
-                               const std::shared_ptr<PassingOn>& service) const {
+                               const std::shared_ptr<FakePeerService>& service) const {
     TestPeerOptions out = peer(id, address);
     out.service = service;
     return out;
@@ -72,8 +48,8 @@ struct LedScene {
   std::shared_ptr<Wire> wire = std::make_shared<Wire>(
       make_inproc_transport({.executor = std::make_shared<testkit::SimExecutor>(simulation.scheduler())}));
   Node node = testkit::open_node(simulation).value();
-  std::shared_ptr<PassingOn> at_first = passing();
-  std::shared_ptr<PassingOn> at_second = passing();
+  std::shared_ptr<FakePeerService> at_first = passing();
+  std::shared_ptr<FakePeerService> at_second = passing();
   TestPeer first{node, passing_peer(1, first_address, at_first)};
   TestPeer second{node, passing_peer(2, second_address, at_second)};
   Client client;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "node/applied_changes.hpp"
 #include "node/request.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "served_node.hpp"
@@ -79,12 +80,16 @@ Revertible revertible_change(std::size_t index) {
   return index < queues.size() ? queues.at(index) : revertible_user_changes().at(index - queues.size());
 }
 
-/// The server applies the change, but the client does not get the answer.
-void apply_unanswered(ServedNode& served, const Revertible& change) {
+void prepare_for(ServedNode& served, const Revertible& change) {
   REQUIRE(served.node.create_queue("orders"));
   REQUIRE(served.node.add_user("ann"));
   REQUIRE(served.node.grant("ann", "orders", Right::send));
   REQUIRE_FALSE(change.is_in_effect(served.node));
+}
+
+/// The server applies the change, but the client does not get the answer.
+void apply_unanswered(ServedNode& served, const Revertible& change) {
+  prepare_for(served, change);
   served.wire->silent.insert(first_address);
   detail::Access::state(served.client)->service()->submit(change.request);
   served.run_for(1s);
@@ -115,6 +120,56 @@ TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
   REQUIRE(change.request->finished());
   CHECK(change.request->error.code == errc::ok);
   CHECK(change.is_in_effect(served.node));
+}
+
+TEST_CASE("a catalog change whose first attempt is delayed is applied once, by the second attempt") {
+  const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U));
+  INFO(change.name);
+  ServedNode served({first_address, second_address});
+  prepare_for(served, change);
+  served.wire->frozen.insert(first_address);
+  detail::Access::state(served.client)->service()->submit(change.request);
+  served.run_for(20s);
+  REQUIRE(change.request->finished());
+  CHECK(change.request->error.code == errc::ok);
+  CHECK(change.is_in_effect(served.node));
+
+  REQUIRE(change.revert(served.node));
+  served.wire->thaw();
+  served.run_for(2s);
+  CHECK_FALSE(change.is_in_effect(served.node));
+}
+
+TEST_CASE("a repeated creation does not bring back a queue that was deleted meanwhile") {
+  const Revertible create{"create", change_of<node::CatalogRequest>(node::Kind::create_queue, "jobs"),
+                          [](Node& node) { return node.delete_queue("jobs"); },
+                          [](Node& node) { return node.open_queue("jobs").has_value(); }};
+  ServedNode served;
+  apply_unanswered(served, create);
+  REQUIRE(create.revert(served.node));
+  served.wire->cut();
+  served.run_for(2s);
+  CHECK(create.request->error.code == errc::outcome_unknown);
+  CHECK_FALSE(create.is_in_effect(served.node));
+}
+
+TEST_CASE("a repeated catalog change that is older than what the server remembers is not applied") {
+  const Revertible grant = revertible_change(6);
+  ServedNode served;
+  prepare_for(served, grant);
+  served.run_for(1s);
+  grant.request->origin.sequence = 7;
+  grant.request->guard = {.repeated = true, .first_sent_at = served.simulation.clock()->steady()};
+  const auto core = detail::Access::state(served.node)->service();
+  for (std::size_t i = 0; i <= node::AppliedChanges::capacity; ++i) {
+    const auto other = revertible_queue_changes().at(1).request;
+    other->origin.sequence = 100 + i;
+    core->submit(other);
+  }
+  served.run_for(5s);
+  core->call(grant.request);
+  CHECK(grant.request->error.code == errc::in_use);
+  CHECK_FALSE(grant.is_in_effect(served.node));
 }
 
 TEST_CASE("a repeated catalog change does not undo a later one that is not applied yet") {

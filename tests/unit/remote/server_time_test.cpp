@@ -29,5 +29,19 @@ TEST_CASE("S65 of the answers of two minutes the one that took the shortest time
   CHECK(time.here(SteadyTime() + 5s) == asked);
 }
 
+TEST_CASE("a local deadline is never taken for later than it is by the server's clock") {
+  const SteadyTime local = SteadyTime() + 72h;
+  const SteadyTime server = SteadyTime() + 5s;
+  ServerTime time;
+  time.heard(local, local + 40ms, server + 10ms);
+  CHECK(time.there(local + 1s) == server + 970ms);
+  time.heard(local + 1s, local + 1'002ms, server + 1'001ms);
+  CHECK(time.there(local + 2s) == server + 1'999ms);
+  // A pong that was held up for seconds costs only what the clocks may have drifted meanwhile.
+  time.heard(local + 2s, local + 6'002ms, server + 2'001ms);
+  CHECK(time.there(local + 7s) == server + 6'949ms);
+  CHECK(time.there(SteadyTime()) == SteadyTime());
+}
+
 }  // namespace
 }  // namespace peerq::remote

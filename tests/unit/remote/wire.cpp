@@ -5,11 +5,14 @@ namespace peerq::test {
 /// The client's side of a connection.
 class Wire::Mouth final : public port::Connection {
  public:
-  Mouth(Wire& wire, std::shared_ptr<port::Connection> real) : wire_(wire), real_(std::move(real)) {}
+  Mouth(Wire& wire, std::string address, std::shared_ptr<port::Connection> real)
+      : wire_(wire), address_(std::move(address)), real_(std::move(real)) {}
 
   Result<void> send(std::span<const SharedBytes> parts) override {
     if (wire_.before_send) wire_.before_send(parts);
-    return real_->send(parts);
+    if (!wire_.frozen.contains(address_)) return real_->send(parts);
+    wire_.waiting_frames_.emplace_back(real_, std::vector(parts.begin(), parts.end()));
+    return {};
   }
   std::size_t unsent_bytes() const noexcept override { return real_->unsent_bytes(); }
   void pause_reading() override { real_->pause_reading(); }
@@ -18,11 +21,12 @@ class Wire::Mouth final : public port::Connection {
   const port::PeerIdentity& peer() const noexcept override { return real_->peer(); }
   void close() override { real_->close(); }
   void cancel() override {
-    if (wire_.lost_.get() != this) real_->cancel();
+    if (wire_.lost_.get() != this && !wire_.frozen.contains(address_)) real_->cancel();
   }
 
  private:
   Wire& wire_;
+  const std::string address_;
   const std::shared_ptr<port::Connection> real_;
 };
 
@@ -50,7 +54,7 @@ std::shared_ptr<port::Connection> Wire::dial(const std::string& address, const p
   ++dials_;
   newest_handler_ = handler;
   auto ear = std::make_shared<Ear>(*this, address, std::move(handler));
-  auto connection = std::make_shared<Mouth>(*this, real_->dial(address, options, std::move(ear)));
+  auto connection = std::make_shared<Mouth>(*this, address, real_->dial(address, options, std::move(ear)));
   newest_ = connection;
   return connection;
 }
@@ -67,6 +71,14 @@ void Wire::lose() {
 
 void Wire::notice() {
   if (const auto connection = std::exchange(lost_, nullptr)) connection->cancel();
+}
+
+/// The connections stay open, so that their servers get to read everything.
+void Wire::thaw() {
+  frozen.clear();
+  for (auto& [connection, parts] : waiting_frames_) {
+    if (!parts.empty()) (void)connection->send(std::exchange(parts, {}));
+  }
 }
 
 void Wire::say(SharedBytes frame) {

@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "peerq/port/transport.hpp"
 
@@ -19,6 +20,8 @@ class Wire final : public port::Transport {
 
   /// What servers at these addresses say does not arrive. They hear their clients all the same.
   std::set<std::string> silent;
+  /// Servers at these addresses are frozen: what clients send waits, also after a client has hung up.
+  std::set<std::string> frozen;
   /// Told of each frame of a client before it goes out.
   std::function<void(std::span<const SharedBytes>)> before_send;
 
@@ -29,6 +32,8 @@ class Wire final : public port::Transport {
   /// The same for its client alone; its server learns of it at `notice`.
   void lose();
   void notice();
+  /// The frozen servers go on, and read what has waited.
+  void thaw();
   /// The server of the newest connection says this, or so its client finds.
   void say(SharedBytes frame);
 
@@ -50,6 +55,7 @@ class Wire final : public port::Transport {
   std::weak_ptr<port::Connection> newest_;
   std::weak_ptr<port::ConnectionHandler> newest_handler_;
   std::shared_ptr<port::Connection> lost_;
+  std::vector<std::pair<std::shared_ptr<port::Connection>, std::vector<SharedBytes>>> waiting_frames_;
 };
 
 }  // namespace peerq::test

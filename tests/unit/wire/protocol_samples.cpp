@@ -76,7 +76,7 @@ auto fields_of(auto& welcome, port::Welcome*) {
   return std::tie(principal, now);
 }
 auto fields_of(auto& pong, port::Pong*) {
-  auto& [number, now, leader] = pong;
+  auto& [number, now, leader, has_no_leader] = pong;
   return std::tie(number, now);
 }
 
@@ -278,7 +278,9 @@ bool same_value(const T& a, const T& b) {
 }
 
 bool same_call(const port::Call& a, const port::Call& b) {
-  const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated] = a;
+  const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated,
+               deadline, first_sent_at] = a;
+  if (deadline != b.deadline || first_sent_at != b.first_sent_at) return false;
   if (principal != b.principal || expected_version != b.expected_version || repeated != b.repeated)
     return false;
   if (number != b.number || shard != b.shard || timeout_ms != b.timeout_ms || wait_ms != b.wait_ms)
@@ -376,11 +378,14 @@ void ProtocolSamples::add_peers() {
   standing.words.push_back({data_shard, own});
   all_.push_back({"standing", std::move(standing)});
   all_.push_back({"leader_pong", port::Pong{7, {8}, port::Server{PeerId(9), "tls://b:1"}}});
+  all_.push_back({"no_leader_pong", port::Pong{.number = 7, .now = {8}, .has_no_leader = true}});
   port::Call guarded;
   guarded.number = 7;
   guarded.body = engine::Command{{}, engine::UpdateQueue{"orders", QueueId(8), {}}};
   guarded.expected_version = 9;
   guarded.repeated = true;
+  guarded.deadline = {10};
+  guarded.first_sent_at = {11};
   all_.push_back({"guarded_call", std::move(guarded)});
 }
 
@@ -441,7 +446,8 @@ bool same(const port::ProtocolMessage& a, const port::ProtocolMessage& b) {
           return same_value(message, other) && message.proof == other.proof && message.peers == other.peers &&
                  message.peers_as_of == other.peers_as_of;
         } else if constexpr (std::is_same_v<T, port::Pong>) {
-          return same_value(message, other) && message.leader == other.leader;
+          return same_value(message, other) && message.leader == other.leader &&
+                 message.has_no_leader == other.has_no_leader;
         } else {
           return same_value(message, other);
         }
