@@ -159,6 +159,24 @@ TEST_CASE("peers: words arrive in order over each way, and again when a peer was
   CHECK(eventually([&] { return three[1]->heard->numbers(PeerId(1)) == std::vector<std::uint64_t>{9}; }));
 }
 
+TEST_CASE("peers: a large frame is reported while it is still arriving") {
+  const std::string way = GENERATE("tcp", "tls");
+  CAPTURE(way);
+  Peers peers(way);
+  const auto one = peers.open(peers.options(1));
+  const auto two = peers.open(peers.options(2));
+  const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
+  two->links->connect(servers, {});
+  one->links->connect(servers, {});
+  REQUIRE(eventually([&] { return one->reaches(two->id); }));
+  one->say(two->id, 0);
+  one->say(two->id, 1, 8 * large_message_bytes);
+  REQUIRE(eventually([&] { return two->heard->numbers(one->id) == numbers_to(2); }));
+  const auto frames = two->heard->frames();
+  REQUIRE(frames.size() > 2);
+  CHECK(frames[1].words.empty());
+}
+
 TEST_CASE("peers: one that does not read holds nobody up, and costs a bounded amount of memory") {
   const std::string way = GENERATE("shm", "tcp", "tls");
   CAPTURE(way);
