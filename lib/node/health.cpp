@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <utility>
 
 #include "node/peer_problems.hpp"
 
@@ -184,15 +185,23 @@ bool Core::Health::detect_old_copy(Shard& shard, const port::Standing& report) {
   }
   if (term != shard.group->term() || acknowledged <= shard.group->last()) return false;
   if (shard.transfer.installed) return false;
-  shard.lost_through = last;
+  rebuild_beyond(shard, last,
+                 "its log ends at entry " + std::to_string(shard.group->last().value) + ", not " +
+                     std::to_string(acknowledged.value));
+  // An older leader would never get the catalog going again either, and does not say what it lacks.
+  Shard& catalog = core_.shard(catalog_shard);
+  if (report.term == Term(0) && !catalog.is_stopped() && !catalog.transfer.installed)
+    rebuild_beyond(catalog, catalog.comparison.index, "its log is as old as that of the data shard");
+  return true;
+}
+
+void Core::Health::rebuild_beyond(Shard& shard, LogIndex index, const std::string& evidence) {
+  shard.lost_through = index;
   shard.horizon.await_snapshot();
-  core_.stop_shard(shard,
-                   Error(errc::corrupt, "its log ends at entry " + std::to_string(shard.group->last().value) +
-                                            ", not " + std::to_string(acknowledged.value) + ": this peer " +
-                                            std::string(explain(PeerProblem::old_copy))));
+  core_.stop_shard(
+      shard, Error(errc::corrupt, evidence + ": this peer " + std::string(explain(PeerProblem::old_copy))));
   // The files are old, not damaged: no copy of them is kept.
   if (shard.rebuild == Rebuild::begun) shard.rebuild = Rebuild::asking;
-  return true;
 }
 
 void Core::Health::answer_while_stopped(Shard& shard, PeerId from, const port::Standing& report) {

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <optional>
+#include <string>
 
 #include "node/core.hpp"
 
@@ -48,6 +49,7 @@ class Core::Health {
   port::PeerProblem problem_of(PeerId peer) const;
   void track_progress(const port::PeerView& peer);
   void complete_alone(port::ClusterView& view) const;
+  void rebuild_beyond(Shard& shard, LogIndex index, const std::string& evidence);
   void log_change(PeerId peer, port::PeerProblem problem);
 
   Core& core_;

@@ -129,14 +129,17 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   stage.cluster.overhear({});
   const std::string cause = is_full ? " has a full disk; free space" : " has a disk that does not complete";
   CHECK(stage.has_logged(stage.sick, "this peer" + cause));
-  CHECK(stage.has_logged(stage.leader, "peer " + std::to_string(stage.sick + 1) + cause));
+  // A simulated sync also holds up the syncs that enclose it, so the leader may have handed over.
+  const std::string line = "peer " + std::to_string(stage.sick + 1) + cause;
+  const std::size_t reporter = is_full || stage.has_logged(stage.leader, line) ? stage.leader : stage.other;
+  CHECK(stage.has_logged(reporter, line));
   if (is_full) stage.check_everywhere(PeerProblem::disk_full);
 
   disk.set_full(false);
   stage.run(10s);
   stage.check_everywhere(PeerProblem::none);
   CHECK(stage.row(stage.leader, stage.sick).lag == 0);
-  CHECK(stage.has_logged(stage.leader, "has recovered", LogLevel::info));
+  CHECK(stage.has_logged(reporter, "has recovered", LogLevel::info));
 }
 
 TEST_CASE("an older follower's full disk is not called what it may not be") {
@@ -180,7 +183,7 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
 
   stage.cluster.disk(stage.other).set_full(false);
   stage.run(10s);
-  CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == 1);
+  CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == (is_older_leader ? 2 : 1));
   stage.check_everywhere(PeerProblem::none);
   CHECK(stage.status(stage.sick).digest == stage.status(stage.leader).digest);
 }

@@ -84,6 +84,29 @@ TEST_CASE("a crash does not undo a change of users that the peer had applied") {
   CHECK(is_locked_out());
 }
 
+TEST_CASE("the home of a queue does not serve a removed user after a crash (S82)") {
+  RestartedPeer stage;
+  REQUIRE(stage.leader().create_queue("local", {.durability = Durability::interval, .home = stage.peer + 1}));
+  stage.run(1s);
+  const PrincipalId eve = stage.users(stage.peer)->find("eve")->principal();
+  const QueueId queue = stage.cluster.store(stage.peer)->catalog().find("local")->id;
+  const auto ask = [&] {
+    const auto request = std::make_shared<node::QueryRequest>(node::Kind::facts);
+    request->shard = interval_shard;
+    request->queue = queue;
+    request->origin.principal = eve;
+    detail::Access::state(stage.cluster.node(stage.peer))->call(request, 1s);
+    return request->error.code;
+  };
+  REQUIRE(ask() == errc::ok);
+  REQUIRE(stage.leader().remove_user("eve"));
+  stage.crash_when([&] { return stage.users(stage.peer)->find("eve") == nullptr; });
+  CHECK(ask() == errc::no_quorum);
+  stage.cluster.heal();
+  stage.run(2s);
+  CHECK(ask() == errc::permission_denied);
+}
+
 TEST_CASE("a peer that crashes some time after a change of users knows them without a leader") {
   RestartedPeer stage;
   REQUIRE(stage.leader().remove_user("eve"));
