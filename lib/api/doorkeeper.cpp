@@ -24,9 +24,7 @@ Error users_unknown() {
 /// A peer that is behind may not know of a new user, password or key, so its rejection is not final.
 Result<PrincipalId> verdict(Result<PrincipalId> who, port::Freshness freshness) {
   if (who || who.error().code != errc::auth_failed || freshness == port::Freshness::current) return who;
-  return Error(
-      errc::unreachable,
-      "the login does not match this peer's users, which may be out of date until it has caught up with a leader");
+  return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
 /// Default deny: only this process and this system user need no login.

@@ -114,6 +114,9 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   WatchedCluster stage;
   const bool is_full = GENERATE(true, false);
   testkit::SimDisk& disk = stage.cluster.disk(stage.sick);
+  // A simulated sync holds up every sync that is in progress when it begins: the others must be done by then.
+  for (const std::size_t peer : {stage.leader, stage.other})
+    stage.cluster.disk(peer).set_log_sync({1us, 1us});
   if (is_full) disk.set_full(true);
   if (!is_full) disk.set_log_sync({4s, 4s});
   stage.cluster.scheduler().after(1s, [&disk] { disk.set_log_sync({100us, 1ms}); });
@@ -122,24 +125,23 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   stage.cluster.overhear([&](std::size_t, const port::PeerWord& word) {
     const auto* report = std::get_if<port::Standing>(&word.what);
     if (report == nullptr || !report->view) return;
-    for (const port::PeerView& peer : report->view->peers) told = std::max(told, peer.problem);
+    for (const port::PeerView& peer : report->view->peers) {
+      if (peer.server.id == PeerId(stage.sick + 1)) told = std::max(told, peer.problem);
+    }
   });
   stage.send();
   CHECK(told == (is_full ? PeerProblem::disk_full : PeerProblem::disk_stalled));
   stage.cluster.overhear({});
   const std::string cause = is_full ? " has a full disk; free space" : " has a disk that does not complete";
   CHECK(stage.has_logged(stage.sick, "this peer" + cause));
-  // A simulated sync also holds up the syncs that enclose it, so the leader may have handed over.
-  const std::string line = "peer " + std::to_string(stage.sick + 1) + cause;
-  const std::size_t reporter = is_full || stage.has_logged(stage.leader, line) ? stage.leader : stage.other;
-  CHECK(stage.has_logged(reporter, line));
+  CHECK(stage.has_logged(stage.leader, "peer " + std::to_string(stage.sick + 1) + cause));
   if (is_full) stage.check_everywhere(PeerProblem::disk_full);
 
   disk.set_full(false);
   stage.run(10s);
   stage.check_everywhere(PeerProblem::none);
   CHECK(stage.row(stage.leader, stage.sick).lag == 0);
-  CHECK(stage.has_logged(reporter, "has recovered", LogLevel::info));
+  CHECK(stage.has_logged(stage.leader, "has recovered", LogLevel::info));
 }
 
 TEST_CASE("an older follower's full disk is not called what it may not be") {
