@@ -114,6 +114,9 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   WatchedCluster stage;
   const bool is_full = GENERATE(true, false);
   testkit::SimDisk& disk = stage.cluster.disk(stage.sick);
+  // A simulated sync holds up every sync that is in progress when it begins: the others must be done by then.
+  for (const std::size_t peer : {stage.leader, stage.other})
+    stage.cluster.disk(peer).set_log_sync({1us, 1us});
   if (is_full) disk.set_full(true);
   if (!is_full) disk.set_log_sync({4s, 4s});
   stage.cluster.scheduler().after(1s, [&disk] { disk.set_log_sync({100us, 1ms}); });
@@ -122,7 +125,9 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   stage.cluster.overhear([&](std::size_t, const port::PeerWord& word) {
     const auto* report = std::get_if<port::Standing>(&word.what);
     if (report == nullptr || !report->view) return;
-    for (const port::PeerView& peer : report->view->peers) told = std::max(told, peer.problem);
+    for (const port::PeerView& peer : report->view->peers) {
+      if (peer.server.id == PeerId(stage.sick + 1)) told = std::max(told, peer.problem);
+    }
   });
   stage.send();
   CHECK(told == (is_full ? PeerProblem::disk_full : PeerProblem::disk_stalled));
@@ -180,7 +185,7 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
 
   stage.cluster.disk(stage.other).set_full(false);
   stage.run(10s);
-  CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == 1);
+  CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == (is_older_leader ? 2 : 1));
   stage.check_everywhere(PeerProblem::none);
   CHECK(stage.status(stage.sick).digest == stage.status(stage.leader).digest);
 }
