@@ -427,7 +427,8 @@ void Core::admit_cancel(const std::shared_ptr<Request>& request) {
     return finish(target, Error(errc::cancelled));
   }
   // Under way: what a receive is granted goes back; everything else keeps its outcome.
-  target->keeps_leases = cancel.may_ask_again && !target->cancelled;
+  // It can be cancelled twice, by its caller and by the end of its connection.
+  target->keeps_leases = cancel.may_ask_again && (!target->cancelled || target->keeps_leases);
   target->cancelled = true;
 }
 

@@ -245,8 +245,12 @@ bool Client::rests(std::uint64_t number, Open& open, errc code) {
   return true;
 }
 
-/// Messages that nobody waits for any more: back to their queues, uncounted (S23).
+/// Releases messages that nobody waits for any more (S23), unless the caller named the receive itself: it may
+/// have repeated it, here or at another peer, and hold the same leases (S21).
 void Client::give_back(const Request& request, const port::Answer& answer) {
+  const bool has_own_id =
+      static_cast<const node::ReceiveRequest&>(request).attempt_id.starts_with(attempt_prefix_);
+  if (node::is_repeatable(request) && (!has_own_id || request.origin.session.value != 0)) return;
   if (is_lost_delivery(request) || answer.proofs.size() != answer.reply.grants.size()) return;
   for (auto& release : releases_of(answer.reply.grants, answer.proofs, request.shard, clock().steady()))
     submit(std::move(release));

@@ -93,7 +93,11 @@ std::vector<OpenCalls::Pointer> OpenCalls::waiting() const {
   std::vector<Pointer> out;
   for (const auto& [number, call] : calls_) {
     const bool is_receive = call.request->kind == node::Kind::receive;
-    if (is_receive || (call.waits && !call.stays)) out.push_back(call.request);
+    // The client repeats a numbered send elsewhere. If this copy stayed, it could expire before the new one
+    // while later sends of this connection went ahead (S61).
+    const bool is_repeated =
+        call.request->kind == node::Kind::send && call.request->origin.session.value != 0;
+    if (is_receive || is_repeated || (call.waits && !call.stays)) out.push_back(call.request);
   }
   return out;
 }

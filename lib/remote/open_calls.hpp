@@ -29,7 +29,7 @@ class OpenCalls {
   /// Null when there is none.
   Pointer find(std::uint64_t number) const;
   Pointer remove(std::uint64_t number);
-  /// Receives, and whatever else waits for others: what ends with the connection.
+  /// The calls that end with the connection: receives, numbered sends, and whatever else waits for others.
   std::vector<Pointer> waiting() const;
 
   /// Nothing more is to be read.

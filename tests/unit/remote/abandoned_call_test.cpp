@@ -1,0 +1,78 @@
+// A copy of a call that its client has given up must not harm the client's later calls.
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <optional>
+#include <vector>
+
+#include "peerq/testkit/cluster.hpp"
+#include "support/sim/one_peer.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A cluster whose queue holds one message, sent by a client of a follower.
+struct ClientOfFollower {
+  ClientOfFollower() {
+    for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
+    leader = cluster.leader().value();
+    follower = (leader + 1) % cluster.size();
+    REQUIRE(cluster.node(leader).create_queue("orders"));
+    REQUIRE(cluster.node(leader).add_user("alice", {.administrator = true}));
+    cluster.scheduler().run_for(1s);
+    client = cluster.connect("alice", {follower}).value();
+    orders = client->open_queue("orders").value();
+    REQUIRE(orders->send("first"));
+  }
+
+  QueueStatistics statistics() {
+    return cluster.node(leader).open_queue("orders").value().statistics().value();
+  }
+
+  testkit::SimCluster cluster{{.full_stack = true}};
+  std::size_t leader = 0;
+  std::size_t follower = 0;
+  std::optional<Client> client;
+  std::optional<Queue> orders;
+};
+
+TEST_CASE("S21 the late answer to a receive does not release what its repetition holds") {
+  ClientOfFollower scene;
+  const Queue orders = scene.cluster.node(scene.follower).open_queue("orders").value();
+  scene.cluster.cut(scene.leader, scene.follower);
+  REQUIRE_FALSE(orders.within(50ms).receive({.attempt_id = "once"}));
+  const Queue at_leader = scene.cluster.node(scene.leader).open_queue("orders").value();
+  REQUIRE(at_leader.receive({.attempt_id = "once"}).value().size() == 1);
+  scene.cluster.heal();
+  scene.cluster.scheduler().run_for(1s);
+  CHECK(scene.statistics().in_flight == 1);
+}
+
+TEST_CASE("S21 a forwarded receive keeps its leases when its client and then its peer disconnect") {
+  ClientOfFollower scene;
+  for (std::size_t i = 0; i < scene.cluster.size(); ++i) scene.cluster.disk(i).set_log_sync({100ms, 100ms});
+  scene.orders->receive_async({.attempt_id = "once"}, [](const Result<std::vector<Delivery>>&) {});
+  scene.cluster.scheduler().after(20ms, [&] { scene.client.reset(); });
+  scene.cluster.scheduler().after(40ms, [&] { scene.cluster.kill(scene.follower); });
+  scene.cluster.scheduler().run_for(2s);
+  CHECK(scene.statistics().in_flight == 1);
+}
+
+// The client may repeat such sends at another peer, where their deadlines differ. If they stayed here, one
+// could expire while the next was stored ahead of its repetition.
+TEST_CASE("S61 sends that wait for a leader end with their client's connection") {
+  ClientOfFollower scene;
+  cut_off(scene.cluster, scene.follower);
+  scene.cluster.scheduler().run_for(1s);
+  scene.orders->send_async("second", {}, [](const Result<Sent>&) {});
+  scene.cluster.scheduler().run_for(100ms);
+  scene.client.reset();
+  scene.cluster.scheduler().run_for(100ms);
+  scene.cluster.heal();
+  scene.cluster.scheduler().run_for(5s);
+  CHECK(scene.statistics().ready == 1);
+}
+
+}  // namespace
+}  // namespace peerq::test
