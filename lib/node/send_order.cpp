@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "node/core.hpp"
+#include "peerq/base/plant.hpp"
 
 namespace peerq::node {
 
@@ -46,7 +47,8 @@ bool Core::is_closed(const OrderGate& gate) const {
   if (closing_.load(std::memory_order_relaxed)) return false;
   if (&gate == &early_) return !has_news_;
   if (is_about_to_serve()) return true;
-  const bool serves_data_only = shards_[data_shard.value].serves && !shards_[catalog_shard.value].serves;
+  const bool serves_data_only = shards_[data_shard.value].serves && !shards_[catalog_shard.value].serves &&
+                                !PEERQ_PLANTED(user_send_overtakes);
   return &gate == &own_sends_ && (returning_ != nullptr || is_undecided_ || serves_data_only);
 }
 

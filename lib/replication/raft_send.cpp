@@ -68,6 +68,12 @@ void RaftReplicator::replicate(RaftUpdate& update) {
       // A follower that needs a snapshot rejects this until it has installed one.
       const LogIndex sent = follower.progress.sent();
       send_append(peer, follower, log_continues(sent) ? sent : checkpoint_, {}, update);
+      if (PEERQ_PLANTED(log_tail_resent) && !log_continues(sent) && !cache_.empty()) {
+        const LogIndex previous(cache_.front().index.value - 1);
+        const port::AppendEntries tail{
+            previous, terms_.at(previous), committed_, {cache_.begin(), cache_.end()}};
+        update.messages.push_back({peer, term(), tail});
+      }
     }
     if (options_.announces_commits) announce_commit(peer, follower, update);
   }

@@ -34,6 +34,8 @@
   X(removed_right_still_waits, "who waits for messages gets them without the right")              \
   X(foreign_session_accepted, "a request may name a session of another user")                     \
   X(receipt_unsealed, "a client's receipt is taken for true")                                     \
+  X(user_send_overtakes, "a user's send is forwarded ahead of older ones at a former leader")     \
+  X(log_tail_resent, "a follower that needs a snapshot gets the log's tail with each heartbeat")  \
   X(raft_stale_tail_acknowledged, "a follower acknowledges entries that its next write removes")  \
   X(raft_vote_before_durable, "a vote leaves before it is durable")                               \
   X(raft_old_leader_answered_by_engine, "a leader of an old term gets the engine's own answer")   \
