@@ -14,6 +14,8 @@ constexpr std::size_t send_buffer_bytes = 64 * 1024;
 /// The sender stops when the receiver has so much unread.
 constexpr std::size_t receive_buffer_bytes = 1024 * 1024;
 constexpr auto socket_closing_time = std::chrono::seconds(5);
+/// An attempt to connect that gets no answer is repeated after this time, as the TCP transport does.
+constexpr auto connect_retry = std::chrono::milliseconds(750);
 /// From the arrival of a packet until the process reads it.
 constexpr Duration wake_up_delay{Microseconds(1), Microseconds(30)};
 
@@ -116,8 +118,8 @@ void SimSocket::transmit_segment() {
 /// A segment of this socket reaches the other host; `packet` if it was the last one of that.
 void SimSocket::arrive(std::size_t bytes, std::optional<Packet> packet) {
   SimNetwork::Host& host = network_.hosts_[to_];
-  if (!host.has_power) return;
   if (packet && packet->kind == Packet::Kind::connect) return reach_listener();
+  if (!host.has_power) return;
   host.received_bytes += bytes;
   const auto other = other_.lock();
   if (other == nullptr || other->end_) {
@@ -141,8 +143,11 @@ void SimSocket::reach_listener() {
   const auto server = network_.hosts_[to_].transport.lock();
   const auto port = server == nullptr || server->is_dead_ ? nullptr : server->port_.lock();
   if (port == nullptr) {
-    if (!network_.is_cut(to_, from_)) end(errc::unreachable);
-    return;
+    if (network_.hosts_[to_].has_power && !network_.is_cut(to_, from_)) return end(errc::unreachable);
+    return network_.scheduler_.after(connect_retry, [self = shared_from_this()] {
+      self->outgoing_.push_front({Packet::Kind::connect});
+      self->transmit();
+    });
   }
   const auto other = server->add_socket(from_, port->limits);
   other_ = other;
