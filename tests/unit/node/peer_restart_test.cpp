@@ -2,6 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <functional>
 #include <memory>
 
 #include "api/node_state.hpp"
@@ -41,10 +42,16 @@ struct RestartedPeer {
     }
   }
   /// Kills the peer the moment that it has applied a change, before a checkpoint can hold it.
-  template <class Applied>
-  void crash_when(Applied applied) {
-    REQUIRE(cluster.scheduler().run_until(applied, cluster.scheduler().now() + 5s));
-    cluster.kill(peer);
+  void crash_when(
+      const std::function<bool()>& applied, const std::function<void()>& change = [] {}) {
+    // From an event: blocking calls do not return while a simulated write is in progress.
+    std::function<void()> poll = [&] {
+      applied() ? cluster.kill(peer) : cluster.scheduler().after(10us, poll);
+    };
+    poll();
+    change();
+    REQUIRE(
+        cluster.scheduler().run_until([&] { return !cluster.runs(peer); }, cluster.scheduler().now() + 5s));
     restart_alone();
   }
   void restart_alone() {
@@ -68,8 +75,9 @@ TEST_CASE("a crash does not undo a change of users that the peer had applied") {
   const PrincipalId eve = stage.users(stage.peer)->find("eve")->principal();
   const auto is_locked_out = [&] { return !stage.users(stage.peer)->allowed(eve, Right::look, "orders"); };
   const bool removes = GENERATE(true, false);
-  REQUIRE((removes ? stage.leader().remove_user("eve") : stage.leader().revoke("eve", "*", Right::look)));
-  stage.crash_when(is_locked_out);
+  stage.crash_when(is_locked_out, [&] {
+    REQUIRE((removes ? stage.leader().remove_user("eve") : stage.leader().revoke("eve", "*", Right::look)));
+  });
   CHECK_FALSE(stage.users(stage.peer)->are_known());
 
   // A clean close must not pass the old checkpoint off as all that was applied.
