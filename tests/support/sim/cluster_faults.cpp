@@ -215,16 +215,19 @@ void ClusterFaults::partition() {
   }
 }
 
-/// For about as long as it takes to step down, while its clients go on sending to it.
+/// Several times, for about as long as it takes to step down, while its clients go on sending to it.
 void ClusterFaults::cut_leader_briefly() {
   mend_links();
-  const auto leader = town_.cluster().leader(2s);
-  if (!leader) return;
-  for (ClusterPipeliner& one : pipeliners_) one.send_for(2s);
-  cut_off(*leader, true);
-  town_.scheduler().run_for(Milliseconds(300 + random_() % 1'500));
-  if (!town_.cluster().serves(*leader)) town_.meet(Sometimes::leader_cut_briefly);
-  mend_links();
+  for (int cuts = 0; cuts < 4; ++cuts) {
+    const auto leader = town_.cluster().leader(2s);
+    if (!leader) return;
+    for (ClusterPipeliner& one : pipeliners_) one.send_for(1s);
+    town_.scheduler().run_for(Milliseconds(random_() % 300));
+    cut_off(*leader, true);
+    town_.scheduler().run_for(Milliseconds(500 + random_() % 700));
+    if (!town_.cluster().serves(*leader)) town_.meet(Sometimes::leader_cut_briefly);
+    mend_links();
+  }
 }
 
 /// False if a change of members does not finish.
