@@ -85,7 +85,10 @@ need() {
   fi
   echo "run: installing $missing" >&2
   mkdir -p "$builds"
-  case $missing in *bookworm-backports*) enable_backports ;; esac
-  apt_quietly update
-  apt_quietly install --no-install-recommends $missing
+  (
+    flock 9 # `apt-get update` fails instead of waiting for another run's lock
+    case $missing in *bookworm-backports*) enable_backports ;; esac
+    apt_quietly update
+    apt_quietly install --no-install-recommends $missing
+  ) 9>"$builds/apt.lock" || exit 1
 }
