@@ -1,13 +1,12 @@
 #pragma once
 // Servers and clients of two versions, as processes that share a working directory.
 
-#include <sys/types.h>
-
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "peerq/client.hpp"
+#include "support/net/child.hpp"
 
 namespace peerq::upgrade {
 
@@ -19,24 +18,7 @@ struct Version {
   std::string client;
 };
 
-/// A child process, killed with its object. Its output is appended to `<name>.log` in its directory.
-class Child {
- public:
-  Child(const std::string& directory, const std::string& name, std::vector<std::string> command);
-  Child(const Child&) = delete;
-  Child& operator=(const Child&) = delete;
-  ~Child();
-
-  void signal(int number) const;
-  /// Waits for the end and returns the output. Throws unless the exit status is 0.
-  std::string finish();
-  /// Sends SIGTERM first.
-  void stop();
-
- private:
-  const std::string log_;
-  pid_t process_ = 0;
-};
+using test::Child;
 
 /// A new directory with the keys and certificates that servers and clients need.
 class Stage {
