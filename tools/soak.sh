@@ -36,6 +36,11 @@ run_soak() {
     case $1 in
       --only) [ $# -ge 2 ] || wrong_usage "--only needs a name"; only=$2; shift ;;
       --quick) quick=1 ;;
+      --faults)
+        case ${2:-} in '' | *[!a-z_,]*) wrong_usage "--faults needs names, separated by commas" ;; esac
+        options="$options $1 $2"
+        shift
+        ;;
       --cycles | --images | --steps | --runs | --seeds | --seed | --gib | --minutes | --peers)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
         options="$options $1 $2"
@@ -47,7 +52,7 @@ run_soak() {
   done
   case $only in
     '') [ -z "$options" ] || wrong_usage "these options need --only" ;;
-    partition | steady) wrong_usage "this version has no soak $only" ;;
+    steady) wrong_usage "this version has no soak $only" ;;
     planted) [ -z "$plant$options" ] || wrong_usage "--only planted tries every bug, without options" ;;
     matrix | separate) [ -z "$plant$options$quick" ] || wrong_usage "--only $only takes no options" ;;
     *) soak_names | grep -qxF -- "$only" || wrong_usage "soak: unknown name $only" ;;
@@ -55,8 +60,10 @@ run_soak() {
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
   [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
   case "$only: $options " in
+    partition:*) ;;
+    *" --faults "*) wrong_usage "only partition takes --faults" ;;
     kill:* | sim:*) ;;
-    *" --peers "*) wrong_usage "only kill and sim take --peers" ;;
+    *" --peers "*) wrong_usage "only kill, sim and partition take --peers" ;;
   esac
   need build test
   case $only in planted | matrix | separate) "soak_$only"; exit ;; esac
@@ -69,6 +76,7 @@ soak_only() {
   column=2
   [ -z "$quick" ] || column=3
   [ "$only" != fuzz ] || need clang
+  [ "$only" != partition ] || need network
   build "$preset" "soak_$only" peerq_preloads
   [ "$only" != upgrade ] || build_both_versions
   options=$(soak_options "$options" "$(soak_amount "$only" $column)")
@@ -106,6 +114,7 @@ soak_separate() {
 # A short run of every program, closed by one ctest summary.
 soak_quick() {
   [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
+  need network
   build release peerq_soak peerq_preloads
   directory=$builds/soak_quick
   mkdir -p "$directory"
@@ -121,7 +130,7 @@ soak_quick() {
 # The long programme, two at a time, and a table of the last lines.
 soak_long() {
   [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
-  need clang
+  need clang network
   build release peerq_soak peerq_preloads
   build plants peerq_soak peerq_preloads
   build fuzz soak_fuzz
@@ -144,12 +153,12 @@ soak_long() {
       "planted: "*) [ "${last##* of }" != "$(echo "$last" | cut -d ' ' -f 2)" ] || verdict=held ;;
     esac
     [ $verdict = held ] || { status=1; cp "$results/$name" "$builds/soak_$name.log"; }
-    printf '%-8s %-7s %s\n' "$name" $verdict "$last"
+    printf '%-9s %-7s %s\n' "$name" $verdict "$last"
   done
   for name in matrix separate; do
     verdict=held
     "$root/run" soak --only $name >"$builds/soak_$name.log" 2>&1 || { verdict=FAILED; status=1; }
-    printf '%-8s %-7s %s\n' "$name" $verdict "$(tail -n 1 "$builds/soak_$name.log")"
+    printf '%-9s %-7s %s\n' "$name" $verdict "$(tail -n 1 "$builds/soak_$name.log")"
   done
   rm -rf "$results"
   exit $status

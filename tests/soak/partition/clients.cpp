@@ -1,0 +1,63 @@
+#include "clients.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "support/history/recorder.hpp"
+#include "waiting.hpp"
+
+namespace peerq::partition {
+
+Clients::Clients(Processes& processes, const Cluster& cluster, std::string directory)
+    : processes_(processes),
+      cluster_(cluster),
+      directory_(std::move(directory)),
+      first_host_(cluster.spare() + 1) {
+  for (const Host host : all()) plans_[host] = plan_for(at_leader().contains(host) ? leader : follower);
+  plans_.at(first_host_ + 1).impatient = true;
+}
+
+void Clients::start() {
+  for (const auto& [host, plan] : plans_) processes_.start(host, plan.name(), plan.command());
+  wait_until("every client has an acknowledged send", [&] { return have_sent_since(0); });
+  regain_majority();
+}
+
+void Clients::stop() {
+  lose_majority(all());
+  processes_.stop(all());
+}
+
+void Clients::send_bulk(Host server, std::size_t count, std::size_t bytes) {
+  ClientPlan plan = plan_for(server);
+  plan.bulk_count = count;
+  plan.bulk_bytes = bytes;
+  processes_.start(bulk_host(), plan.name(), plan.command());
+  processes_.await_exit(bulk_host());
+}
+
+bool Clients::have_sent_since(std::int64_t time_us) const {
+  return std::ranges::all_of(
+      plans_, [&](const auto& client) { return last_acknowledged_us(directory_, client.second) > time_us; });
+}
+
+void Clients::lose_majority(const Hosts& clients) {
+  for (const Host host : clients) {
+    if (const auto since = reachable_since_us_.extract(host))
+      periods_.push_back({plans_.at(host).producer, since.mapped(), history::monotonic_us()});
+  }
+}
+
+void Clients::regain_majority() {
+  for (const Host host : all()) reachable_since_us_.try_emplace(host, history::monotonic_us());
+}
+
+ClientPlan Clients::plan_for(Host first_server) {
+  ClientPlan plan{.producer = ++producer_count_};
+  const std::size_t server_count = cluster_.spare();
+  for (std::size_t i = 0; i < server_count; ++i)
+    plan.addresses.push_back(cluster_.address_of((first_server + i) % server_count));
+  return plan;
+}
+
+}  // namespace peerq::partition

@@ -1,0 +1,13 @@
+#pragma once
+// The faults of the partition soak; docs/contributing.md describes them.
+
+#include <vector>
+
+#include "trial.hpp"
+
+namespace peerq::partition {
+
+/// Append new faults: a fault's position decides, with the seed, on which clusters it runs.
+const std::vector<Fault>& all_faults();
+
+}  // namespace peerq::partition

@@ -1,0 +1,155 @@
+// Servers and clients in network namespaces, under network, process and disk faults.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "faults.hpp"
+#include "sandbox.hpp"
+#include "support/crash/process.hpp"
+#include "support/crash/soak_program.hpp"
+#include "trial.hpp"
+#include "waiting.hpp"
+#include "workload.hpp"
+
+namespace peerq::partition {
+
+namespace {
+
+struct Options {
+  std::uint64_t cycles = 1;
+  std::uint64_t runs = 2;
+  std::vector<std::string> faults;
+  std::size_t peers = 0;
+  bool tmpfs = false;
+};
+
+void add_options(CLI::App& app, Options& options) {
+  for (const Fault& fault : all_faults()) options.faults.push_back(fault.name);
+  app.add_option("--cycles", options.cycles, "how often all chosen faults are run")
+      ->check(CLI::PositiveNumber);
+  app.add_option("--runs", options.runs, "clusters for each fault in a cycle; 4 covers every kind")
+      ->check(CLI::PositiveNumber);
+  app.add_option("--faults", options.faults, "names, separated by commas; default: all")
+      ->delimiter(',')
+      ->check(CLI::IsMember(std::vector(options.faults)));
+  app.add_option("--peers", options.peers, "servers in a cluster; default: both sizes")
+      ->check(CLI::IsMember({3, 5}));
+  app.add_option("--tmpfs", options.tmpfs, "1 keeps the data in memory, where a busy disk cannot delay it");
+}
+
+/// The first two repetitions of a fault cover both sizes and both transports, and four cover all pairs.
+ClusterShape shape_for(std::uint64_t offset, std::uint64_t repetition) {
+  return {.servers = (offset + repetition) % 2 == 0 ? 3U : 5U,
+          .scheme = (offset / 2 + repetition + repetition / 2) % 2 == 0 ? "tcp" : "tls"};
+}
+
+/// Runs trials, and prints and sums up their results.
+class Soak {
+ public:
+  Soak(const crash::SoakProgram& program, const Options& options)
+      : program_(program),
+        options_(options),
+        scratch_("partition", options.tmpfs ? crash::ScratchDirectory::Where::memory
+                                            : crash::ScratchDirectory::Where::disk) {}
+
+  void run_cycle(std::uint64_t cycle) {
+    for (std::size_t index = 0; index < all_faults().size(); ++index) {
+      if (std::ranges::count(options_.faults, all_faults()[index].name) == 0) continue;
+      for (std::uint64_t run = 0; run < options_.runs; ++run) run_one(index, cycle * options_.runs + run);
+    }
+  }
+
+  int finish(bool complete) const {
+    return program_.finish(
+        fmt::format("trials {} acknowledged {} longest_gap_ms {}", trials_, acknowledged_, longest_gap_ms_),
+        violations_, complete);
+  }
+
+ private:
+  void run_one(std::size_t index, std::uint64_t repetition) {
+    const Fault& fault = all_faults()[index];
+    ClusterShape shape = shape_for(program_.seed() + index, repetition);
+    if (options_.peers != 0) shape.servers = options_.peers;
+    const std::string title = fmt::format("{:<23} {} {}", fault.name, shape.servers, shape.scheme);
+    const std::string directory =
+        fmt::format("{}/{}", std::filesystem::absolute(scratch_.path()).string(), ++trials_);
+    program_.progress(title);
+    TrialResult result;
+    try {
+      result = run_trial(fault, shape, directory, {program_.seed(), repetition << 8 | index});
+    } catch (const Interrupted&) {
+      --trials_;
+      std::filesystem::remove_all(directory);
+      throw;
+    } catch (const std::exception&) {
+      // The message names a log in the directory.
+      if (!was_signalled()) scratch_.keep();
+      throw;
+    }
+    report(title, result);
+    if (!result.violations.empty() && scratch_.keep()) {
+      program_.say(fmt::format("  logs, histories and data are kept in {}", directory));
+      program_.say(fmt::format("  repeat: ./run soak --only partition --faults {} --seed {} --runs {}{}",
+                               fault.name, program_.seed(), repetition + 1,
+                               options_.peers != 0 ? fmt::format(" --peers {}", options_.peers) : ""));
+    } else {
+      std::filesystem::remove_all(directory);
+    }
+  }
+
+  void report(const std::string& title, const TrialResult& result) {
+    constexpr std::size_t shown_max = 8;
+    program_.say(
+        fmt::format("{}  longest_gap_ms {:>5} acknowledged {:>5} unacknowledged {:>4} elections {}{}{}",
+                    title, result.longest_gap_ms, result.acknowledged, result.unacknowledged,
+                    result.elections, result.note.empty() ? "" : " ", result.note));
+    const std::size_t count = result.violations.size();
+    for (std::size_t i = 0; i < std::min(count, shown_max); ++i)
+      program_.say("  violation: " + result.violations[i]);
+    if (count > shown_max) program_.say(fmt::format("  and {} more violations", count - shown_max));
+    violations_ += count;
+    acknowledged_ += result.acknowledged;
+    longest_gap_ms_ = std::max(longest_gap_ms_, result.longest_gap_ms);
+  }
+
+  const crash::SoakProgram& program_;
+  const Options& options_;
+  crash::ScratchDirectory scratch_;
+  std::uint64_t trials_ = 0;
+  std::uint64_t acknowledged_ = 0;
+  std::uint64_t violations_ = 0;
+  std::int64_t longest_gap_ms_ = 0;
+};
+
+int run(int count, char** arguments) {
+  if (count > 1 && std::string_view(arguments[1]) == "client") return run_client(count - 1, arguments + 1);
+  crash::SoakProgram program("partition",
+                             "Runs clusters and their clients in network namespaces, under faults.");
+  Options options;
+  add_options(program.options(), options);
+  if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
+  enter_sandbox();
+  catch_signals();
+  Soak soak(program, options);
+  try {
+    for (std::uint64_t cycle = 0; cycle < options.cycles; ++cycle) soak.run_cycle(cycle);
+  } catch (const Interrupted&) {
+    program.say("partition: interrupted");
+    return soak.finish(false);
+  }
+  return soak.finish(true);
+}
+
+}  // namespace
+
+}  // namespace peerq::partition
+
+int main(int count, char** arguments) {
+  return peerq::crash::run_soak("partition", peerq::partition::run, count, arguments);
+}

@@ -1,0 +1,61 @@
+#pragma once
+// Hosts on an Ethernet switch that can drop packets and limit rates.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "sandbox.hpp"
+
+namespace peerq::partition {
+
+using Host = std::size_t;
+using Hosts = std::set<Host>;
+
+/// Each host, and the switch, is a network namespace. Packets are dropped on the switch, so their senders
+/// see no error. Methods throw std::runtime_error if ip, nft or tc fails.
+class Network {
+ public:
+  /// The commands and their output are kept in `directory`.
+  Network(std::string directory, std::size_t host_count);
+
+  static std::string ip_of(Host host);
+  Hosts all() const;
+  /// Processes that `work` starts run on the host.
+  void on(Host host, const std::function<void()>& work) const { hosts_.at(host).enter(work); }
+
+  /// Drops this share of the packets in one direction.
+  void drop(const Hosts& from, const Hosts& to, unsigned percent = 100);
+  /// Drops all packets in both directions.
+  void cut(const Hosts& one_side, const Hosts& other_side);
+  /// Ends all drops and cuts. Rate limits stay.
+  void heal();
+
+  void limit_downlink(Host host, unsigned megabits);
+  void limit_uplink(Host host, unsigned megabits);
+  void remove_limits();
+
+  /// The counter of the host's interface, which includes packet headers.
+  std::uint64_t received_bytes(Host host) const;
+
+ private:
+  struct Interface {
+    const NetworkNamespace* place;
+    std::string name;
+  };
+
+  void limit(const Interface& interface, unsigned megabits);
+  /// Runs ip, nft or tc on a script.
+  void run(const NetworkNamespace& place, const std::string& tool, const std::string& script) const;
+
+  const std::string directory_;
+  NetworkNamespace switch_;
+  std::deque<NetworkNamespace> hosts_;
+  std::vector<Interface> limited_;
+};
+
+}  // namespace peerq::partition
