@@ -60,7 +60,8 @@ void enter_sandbox() {
     if (::unshare(CLONE_NEWUSER | namespaces) != 0) {
       throw std::runtime_error(fmt::format(
           "cannot create network namespaces, neither directly ({}) nor in a user namespace ({}); run as root "
-          "with CAP_SYS_ADMIN and CAP_NET_ADMIN, or allow unprivileged user namespaces",
+          "with CAP_SYS_ADMIN and CAP_NET_ADMIN, or allow unprivileged user namespaces, and check the "
+          "sysctls user.max_*_namespaces",
           direct_error, std::strerror(errno)));
     }
     // ip, nft and tc keep their capabilities across exec only as user 0.
