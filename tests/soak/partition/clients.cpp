@@ -13,7 +13,7 @@ Clients::Clients(Processes& processes, const Cluster& cluster, std::string direc
       cluster_(cluster),
       directory_(std::move(directory)),
       first_host_(cluster.spare() + 1) {
-  for (const Host host : all()) plans_[host] = plan_for(at_leader().contains(host) ? leader : follower);
+  for (const Host host : all()) plans_[host] = plan_for(host == at_follower() ? follower : leader);
   plans_.at(first_host_ + 1).impatient = true;
 }
 

@@ -29,6 +29,7 @@ class Clients {
 
   Hosts all() const { return {first_host_, first_host_ + 1, first_host_ + 2}; }
   Hosts at_leader() const { return {first_host_, first_host_ + 1}; }
+  Host at_follower() const noexcept { return first_host_ + 2; }
   Host bulk_host() const noexcept { return first_host_ + 3; }
 
   /// Returns when each client has an acknowledged send.

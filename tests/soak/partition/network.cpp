@@ -79,6 +79,12 @@ void Network::cut(const Hosts& one_side, const Hosts& other_side) {
 
 void Network::heal() { run(switch_, "nft", "flush chain bridge faults forward\n"); }
 
+void Network::without_route(Host from, Host to, const std::function<void()>& work) {
+  run(hosts_.at(from), "ip", fmt::format("route add unreachable {}\n", ip_of(to)));
+  work();
+  run(hosts_.at(from), "ip", fmt::format("route delete unreachable {}\n", ip_of(to)));
+}
+
 void Network::limit_downlink(Host host, unsigned megabits) { limit({&switch_, port_of(host)}, megabits); }
 
 void Network::limit_uplink(Host host, unsigned megabits) { limit({&hosts_.at(host), "eth0"}, megabits); }

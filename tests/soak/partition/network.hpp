@@ -34,6 +34,8 @@ class Network {
   void cut(const Hosts& one_side, const Hosts& other_side);
   /// Ends all drops and cuts. Rate limits stay.
   void heal();
+  /// Runs `work` while connection attempts from one host to another fail at once.
+  void without_route(Host from, Host to, const std::function<void()>& work);
 
   void limit_downlink(Host host, unsigned megabits);
   void limit_uplink(Host host, unsigned megabits);

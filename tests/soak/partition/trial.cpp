@@ -34,9 +34,12 @@ void recover(Trial& trial) {
 void perform(const Fault& fault, Trial& trial, const std::string& directory) {
   trial.cluster.form();
   trial.cluster.make_leader(leader);
-  trial.clients.start();
-  pause_for(Duration(200 + trial.random.below(300)));
   const std::uint64_t first_term = trial.cluster.latest_term();
+  // Otherwise the follower's client might move to the leader before the fault begins.
+  trial.network.without_route(trial.clients.at_follower(), leader, [&] {
+    trial.clients.start();
+    pause_for(Duration(200 + trial.random.below(300)));
+  });
   fault.inject(trial);
   recover(trial);
   trial.result.elections = trial.cluster.latest_term() - first_term;
