@@ -80,7 +80,7 @@ struct Failure {
 
 /// What a successful delete or reject tells.
 struct Deleted {
-  /// It was gone already (S34): another consumer deleted it, or it expired or was purged.
+  /// It was gone already (S34): expired, purged, or deleted by another consumer or by a retry of this call.
   bool already_gone = false;
   /// `Delivery::done`: nobody waits for the result, or not any more (S77).
   bool requester_gone = false;

@@ -219,6 +219,7 @@ bool Core::waits_on(Shard& shard, const std::shared_ptr<SendRequest>& send) {
   const bool refused = reply.code == errc::queue_full;
   const bool any = std::any_of(reply.items.begin(), reply.items.end(), is_full);
   const bool all = std::all_of(reply.items.begin(), reply.items.end(), is_full);
+  if (refused || any) shard.send_fence.withdraw(*send);
   if (send->stage == Stage::finished || send->answered || !(refused || any)) return false;
   if (!is_blocking(shard.queues->config(send->queue)) || closing_.load(std::memory_order_relaxed))
     return false;

@@ -384,6 +384,7 @@ void Core::stop_serving(Shard& shard) {
     for (const auto& [place, send] : line.waiting) turn_away(send);
   }
   shard.waits.clear();
+  shard.send_fence.clear();
   shard.blocked = shard.blocked_bytes = 0;
   shard.rooms.clear();
   shard.hot.clear();

@@ -151,6 +151,8 @@ struct Request {
   bool inline_done = false;
   /// Its session has its outcome: nothing but that is asked for.
   bool answered = false;
+  /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
+  bool in_order = false;
   CatalogGuard guard;
   QueueId queue;
   ShardId shard;

@@ -20,6 +20,7 @@ Error Core::check_repeated(const Request& request) {
   if (request.origin.session.value == 0 || request.reply.code != errc::ok) return {};
   if (request.reply.items.size() == items_of(request) && are_asked_for(request, request.reply.grants))
     return {};
+  if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
   return {errc::invalid_argument, "request " + std::to_string(request.origin.sequence) +
                                       " of this session was another one; take a new number"};
 }

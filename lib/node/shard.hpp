@@ -23,6 +23,7 @@
 #include "node/request.hpp"
 #include "node/restart_horizon.hpp"
 #include "node/riding_attempts.hpp"
+#include "node/send_fence.hpp"
 #include "node/stamper.hpp"
 #include "node/transfer.hpp"
 #include "node/waiters.hpp"
@@ -162,6 +163,7 @@ struct Shard {
 
   /// Of the catalog only.
   AppliedChanges applied_changes;
+  SendFence send_fence;
 
   Waiters waiters;
   /// Queues whose waiters are to be looked at when the next entry is cut.

@@ -209,6 +209,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
                                : node::command_of(request)};
   call.proofs = room.proofs;
   call.expected_version = request.guard.expected_version;
+  call.in_order = request.in_order;
   call.repeated = request.guard.repeated;
   call.first_sent_at = time.there(request.guard.first_sent_at);
   if (call.timeout_ms != 0) call.deadline = time.there(request.deadline);

@@ -160,6 +160,7 @@ void Client::take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused) 
   }
   if (&from == &to_number_) {
     open.numbered = true;
+    open.request->in_order = open.request->kind == Kind::send;
     open.request->origin.session = session_.id;
     open.request->origin.sequence = session_.next++;
   }

@@ -461,6 +461,7 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   if (request.kind == Kind::update_queue) request.guard.expected_version = call.expected_version;
   request.guard.repeated = call.repeated && node::can_undo_later_change(request);
   if (call.first_sent_at > SteadyTime()) request.guard.first_sent_at = std::min(call.first_sent_at, now);
+  request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
   request.origin.principal = context.principal;
   if (call.timeout_ms > 0)
     request.deadline = now + Milliseconds(std::min(call.timeout_ms, limits::expiry_max.count()));

@@ -102,6 +102,8 @@ struct GuardedCall {
   deadlineNs @8 :Int64;
   # No attempt of this catalog change was sent before this time.
   firstSentNs @9 :Int64;
+  # This send must not be stored behind one with a higher number of its session.
+  inOrder @10 :Bool;
 }
 
 struct Ask {

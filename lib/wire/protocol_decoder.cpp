@@ -250,6 +250,7 @@ void MessageDecoder::read(const Frame& frame) {
       read_call(from, call);
       call.expected_version = from.getExpectedVersion();
       call.repeated = from.getRepeated();
+      call.in_order = from.getInOrder();
       call.deadline = {from.getDeadlineNs()};
       call.first_sent_at = {from.getFirstSentNs()};
       return read_command(frame, call);

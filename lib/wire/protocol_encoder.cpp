@@ -57,7 +57,7 @@ std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& wr
 }
 
 bool is_guarded(const port::Call& call) noexcept {
-  return call.expected_version != 0 || call.repeated || call.deadline != SteadyTime() ||
+  return call.expected_version != 0 || call.repeated || call.in_order || call.deadline != SteadyTime() ||
          call.first_sent_at != SteadyTime();
 }
 
@@ -126,6 +126,7 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
     write_call(guarded, call);
     guarded.setExpectedVersion(call.expected_version);
     guarded.setRepeated(call.repeated);
+    guarded.setInOrder(call.in_order);
     guarded.setDeadlineNs(call.deadline.ns);
     guarded.setFirstSentNs(call.first_sent_at.ns);
   } else {

@@ -6,50 +6,50 @@
 #include <string_view>
 
 /// X(name, what goes wrong when it is on)
-#define PEERQ_PLANT_LIST(X)                                                                       \
-  X(ack_before_sync, "a send is acknowledged before its log record is durable")                   \
-  X(ack_before_quorum, "a leader acknowledges what is on its own disk alone")                     \
-  X(lease_from_wall_clock, "lease deadlines follow the wall clock")                               \
-  X(stale_receipt_accepted, "a delete with an older attempt deletes the message")                 \
-  X(dead_letter_in_two_steps, "a message leaves its queue before it is in the dead-letter queue") \
-  X(checksum_skipped, "checksums of log records and rows are not compared")                       \
-  X(checkpoint_ahead_of_log, "a checkpoint records an applied index that it does not hold")       \
-  X(trim_before_checkpoint, "the log is trimmed before the checkpoint is durable")                \
-  X(lost_tombstone, "an erase of a row that exists below the delta is forgotten")                 \
-  X(release_counts, "a release counts as a receive")                                              \
-  X(purge_spares_parked, "purge leaves parked messages")                                          \
-  X(delete_after_expiry_lost, "a delete that came in time loses against a later expiry")          \
-  X(double_delivery, "a returned message is handed out twice")                                    \
-  X(delay_ignored_on_restart, "recovery makes delayed messages ready at once")                    \
-  X(counter_drift, "a dead-lettered message is counted twice")                                    \
-  X(attempt_reused, "a new lease does not raise the attempt")                                     \
-  X(fifo_group_not_closed_by_lease, "a FIFO group with a message in flight gives out more")       \
-  X(retry_delay_not_holding_the_group, "a FIFO group goes on while its retry delay lasts")        \
-  X(weighted_credit_not_taken, "a weighted delivery takes no credit of its level")                \
-  X(session_replay_applied_twice, "a repeated request of a session is applied again")             \
-  X(transaction_half_applied, "a transaction deletes although its sends find a full queue")       \
-  X(redrive_keeps_count, "a redriven message keeps its receive count")                            \
-  X(schedule_run_twice, "a run of a schedule is sent twice")                                      \
-  X(rights_unchecked, "a user may do everything to every queue")                                  \
-  X(removed_right_still_waits, "who waits for messages gets them without the right")              \
-  X(foreign_session_accepted, "a request may name a session of another user")                     \
-  X(receipt_unsealed, "a client's receipt is taken for true")                                     \
-  X(user_send_overtakes, "a user's send is forwarded ahead of older ones at a former leader")     \
-  X(log_tail_resent, "a follower that needs a snapshot gets the log's tail with each heartbeat")  \
-  X(raft_stale_tail_acknowledged, "a follower acknowledges entries that its next write removes")  \
-  X(raft_vote_before_durable, "a vote leaves before it is durable")                               \
-  X(raft_old_leader_answered_by_engine, "a leader of an old term gets the engine's own answer")   \
-  X(raft_trimmed_entries_accepted, "a late copy of trimmed entries is taken for new ones")        \
-  X(raft_change_among_others, "a configuration is fed to the engine behind other entries")        \
-  X(raft_change_left_open, "a second configuration comes before the first is confirmed")          \
-  X(raft_late_rejection_accepted, "a late rejection reaches the engine")                          \
-  X(raft_denied_trial_in_old_term, "a denied trial vote says nothing of the term here")           \
-  X(raft_old_term_committed, "entries of an earlier term are committed by counting who has them") \
-  X(raft_commit_falls, "what is committed falls when a leader begins again further back")         \
-  X(raft_commit_ahead_of_disk, "a peer applies what is committed before it is durable there")     \
-  X(raft_write_waits_for_beat, "a lone write waits for the next beat")                            \
-  X(raft_newcomer_is_spare, "a newcomer is added as one that does not get the log")               \
-  X(raft_members_change_unsettled, "members change before the term has committed anything")       \
+#define PEERQ_PLANT_LIST(X)                                                                        \
+  X(ack_before_sync, "a send is acknowledged before its log record is durable")                    \
+  X(ack_before_quorum, "a leader acknowledges what is on its own disk alone")                      \
+  X(lease_from_wall_clock, "lease deadlines follow the wall clock")                                \
+  X(stale_receipt_accepted, "a delete with an older attempt deletes the message")                  \
+  X(dead_letter_in_two_steps, "a message leaves its queue before it is in the dead-letter queue")  \
+  X(checksum_skipped, "checksums of log records and rows are not compared")                        \
+  X(checkpoint_ahead_of_log, "a checkpoint records an applied index that it does not hold")        \
+  X(trim_before_checkpoint, "the log is trimmed before the checkpoint is durable")                 \
+  X(lost_tombstone, "an erase of a row that exists below the delta is forgotten")                  \
+  X(release_counts, "a release counts as a receive")                                               \
+  X(purge_spares_parked, "purge leaves parked messages")                                           \
+  X(delete_after_expiry_lost, "a delete that came in time loses against a later expiry")           \
+  X(double_delivery, "a returned message is handed out twice")                                     \
+  X(delay_ignored_on_restart, "recovery makes delayed messages ready at once")                     \
+  X(counter_drift, "a dead-lettered message is counted twice")                                     \
+  X(attempt_reused, "a new lease does not raise the attempt")                                      \
+  X(fifo_group_not_closed_by_lease, "a FIFO group with a message in flight gives out more")        \
+  X(retry_delay_not_holding_the_group, "a FIFO group goes on while its retry delay lasts")         \
+  X(weighted_credit_not_taken, "a weighted delivery takes no credit of its level")                 \
+  X(session_replay_applied_twice, "a repeated request of a session is applied again")              \
+  X(transaction_half_applied, "a transaction deletes although its sends find a full queue")        \
+  X(redrive_keeps_count, "a redriven message keeps its receive count")                             \
+  X(schedule_run_twice, "a run of a schedule is sent twice")                                       \
+  X(rights_unchecked, "a user may do everything to every queue")                                   \
+  X(removed_right_still_waits, "who waits for messages gets them without the right")               \
+  X(foreign_session_accepted, "a request may name a session of another user")                      \
+  X(receipt_unsealed, "a client's receipt is taken for true")                                      \
+  X(user_send_overtakes, "a user's send is forwarded ahead of older ones at a former leader")      \
+  X(log_tail_resent, "a follower that needs a snapshot gets the log's tail with each heartbeat")   \
+  X(raft_stale_tail_acknowledged, "a follower acknowledges entries that its next write removes")   \
+  X(raft_vote_before_durable, "a vote leaves before it is durable")                                \
+  X(raft_old_leader_answered_by_engine, "a leader of an old term gets the engine's own answer")    \
+  X(raft_trimmed_entries_accepted, "a late copy of trimmed entries is taken for new ones")         \
+  X(raft_change_among_others, "a configuration is fed to the engine behind other entries")         \
+  X(raft_change_left_open, "a second configuration comes before the first is confirmed")           \
+  X(raft_late_rejection_accepted, "a late rejection makes the leader resend acknowledged entries") \
+  X(raft_denied_trial_in_old_term, "a denied trial vote says nothing of the term here")            \
+  X(raft_old_term_committed, "entries of an earlier term are committed by counting who has them")  \
+  X(raft_commit_falls, "what is committed falls when a leader begins again further back")          \
+  X(raft_commit_ahead_of_disk, "a peer applies what is committed before it is durable there")      \
+  X(raft_write_waits_for_beat, "a lone write waits for the next beat")                             \
+  X(raft_newcomer_is_spare, "a newcomer is added as one that does not get the log")                \
+  X(raft_members_change_unsettled, "members change before the term has committed anything")        \
   X(raft_listener_denies_vote, "who has not heard that it votes gives no vote")
 
 namespace peerq {

@@ -148,12 +148,12 @@ struct Call {
   std::int64_t wait_ms = 0;            ///< receive: how long to wait for a first message
   std::span<const LeaseProof> proofs;  ///< of each lease that a settle or a transaction names, in order
   std::variant<engine::Command, Ask> body;
-  /// From a peer: for whom it passes the call on.
-  std::optional<PrincipalId> principal = {};
-  std::uint64_t expected_version = 0;  ///< update of a queue: only if it has this version; 0 = any
-  bool repeated = false;               ///< catalog change: an earlier attempt may have been applied
-  SteadyTime deadline = {};            ///< command: not started after this time of the server; 0 = none
-  SteadyTime first_sent_at = {};       ///< catalog change: no attempt is older than this; 0 = unknown
+  std::optional<PrincipalId> principal = {};  ///< from a peer: for whom it forwards the call
+  std::uint64_t expected_version = 0;         ///< update of a queue: only if it has this version; 0 = any
+  bool repeated = false;                      ///< catalog change: an earlier attempt may have been applied
+  SteadyTime deadline = {};                   ///< command: latest start, by the server's clock; 0 = none
+  SteadyTime first_sent_at = {};              ///< catalog change: time of the first attempt; 0 = unknown
+  bool in_order = false;                      ///< send: not stored behind a higher number of its session
 };
 
 /// Gives a call up: it is answered all the same, soon.

@@ -2,9 +2,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "peerq/testkit/cluster.hpp"
+#include "support/sim/made_send.hpp"
 #include "support/sim/one_peer.hpp"
 
 namespace peerq::test {
@@ -72,6 +74,35 @@ TEST_CASE("S61 sends that wait for a leader end with their client's connection")
   scene.cluster.heal();
   scene.cluster.scheduler().run_for(5s);
   CHECK(scene.statistics().ready == 1);
+}
+
+TEST_CASE("S61 a copy of a send that a later send has overtaken is not stored") {
+  ClientOfFollower scene;
+  Node& leader = scene.cluster.node(scene.leader);
+  const Session session = leader.open_session().value();
+  const Queue orders = leader.open_queue("orders").value();
+  const auto arrive = [&](std::uint64_t number, bool in_order = true) {
+    const auto send = made_send(orders, std::to_string(number));
+    send->origin = {.session = SessionId(session.id()), .sequence = number, .principal = {}};
+    send->in_order = in_order;
+    detail::Access::state(leader)->service()->submit(send);
+    return send;
+  };
+  // One route has lost send 2. The other still has all three, and delivers them before any is applied.
+  const std::vector sends{arrive(1), arrive(3), arrive(1), arrive(2), arrive(3)};
+  scene.cluster.scheduler().run_for(1s);
+  std::vector<errc> outcomes;
+  for (const auto& send : sends) outcomes.push_back(send->error.code);
+  CHECK(outcomes == std::vector{errc::ok, errc::ok, errc::ok, errc::timeout, errc::ok});
+  CHECK(sends[0]->reply.items.at(0).id == sends[2]->reply.items.at(0).id);
+
+  // An application that numbers its own requests may use the numbers in any order.
+  arrive(5, false);
+  arrive(4, false);
+  scene.cluster.scheduler().run_for(1s);
+  std::vector<std::string> bodies;
+  for (const auto& one : orders.receive({.max_messages = 10}).value()) bodies.emplace_back(one.body());
+  CHECK(bodies == std::vector<std::string>{"first", "1", "3", "5", "4"});
 }
 
 }  // namespace

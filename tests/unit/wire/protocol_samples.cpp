@@ -281,8 +281,8 @@ bool same_value(const T& a, const T& b) {
 
 bool same_call(const port::Call& a, const port::Call& b) {
   const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated,
-               deadline, first_sent_at] = a;
-  if (deadline != b.deadline || first_sent_at != b.first_sent_at) return false;
+               deadline, first_sent_at, in_order] = a;
+  if (deadline != b.deadline || first_sent_at != b.first_sent_at || in_order != b.in_order) return false;
   if (principal != b.principal || expected_version != b.expected_version || repeated != b.repeated)
     return false;
   if (number != b.number || shard != b.shard || timeout_ms != b.timeout_ms || wait_ms != b.wait_ms)
@@ -386,6 +386,7 @@ void ProtocolSamples::add_peers() {
   guarded.body = engine::Command{{}, engine::UpdateQueue{"orders", QueueId(8), {}}};
   guarded.expected_version = 9;
   guarded.repeated = true;
+  guarded.in_order = true;
   guarded.deadline = {10};
   guarded.first_sent_at = {11};
   all_.push_back({"guarded_call", std::move(guarded)});
