@@ -117,7 +117,7 @@ void Core::add_pending(Shard& shard, EntryUnderWay& entry) {
     request->stage = Stage::proposed;
     if (shard.id == catalog_shard)
       request->guard.skipped = !may_propose_change(*request, parts_.store->catalog(), shard, entry);
-    if (shard.send_fence.is_overtaken(*request)) request->answered = true;
+    request->answered = request->answered || shard.send_fence.is_overtaken(*request);
     shard.commands.push_back({origin_of(*request), command_of(*request)});
     entry.requests.push_back(std::move(request));
   }

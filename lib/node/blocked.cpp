@@ -58,6 +58,7 @@ void Core::admit_to_line(Shard& shard, std::shared_ptr<SendRequest> send) {
   }
   count_needs(shard, *send);
   if (send->needs.messages == 0) {
+    send->in_order = false;  // it stores nothing, so it may pass earlier sends that wait for room
     const std::size_t bytes = entry_bytes_of(*send);
     return push_pending(shard, std::move(send), bytes);
   }

@@ -200,7 +200,7 @@ void Core::heard(PeerId from, std::vector<port::PeerWord>&& words) {
   submit(std::move(request));
 }
 
-/// No words at all mean that a part of a frame has arrived.
+/// An empty list of messages means that a part of a frame has arrived.
 void Core::admit_words(WordsRequest& request) {
   heard_at_[request.from] = now_;
   // This step may have spent a long time applying entries. An election timer must not count that as silence.

@@ -4,8 +4,8 @@
 // - while older sends are coming back that it had forwarded to the previous leader;
 // - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
 //   ahead of older ones that are still in the data shard's log;
-// - after it has stepped down, until it knows the outcome of the sends that it proposed: lost ones are
-// resent. Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
+// - after it has stepped down, until it knows which of the sends that it proposed have to be resent.
+// Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
 
 #include <algorithm>
 #include <utility>

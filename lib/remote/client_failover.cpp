@@ -28,7 +28,8 @@ bool needs_leader(const node::Request& request) {
 
 /// Under the lock.
 bool Client::has_other_address() const {
-  return parts_.addresses.size() > 1 || (parts_.addresses.size() == 1 && parts_.addresses.front() != place_);
+  return std::any_of(parts_.addresses.begin(), parts_.addresses.end(),
+                     [this](const std::string& address) { return address != place_; });
 }
 
 /// Under the lock. A forwarding peer has no other address, but tells its clients when the leader is stalled.
@@ -69,8 +70,7 @@ ServerSearch::Actions Client::poll_search(SteadyTime now) {
     // the current address may also succeed sooner than the one that is in progress.
     std::vector<std::string> others = parts_.addresses;
     std::erase(others, place_);
-    if (!others.empty())
-      std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
+    std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (stage_ != Stage::ready) others.push_back(place_);
     search_.start(others, now);
   }

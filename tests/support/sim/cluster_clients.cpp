@@ -241,8 +241,9 @@ void ClusterConsumer::receive() {
 void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
   if (!got) {
     if (!is_of_failover(got.error())) town_.violation(doing() + ": " + got.error().text());
-    // The leader may have leased messages to it and the answer was lost (S71).
-    record(operation_, Outcome::info);
+    // Over a connection, the leader may have leased messages to it and the answer was lost (S71).
+    const bool is_refusal = got.error() == errc::no_quorum || got.error() == errc::timeout;
+    record(operation_, is_refusal && !may_have_been_repeated() ? Outcome::fail : Outcome::info);
     if (town_.is_ending()) return rest();
     return retry_soon();
   }

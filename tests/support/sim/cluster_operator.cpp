@@ -314,7 +314,8 @@ bool ClusterOperator::read_stale(Node& /*node*/) {
   if (!work || town_.cluster().is_paused(peer)) return false;
   const auto page = work->list({.max_messages = 10, .stale_ok = true});
   if (!page && page.error() == errc::queue_deleted) return false;  // it has yet to hear of it
-  if (!page && page.error() == errc::no_quorum) return false;      // it has not caught up since its restart
+  // A follower may not have caught up since its restart.
+  if (!page && page.error() == errc::no_quorum && !town_.cluster().serves(peer)) return false;
   for (const MessageSummary& message : page.value().messages) {
     if (!history::read_body(as_bytes(message.body)))
       town_.violation("I2: a peer shows a body that nobody sent");

@@ -110,6 +110,30 @@ TEST_CASE("S61 sends that wait for room keep their order when their connection b
   CHECK(drained(queue) == std::vector<std::string>{"2", "3", "4"});
 }
 
+TEST_CASE("S15 a client's send keeps waiting for room while its later duplicate succeeds") {
+  ServedNode served;
+  const Queue queue =
+      served.client.create_queue("orders", {.max_messages = 1, .overflow = Overflow::block}).value();
+  REQUIRE(queue.send("first", {.deduplication_id = "one"}));
+  std::optional<errc> waiting;
+  queue.send_async("second", {}, noting<Sent>(waiting));
+  CHECK(queue.send("first", {.deduplication_id = "one"}).value().deduplicated);
+  if (GENERATE(false, true)) served.wire->cut();
+  served.run_for(1s);
+  CHECK(drained(queue) == std::vector<std::string>{"first"});
+  served.run_for(1s);
+  CHECK(waiting == errc::ok);
+}
+
+TEST_CASE("a client that was given the same address twice waits for its frozen server") {
+  ServedNode served;
+  Client client = connect_client(served.simulation, served.wire, {first_address, first_address});
+  const Queue queue = client.create_queue("orders").value();
+  served.wire->frozen.insert(first_address);
+  served.simulation.scheduler().after(5s, [&] { served.wire->thaw(); });
+  CHECK(queue.send("late"));
+}
+
 TEST_CASE("S18 a send that was never made outlives the session that nobody opened for it") {
   std::optional<errc> first;
   std::optional<errc> late;
