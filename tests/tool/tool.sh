@@ -384,7 +384,7 @@ cluster() {
   stop TERM
 }
 
-# A peer over TLS as docs/operations.md has it: its certificate names its id, and it listens at an address in
+# A peer over TLS as docs/cluster.md has it: its certificate names its id, and it listens at an address in
 # numbers.
 cluster_address() {
   openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=peers -keyout authority.key -out authority.crt \

@@ -4,7 +4,7 @@
 #   standalone   examples/standalone, a project of its own, built on the installed library and run
 #   same_hello   the first program of README.md is examples/hello.cpp
 #   shell        the commands of README.md, with the installed tool
-#   tables       docs/operations.md has every error code with its "happened", and every event
+#   tables       docs/reference.md has every error code with its "happened", and every event
 set -eu
 source_dir=$1
 build_dir=$2
@@ -62,7 +62,7 @@ case $step in
     done
     ;;
   tables)
-    page=$source_dir/docs/operations.md
+    page=$source_dir/docs/reference.md
     errors=$source_dir/include/peerq/base/errc.hpp
     observer=$source_dir/include/peerq/port/observer.hpp
     sed -n 's/^ *X(\([a-z_]*\), \([a-z]*\),.*/\1 \2/p' "$errors" >"$scratch/codes"
