@@ -83,11 +83,13 @@ class Load {
 
   void change_catalog() {
     const std::string name = prefix_ + "temporary";
-    change_queue("create_queue", [&] { return service_.create_queue(name); });
-    change_queue("update_queue", [&] { return service_.update_queue(name, {.max_receives = 5}); });
+    change("create_queue", [&] { return service_.create_queue(name); });
+    change("update_queue", [&] { return service_.update_queue(name, {.max_receives = 5}); });
     check("grant", service_.grant(prefix_ + "user", name, Right::send));
-    check("revoke", service_.revoke(prefix_ + "user", name, Right::send));
-    change_queue(
+    change(
+        "revoke", [&] { return service_.revoke(prefix_ + "user", name, Right::send); },
+        errc::invalid_argument);
+    change(
         "delete_queue", [&] { return service_.delete_queue(name); }, errc::queue_not_found);
     std::this_thread::sleep_for(50ms);
   }
@@ -110,11 +112,11 @@ class Load {
     return false;
   }
 
-  /// A change of a queue takes an entry in two logs. A leader of the release that hands over between them
-  /// answers `outcome_unknown`, so such a call is made once more. `if_done` then means that the first one
-  /// worked.
+  /// The release answers `outcome_unknown` when its leader hands over between the two entries of a queue
+  /// change, and when the answer to a revoke is lost. Such a call is made once more. `if_done` then means
+  /// that the first one worked.
   template <class Call>
-  void change_queue(const char* name, Call call, errc if_done = errc::ok) {
+  void change(const char* name, Call call, errc if_done = errc::ok) {
     auto result = call();
     if (!result && result.error() == errc::outcome_unknown) {
       ++repeated_;

@@ -85,10 +85,10 @@ int run(int count, char** arguments) {
   }
   if (violations != 0 && scratch.keep()) program.say("upgrade: logs and data are kept in " + scratch.path());
   const std::string words = fmt::format(
-      "tours {} cycles {} upgraded_peers {} snapshots {} calls {} repeated {} "
+      "tours {} cycles {} upgraded_peers {} snapshots {} released_aborts {} calls {} repeated {} "
       "failed {} lost {} duplicates {} reordered {}",
-      tours, done, counts.upgraded_peers, counts.snapshots, counts.calls, counts.repeated, counts.failed,
-      counts.lost, counts.duplicates, counts.reordered);
+      tours, done, counts.upgraded_peers, counts.snapshots, counts.released_aborts.load(), counts.calls,
+      counts.repeated, counts.failed, counts.lost, counts.duplicates, counts.reordered);
   return program.finish(words, violations, done == cycles);
 }
 

@@ -16,6 +16,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "supervised_peer.hpp"
 #include "support/net/local_peers.hpp"
 
 namespace peerq::upgrade {
@@ -35,7 +36,8 @@ std::string name_of_peer(std::size_t peer) { return fmt::format("peer{}", peer +
 /// The cluster, and what its operator does to it.
 class Cluster {
  public:
-  Cluster(const Stage& stage, const Version& version) : stage_(stage) {
+  Cluster(const Stage& stage, const Version& version, Counts& counts)
+      : stage_(stage), released_(version), counts_(counts) {
     for (std::size_t peer = 0; peer < peer_count; ++peer)
       addresses_.push_back("tcp://127.0.0.1:" + test::free_port());
     for (std::size_t peer = 0; peer < peer_count; ++peer) launch(peer, version);
@@ -124,7 +126,8 @@ class Cluster {
     auto command = stage_.serve_command(version, name_of_peer(peer), addresses_[peer]);
     command.insert(command.end(), {"--peer", fmt::to_string(fmt::join(addresses_, ",")), "--cluster-key-file",
                                    "cluster.key"});
-    processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command));
+    processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command),
+                                &version == &released_ ? &counts_.released_aborts : nullptr);
   }
 
   PeerStatus status_of(std::size_t peer) {
@@ -135,8 +138,10 @@ class Cluster {
   }
 
   const Stage& stage_;
+  const Version& released_;
+  Counts& counts_;
   std::vector<std::string> addresses_;
-  std::array<std::optional<Child>, peer_count> processes_;
+  std::array<std::optional<SupervisedPeer>, peer_count> processes_;
   std::optional<Client> admin_;
 };
 
@@ -181,7 +186,7 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
   std::shuffle(order.begin(), order.end(), std::mt19937_64(seed));
   const auto [first, second, third] = order;
 
-  Cluster cluster(stage, released);
+  Cluster cluster(stage, released, counts);
   std::list<Child> clients;
   for (const Version* version : {&released, &current}) {
     std::vector<std::string> command{version->client, "load", version->name + "."};

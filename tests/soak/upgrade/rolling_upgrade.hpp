@@ -2,6 +2,7 @@
 // Upgrades a cluster of three processes peer by peer, as docs/operations.md describes it, while a client of
 // each version keeps it busy.
 
+#include <atomic>
 #include <cstdint>
 
 #include "stage.hpp"
@@ -12,8 +13,10 @@ struct Counts {
   std::uint64_t upgraded_peers = 0;
   /// Installed from a leader of the other version.
   std::uint64_t snapshots = 0;
+  /// Restarts of peers of the release after its known abort (`SupervisedPeer`).
+  std::atomic<std::uint64_t> released_aborts = 0;
   std::uint64_t calls = 0;
-  /// Creations, updates and deletions of queues that were made again after `outcome_unknown`.
+  /// Queue changes and revokes that were made again after `outcome_unknown`.
   std::uint64_t repeated = 0;
   std::uint64_t failed = 0;
   std::uint64_t lost = 0;
