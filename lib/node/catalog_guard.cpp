@@ -22,7 +22,7 @@ bool has_guard(const Request& request, const AppliedChanges& applied) {
   const std::uint64_t id = request.origin.sequence;
   if (applied.contains(id)) return true;
   if (id != 0 && applied.covers(request.guard.first_sent_at)) return false;
-  return (request.guard.repeated || request.may_have_happened) && can_undo_later_change(request);
+  return (request.guard.is_set() || request.may_have_happened) && can_undo_later_change(request);
 }
 
 bool guard_holds(const CatalogRequest& request, port::CatalogMachine& catalog) {

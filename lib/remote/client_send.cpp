@@ -65,7 +65,7 @@ bool is_silence(errc code) {
   return code == errc::timeout || code == errc::unreachable || code == errc::outcome_unknown;
 }
 
-/// The outcome of a call with a guard that the server would ignore.
+/// The outcome of a conditional change at a server that would ignore the condition.
 Error unguarded(bool was_sent_before) {
   if (!was_sent_before) return {errc::not_supported, "the server is too old for conditional changes"};
   return {errc::outcome_unknown, "the answer was lost, and the server is too old to repeat the call safely"};
@@ -151,7 +151,9 @@ void Client::take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused) 
   }
   node::CatalogGuard& guard = open.request->guard;
   if (open.sent_before && node::can_undo_later_change(*open.request)) guard.repeated = true;
-  if (guard.is_set() && (features_ & port::feature_guarded_calls) == 0)
+  // An older server ignores `repeated` and applies the change, as it does for its own clients. Failing
+  // instead would fail calls at each change of leader during an upgrade.
+  if (guard.expected_version != 0 && (features_ & port::feature_guarded_calls) == 0)
     return finish(number, unguarded(open.sent_before), refused);
   if (node::has_change_id(*open.request) && open.request->origin.sequence == 0) {
     open.request->origin.sequence = parts_.entropy->number() | 1U;

@@ -108,7 +108,7 @@ TEST_CASE("edit_queue applies an edit once when its answer is lost") {
   CHECK(options_of_jobs(served).max_receives == 1);
 }
 
-TEST_CASE("a server that would ignore a guard gets neither an edit nor a repeated change") {
+TEST_CASE("a server that would ignore a guard gets no edit, but other changes are repeated there") {
   ServedNode served;
   REQUIRE(served.node.create_queue("jobs"));
   use_server_without_features(served);
@@ -120,13 +120,14 @@ TEST_CASE("a server that would ignore a guard gets neither an edit nor a repeate
 
   const auto update = std::make_shared<node::CatalogRequest>(node::Kind::update_queue);
   update->name = "jobs";
+  update->options.max_receives = 3;
   served.wire->silent.insert(first_address);
   detail::Access::state(served.client)->service()->submit(update);
   served.run_for(1s);
-  REQUIRE(served.node.update_queue("jobs", {.max_receives = 3}));
   served.wire->cut();
   served.run_for(1s);
-  CHECK(update->error.code == errc::outcome_unknown);
+  REQUIRE(update->finished());
+  CHECK(update->error.code == errc::ok);
   CHECK(options_of_jobs(served).max_receives == 3);
 }
 
