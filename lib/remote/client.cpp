@@ -32,6 +32,14 @@ bool is_lost_delivery(const Request& request) {
   return request.kind == Kind::receive && static_cast<const node::ReceiveRequest&>(request).erase;
 }
 
+/// Whether it is a receive that its caller has named, by attempt id or session number, and so may repeat here
+/// or at another peer to get the same leases (S21). This client's own attempt ids begin with `own_prefix`.
+bool is_named_by_caller(const Request& request, const std::string& own_prefix) {
+  if (!node::is_repeatable(request)) return false;
+  return request.origin.session.value != 0 ||
+         !static_cast<const node::ReceiveRequest&>(request).attempt_id.starts_with(own_prefix);
+}
+
 /// What a send holds in memory: a small one little more than its request. Who calls and blocks is not
 /// counted: there are no more of these than threads.
 std::uint64_t waiting_bytes_of(const Request& request) {
@@ -245,12 +253,9 @@ bool Client::rests(std::uint64_t number, Open& open, errc code) {
   return true;
 }
 
-/// Releases messages that nobody waits for any more (S23), unless the caller named the receive itself: it may
-/// have repeated it, here or at another peer, and hold the same leases (S21).
+/// Releases messages that nobody waits for any more (S23), unless a repetition may hold the same leases.
 void Client::give_back(const Request& request, const port::Answer& answer) {
-  const bool has_own_id =
-      static_cast<const node::ReceiveRequest&>(request).attempt_id.starts_with(attempt_prefix_);
-  if (node::is_repeatable(request) && (!has_own_id || request.origin.session.value != 0)) return;
+  if (is_named_by_caller(request, attempt_prefix_)) return;
   if (is_lost_delivery(request) || answer.proofs.size() != answer.reply.grants.size()) return;
   for (auto& release : releases_of(answer.reply.grants, answer.proofs, request.shard, clock().steady()))
     submit(std::move(release));
@@ -325,7 +330,9 @@ void Client::send_away(bool senders) {
       if (!open.given_up && waits) waiting.push_back(open.request);
     }
   }
-  for (const auto& request : waiting) end(request, errc::closed);
+  // The clients of a peer that closes repeat their receives at another one.
+  for (const auto& request : waiting)
+    end(request, errc::closed, parts_.passes_on && is_named_by_caller(*request, attempt_prefix_));
 }
 
 /// Calls have ended without an answer: `close` may wait for them.

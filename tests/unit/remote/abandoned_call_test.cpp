@@ -61,6 +61,17 @@ TEST_CASE("S21 a forwarded receive keeps its leases when its client and then its
   CHECK(scene.statistics().in_flight == 1);
 }
 
+TEST_CASE("S21 a forwarded receive keeps its leases when its peer closes") {
+  ClientOfFollower scene;
+  for (std::size_t i = 0; i < scene.cluster.size(); ++i) scene.cluster.disk(i).set_log_sync({100ms, 100ms});
+  const Queue orders = scene.cluster.node(scene.follower).open_queue("orders").value();
+  orders.receive_async({.attempt_id = "once"}, [](const Result<std::vector<Delivery>>&) {});
+  scene.cluster.scheduler().run_for(20ms);
+  REQUIRE(scene.cluster.close(scene.follower));
+  scene.cluster.scheduler().run_for(2s);
+  CHECK(scene.statistics().in_flight == 1);
+}
+
 // The client may repeat such sends at another peer, where their deadlines differ. If they stayed here, one
 // could expire while the next was stored ahead of its repetition.
 TEST_CASE("S61 sends that wait for a leader end with their client's connection") {
