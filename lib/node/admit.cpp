@@ -53,12 +53,10 @@ void Core::admit(const std::shared_ptr<Request>& request) {
   if (shard.queues == nullptr)
     return finish(request, Error(errc::invalid_argument, "a shard without queues"));
   if (request->kind == Kind::session) return admit_session(request, shard);
-  if (Error error = check_queue(shard, *request); error.code != errc::ok) {
+  if (Error error = check_queue(shard, *request); error.code != errc::ok)
     return has_stopped(shard) ? finish(request, shard.stopped) : finish(request, std::move(error));
-  }
-  if (Error error = check_rights(shard, *request); error.code != errc::ok) {
+  if (Error error = check_rights(shard, *request); error.code != errc::ok)
     return finish(request, std::move(error));
-  }
   if (request->origin.session.value != 0) {
     touch_session(*request);
     request->answered = was_answered(shard, *request);

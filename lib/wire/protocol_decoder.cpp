@@ -216,6 +216,22 @@ typename Root::Reader MessageDecoder::head_alone(SegmentReader& head, const Fram
   return head.root<Root>();
 }
 
+port::Pong pong_of(schema::NoLeaderPong::Reader from) {
+  port::Pong pong{
+      .number = from.getNumber(), .now = {from.getNowNs()}, .has_no_leader = from.getHasNoLeader()};
+  if (from.getLeader() != 0)
+    pong.leader = {PeerId(from.getLeader()), std::string(from_text(from.getAddress()))};
+  return pong;
+}
+
+void read_conditions(schema::GuardedCall::Reader from, port::Call& call) {
+  call.expected_version = from.getExpectedVersion();
+  call.repeated = from.getRepeated();
+  call.in_order = from.getInOrder();
+  call.deadline = {from.getDeadlineNs()};
+  call.first_sent_at = {from.getFirstSentNs()};
+}
+
 void MessageDecoder::read(const Frame& frame) {
   SegmentReader head(frame.head);
   if (frame.kind != FrameKind::call) release_entry();
@@ -236,23 +252,12 @@ void MessageDecoder::read(const Frame& frame) {
       return;
     }
     case FrameKind::ping: message_ = port::Ping{head_alone<schema::Ping>(head, frame).getNumber()}; return;
-    case FrameKind::pong: {
-      const auto from = head_alone<schema::NoLeaderPong>(head, frame);
-      auto& pong = message_.emplace<port::Pong>(port::Pong{from.getNumber(), {from.getNowNs()}});
-      pong.has_no_leader = from.getHasNoLeader();
-      if (from.getLeader() != 0)
-        pong.leader = {PeerId(from.getLeader()), std::string(from_text(from.getAddress()))};
-      return;
-    }
+    case FrameKind::pong: message_ = pong_of(head_alone<schema::NoLeaderPong>(head, frame)); return;
     case FrameKind::call: {
       auto& call = message_.emplace<port::Call>();
       const auto from = head.root<schema::GuardedCall>();
       read_call(from, call);
-      call.expected_version = from.getExpectedVersion();
-      call.repeated = from.getRepeated();
-      call.in_order = from.getInOrder();
-      call.deadline = {from.getDeadlineNs()};
-      call.first_sent_at = {from.getFirstSentNs()};
+      read_conditions(from, call);
       return read_command(frame, call);
     }
     case FrameKind::ask: {

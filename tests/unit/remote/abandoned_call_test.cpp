@@ -93,7 +93,7 @@ TEST_CASE("S61 a copy of a send that a later send has overtaken is not stored") 
   const Session session = leader.open_session().value();
   const Queue orders = leader.open_queue("orders").value();
   const auto arrive = [&](std::uint64_t number, bool in_order = true) {
-    const auto send = made_send(orders, std::to_string(number));
+    auto send = made_send(orders, std::to_string(number));
     send->origin = {.session = SessionId(session.id()), .sequence = number, .principal = {}};
     send->in_order = in_order;
     detail::Access::state(leader)->service()->submit(send);

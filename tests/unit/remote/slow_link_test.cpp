@@ -26,7 +26,8 @@ class ThrottledConnection final : public port::Connection {
       const std::size_t step = std::min(bytes, frames_.front().left);
       bytes -= step;
       unsent_ -= step;
-      if ((frames_.front().left -= step) > 0) return;
+      frames_.front().left -= step;
+      if (frames_.front().left > 0) return;
       (void)real_->send(frames_.front().parts);
       frames_.pop_front();
     }
