@@ -1,5 +1,5 @@
 // What peers tell each other of themselves with the beats: whether they can lead, which entries they read,
-// the digest of their state, and their calendar (docs/raft.md, who serves; docs/cluster.md, upgrades).
+// the digest of their state, and their wall clock (docs/raft.md; docs/cluster.md, upgrades).
 //
 // Queues are made in both shards at once, so one peer leads both: who has lost one of them (a damaged table,
 // say) serves neither, gives way, and is asked by nobody to lead again. It still votes, and keeps what it has

@@ -95,7 +95,7 @@ class Server::Visit final : public port::ConnectionHandler,
   std::atomic<bool> is_peers_{false};
   std::uint64_t peer_login_ = 0;
   /// When a partial frame may next be reported. Never until the connection has carried Raft messages: one
-  /// that forwards calls says nothing about who leads.
+  /// that forwards calls does not name the leader.
   SteadyTime report_partial_at_ = SteadyTime::never();
   /// Of the sends that the peer passes on.
   std::shared_ptr<node::PassingWay> way_;
