@@ -1,14 +1,15 @@
 # Install rules: headers, libraries, the CMake package and the pkg-config files, all with the same names.
+# The components `library` and `development` become separate packages (PeerqPackages.cmake).
 include(CMakePackageConfigHelpers)
 
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/peerq")
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/peerq" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
-  FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp")
+  COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp")
 install(TARGETS peerq_core ${PEERQ_TRANSPORTS} peerq_all peerq_testkit EXPORT peerqTargets
-  LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}"
-  ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}"
+  LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library NAMELINK_COMPONENT development
+  ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development
   INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
-install(EXPORT peerqTargets NAMESPACE peerq:: DESTINATION "${config_dir}")
+install(EXPORT peerqTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
 
 if(NOT DEFINED BUILD_SHARED_LIBS)
   set(BUILD_SHARED_LIBS OFF)
@@ -24,7 +25,7 @@ install(FILES
   "${PROJECT_SOURCE_DIR}/cmake/FindRaft.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindSodium.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/PeerqCapnProtoQuirk.cmake"
-  DESTINATION "${config_dir}")
+  DESTINATION "${config_dir}" COMPONENT development)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 
 # One .pc file per target: peerq (everything), peerq-core, peerq-testkit, and the transports.
@@ -53,7 +54,8 @@ function(peerq_pkg_config name description libs requires)
     set(PC_${kind}DIR "${dir}")
   endforeach()
   configure_file("${PROJECT_SOURCE_DIR}/cmake/peerq.pc.in" "${PROJECT_BINARY_DIR}/${name}.pc" @ONLY)
-  install(FILES "${PROJECT_BINARY_DIR}/${name}.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig")
+  install(FILES "${PROJECT_BINARY_DIR}/${name}.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig"
+    COMPONENT development)
 endfunction()
 
 if(BUILD_SHARED_LIBS)

@@ -12,6 +12,7 @@ packages_of() {
     test-*) echo "git librapidcheck-dev groff-base libcatch2-dev" ;;
     file_systems-*) echo "btrfs-progs xfsprogs mount" ;;
     network-*) echo "iproute2 nftables" ;;
+    package-*) echo "dpkg-dev file" ;;
     bench-*) echo "libbenchmark-dev libsqlite3-dev" ;;
     examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
     check-debian-12) echo "clang-format-16 clang-tidy-16" ;;

@@ -11,7 +11,8 @@ add_custom_command(OUTPUT "${pages}/peerq.1" "${pages}/peerq"
   DEPENDS ${program} VERBATIM)
 add_custom_target(peerq_pages ALL DEPENDS "${pages}/peerq.1" "${pages}/peerq")
 if(PEERQ_INSTALL AND NOT PEERQ_PLANTS)
-  install(TARGETS ${program} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}")
-  install(FILES "${pages}/peerq.1" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1")
-  install(FILES "${pages}/peerq" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions")
+  install(TARGETS ${program} RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}" COMPONENT tool)
+  install(FILES "${pages}/peerq.1" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1" COMPONENT tool)
+  install(FILES "${pages}/peerq" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions"
+    COMPONENT tool)
 endif()
