@@ -15,48 +15,9 @@ namespace peerq::tool {
 
 namespace {
 
-constexpr std::array weekdays{"mon", "tue", "wed", "thu", "fri", "sat", "sun"};
-
 Failure wrong(std::string what) { return {{errc::invalid_argument, std::move(what)}}; }
 
-/// `22:00-06:00 Europe/Berlin mon,tue`; the days, and the zone before them, may be missing.
-DeliveryWindow window_of(const std::string& text) {
-  std::istringstream in(text);
-  DeliveryWindow window;
-  std::tm from{};
-  std::tm to{};
-  in >> std::get_time(&from, "%H:%M-") >> std::get_time(&to, "%H:%M");
-  if (!in) throw wrong("a window is HH:MM-HH:MM ZONE DAYS, not " + text);
-  window.from = std::chrono::minutes(from.tm_hour * 60 + from.tm_min);
-  window.to = std::chrono::minutes(to.tm_hour * 60 + to.tm_min);
-  if (in >> window.zone >> std::ws && !in.eof()) window.days = 0;
-  for (std::string day; std::getline(in, day, ',');) {
-    const auto found = std::find(weekdays.begin(), weekdays.end(), day);
-    if (found == weekdays.end()) throw wrong("a day is mon, tue, wed, thu, fri, sat or sun, not " + day);
-    window.days = static_cast<std::uint8_t>(window.days | 1U << (found - weekdays.begin()));
-  }
-  return window;
-}
-
-std::string shown_window(const DeliveryWindow& window) {
-  const auto from = window.from.count();
-  const auto to = window.to.count();
-  std::string out =
-      fmt::format("{:02}:{:02}-{:02}:{:02} {}", from / 60, from % 60, to / 60 % 24, to % 60, window.zone);
-  if (window.days == DeliveryWindow().days) return out;
-  char before = ' ';
-  for (std::size_t day = 0; day < weekdays.size(); ++day) {
-    if ((window.days >> day & 1U) != 0) out += std::exchange(before, ',') + std::string(weekdays[day]);
-  }
-  return out;
-}
-
 std::uint32_t thousandths(double number) { return static_cast<std::uint32_t>(std::llround(number * 1'000)); }
-
-/// Also takes `none`.
-CLI::Validator or_none(const CLI::Validator& kind) {
-  return {[kind](std::string& text) { return text == "none" ? std::string() : kind(text); }, ""};
-}
 
 /// Adds options that write to a queue's parameters when they are given. They outlive it.
 class ParameterOptions {
@@ -87,12 +48,12 @@ class ParameterOptions {
   }
   /// What a queue may lack: `none` takes it away.
   template <class Value>
-  void optional(const char* name, std::optional<Value> QueueOptions::*field, const CLI::Validator& kind,
+  void optional(const char* name, std::optional<Value> QueueOptions::*field, const auto& read,
                 const char* type, const char* what) {
     const auto set = [=](auto& to, const std::string& text) {
-      to.*field = text == "none" ? std::nullopt : std::optional(Value(std::stoll(text)));
+      to.*field = is_none(text) ? std::nullopt : std::optional<Value>(need(read(text)));
     };
-    value<std::string>(name, set, what)->transform(or_none(kind))->type_name(fmt::format("{}|none", type));
+    value<std::string>(name, set, what)->type_name(fmt::format("{}|none", type));
   }
   template <class Enum>
   void choice(const char* name, Enum QueueOptions::*field, const std::map<std::string, Enum>& values,
@@ -132,9 +93,10 @@ void add_fixed(ParameterOptions& add) {
 
 void add_sizes(ParameterOptions& add) {
   take_size(add.number("--max-message-size", &QueueOptions::max_message_size, "Largest message"));
-  add.optional("--max-messages", &QueueOptions::max_messages, CLI::TypeValidator<std::uint64_t>("UINT"),
-               "UINT", "Most messages that it holds");
-  add.optional("--max-bytes", &QueueOptions::max_bytes, size(), "SIZE", "Most bytes of messages");
+  add.optional(
+      "--max-messages", &QueueOptions::max_messages, [](const auto& text) { return read_number(text); },
+      "UINT", "Most messages that it holds");
+  add.optional("--max-bytes", &QueueOptions::max_bytes, &read_size, "SIZE", "Most bytes of messages");
   add.choice<Overflow>(
       "--overflow", &QueueOptions::overflow,
       {{"reject", Overflow::reject}, {"drop_oldest", Overflow::drop_oldest}, {"block", Overflow::block}},
@@ -146,9 +108,12 @@ void add_times(ParameterOptions& add) {
   add.time("--visibility-timeout", &QueueOptions::visibility_timeout, "How long a lease lasts");
   add.time("--max-lease-time", &QueueOptions::max_lease_time, "How far it can be extended");
   add.time("--delay", &QueueOptions::delay, "Delay of messages");
-  add.optional("--time-to-live", &QueueOptions::time_to_live, duration(), "TIME",
-               "After it, messages expire");
-  add.optional("--retention", &QueueOptions::retention, duration(), "TIME", "How long messages are kept");
+  add.optional(
+      "--time-to-live", &QueueOptions::time_to_live, [](const auto& text) { return read_duration(text); },
+      "TIME", "After it, messages expire");
+  add.optional(
+      "--retention", &QueueOptions::retention, [](const auto& text) { return read_duration(text); }, "TIME",
+      "How long messages are kept");
   add.time("--deduplication-window", &QueueOptions::deduplication_window,
            "How long deduplication ids are remembered");
   add.flag("content-based-deduplication", &QueueOptions::content_based_deduplication,
@@ -219,7 +184,7 @@ void set_tags(QueueOptions& to, const std::vector<std::string>& tags) {
 void set_windows(QueueOptions& to, const std::vector<std::string>& windows) {
   to.windows.clear();
   for (const std::string& window : windows) {
-    if (window != "none") to.windows.push_back(window_of(window));
+    if (window != "none") to.windows.push_back(need(read_window(window)));
   }
 }
 
@@ -274,7 +239,7 @@ Json optional(const std::optional<T>& value) {
 
 Json windows_of(const QueueOptions& options) {
   Json out = Json::array();
-  for (const auto& window : options.windows) out.push_back(shown_window(window));
+  for (const auto& window : options.windows) out.push_back(window_text(window));
   return out;
 }
 

@@ -185,8 +185,8 @@ void add_serve(CLI::App& app, const Common& common) {
                           "Over shm://, also let the system's user with this number connect, and log in"));
   command->add_flag("--plain-tcp", wanted->plain_tcp,
                     "Let tcp:// listen where others than this machine reach it; they log in with a key");
-  command->add_option("--max-disk", wanted->max_disk_bytes, "Most bytes of disk; 0 = what there is")
-      ->transform(size());
+  take_size(
+      command->add_option("--max-disk", wanted->max_disk_bytes, "Most bytes of disk; 0 = what there is"));
   take_size(
       command->add_option("--memory", wanted->memory_budget, "Memory for state that is not on disk yet"));
   take_size(command->add_option("--max-waiting", wanted->max_waiting_bytes, "Most bytes of sends that wait"));

@@ -27,28 +27,6 @@ bool shows_progress() {
   return terminal;
 }
 
-/// Others must neither read a secret nor put another one there. A pipe is as good as a file.
-void check_owner(const std::string& path, int file) {
-  struct stat facts {};
-  if (::fstat(file, &facts) != 0)
-    throw Failure{{errc::invalid_argument, fmt::format("{}: {}", path, std::strerror(errno))}};
-  if (facts.st_uid != ::geteuid()) {
-    throw Failure{{errc::config_insecure,
-                   fmt::format("{} belongs to user {}, must be this user's", path, facts.st_uid)}};
-  }
-  if ((facts.st_mode & 077) != 0) {
-    throw Failure{{errc::config_insecure, fmt::format("{} has mode {:04o}, others can use it; chmod 600",
-                                                      path, facts.st_mode & 07777)}};
-  }
-}
-
-/// Byte by byte: what follows on standard input is for others.
-std::string line_of(int file) {
-  std::string line;
-  for (char next = 0; ::read(file, &next, 1) == 1 && next != '\n';) line += next;
-  return line;
-}
-
 /// A server that was started a moment ago may not listen yet, or wait for the other peers of its cluster.
 Result<Client> connect(const std::vector<std::string>& servers, const ClientOptions& options) {
   using Clock = std::chrono::steady_clock;
@@ -63,21 +41,6 @@ Result<Client> connect(const std::vector<std::string>& servers, const ClientOpti
 
 }  // namespace
 
-std::string secret_of(const std::string& path) {
-  std::string line;
-  if (path == "-") {
-    line = line_of(STDIN_FILENO);
-  } else {
-    const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    if (file < 0) throw Failure{{errc::invalid_argument, fmt::format("{}: {}", path, std::strerror(errno))}};
-    check_owner(path, file);
-    line = line_of(file);
-    ::close(file);
-  }
-  if (line.empty()) throw Failure{{errc::invalid_argument, "no password in " + path}};
-  return line;
-}
-
 Reached reach(const Common& common) {
   if (!common.directory.empty()) {
     if (!std::filesystem::exists(common.directory + "/FORMAT"))
@@ -88,7 +51,8 @@ Reached reach(const Common& common) {
   if (common.servers.empty())
     throw Failure{{errc::invalid_argument, "name a server (--server, PEERQ_SERVER) or a directory (--dir)"}};
   // Read once: a command may connect several times, and a pipe gives it only once.
-  static const std::string password = common.password_file.empty() ? "" : secret_of(common.password_file);
+  static const std::string password =
+      common.password_file.empty() ? "" : need(read_secret(common.password_file)).text;
   ClientOptions options{.credentials = {.user = common.user,
                                         .password = password,
                                         .key_file = common.key_file,
@@ -156,21 +120,6 @@ void show_progress(std::string_view text) {
 void end_progress() {
   if (shows_progress()) std::cerr << "\r\x1b[K" << std::flush;
 }
-
-CLI::Validator duration() {
-  constexpr std::int64_t second = 1'000;
-  const std::map<std::string, std::int64_t> units{
-      {"ms", 1}, {"s", second}, {"m", 60 * second}, {"h", 3'600 * second}, {"d", 86'400 * second}};
-  return CLI::AsNumberWithUnit(units, CLI::AsNumberWithUnit::UNIT_REQUIRED).description("");
-}
-
-CLI::Validator size() { return CLI::AsSizeValue(false).description(""); }
-
-/// Without the default: it would be a bare number, or stand for "not given".
-CLI::Option* take_time(CLI::Option* option) {
-  return option->transform(duration())->type_name("TIME")->default_str("");
-}
-CLI::Option* take_size(CLI::Option* option) { return option->transform(size())->type_name("SIZE"); }
 
 CLI::Option* take_one_each(CLI::Option* option) { return option->allow_extra_args(false)->default_str(""); }
 

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "input_options.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 
@@ -71,10 +72,6 @@ class Reached : public QueueService {
 };
 Reached reach(const Common& common);
 
-/// A secret's file: only its first line counts, since editors end lines. Nobody else may use the file. `-`
-/// reads a line of standard input, and leaves the rest there.
-std::string secret_of(const std::string& path);
-
 /// Rows of one kind: a table with the first row's names on top, or a JSON object a line.
 void print(const Common& common, const std::vector<Json>& rows);
 /// One thing: `name value` lines, or a JSON object.
@@ -86,12 +83,6 @@ void say(const Common& common, std::string_view text, const Json& same);
 /// Progress on a terminal, rewritten in place, a few times a second at most; nothing elsewhere.
 void show_progress(std::string_view text);
 void end_progress();
-
-/// `30s`, `5m`, `250ms` to milliseconds; sizes such as `16MB` to bytes.
-CLI::Validator duration();
-CLI::Validator size();
-CLI::Option* take_time(CLI::Option* option);
-CLI::Option* take_size(CLI::Option* option);
 
 /// An option that may be given several times takes one value each time: the argument behind is not its own.
 CLI::Option* take_one_each(CLI::Option* option);

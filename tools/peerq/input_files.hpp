@@ -1,0 +1,61 @@
+#pragma once
+// Reads lines and secrets as editors save them. Line ends (LF or CRLF) and a byte-order mark are not content.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "peerq/base/result.hpp"
+
+namespace peerq::tool {
+
+/// Reads the lines of a file or a pipe in bounded memory. Empty lines are skipped, but counted.
+class LineReader {
+ public:
+  /// The caller keeps ownership of `file`. Errors call it `name`. A line may have `line_max` bytes.
+  LineReader(int file, std::string name, std::size_t line_max);
+
+  /// The next line, or none at the end of the input. `before_read` is called before each read, which may
+  /// block: the caller can flush its work there.
+  /// **Errors** `invalid_argument` if reading fails or the text is UTF-16. `message_too_large` for a line
+  /// that is too long; the next call continues after that line.
+  Result<std::optional<std::string>> next(const std::function<void()>& before_read = {});
+
+  /// The number of the line that `next` returned or refused last. The first is 1.
+  std::uint64_t number() const noexcept { return number_; }
+
+ private:
+  /// Appends to `buffer_`, or sets `ended_`.
+  Result<void> fill();
+
+  int file_;
+  std::string name_;
+  std::size_t line_max_;
+  std::string buffer_;
+  std::size_t begin_ = 0;    ///< where the next line begins in `buffer_`
+  std::size_t scanned_ = 0;  ///< there is no line feed between `begin_` and this position
+  std::uint64_t number_ = 0;
+  bool ended_ = false;
+  bool discarding_ = false;  ///< the rest of a line that was too long is still to come
+};
+
+struct Secret {
+  /// The first line that is not empty. Spaces are part of it.
+  std::string text;
+  /// The first line with its carriage return and byte-order mark, which earlier versions stored as part of a
+  /// password. If it differs from `text` and `text` gets `auth_failed`, log in with this.
+  std::string verbatim;
+};
+
+/// Reads a password from a file. `-` reads one line of standard input and leaves the rest unread. A terminal
+/// shows `prompt` and does not echo.
+/// **Errors** `invalid_argument` if there is no password. `config_insecure` unless the file belongs to this
+/// user or to root and is closed to other users; its group may read a file that this user cannot write.
+Result<Secret> read_secret(const std::string& path, std::string_view prompt = "Password: ");
+
+/// Whether `text` begins with the byte-order mark of UTF-16.
+bool is_utf16(std::string_view text);
+
+}  // namespace peerq::tool
