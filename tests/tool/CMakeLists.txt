@@ -1,10 +1,20 @@
-# The command line tool as its users have it: processes, exit statuses, words.
-set(script "${CMAKE_CURRENT_SOURCE_DIR}/tool.sh")
-foreach(step messages arguments writing full batches commands users strangers copies cluster
-    cluster_address leaving replacing quorum removed_user old_copy full_peer forming failure pages)
-  add_test(NAME "tool: ${step}" COMMAND "${script}" $<TARGET_FILE:peerq_peerq> ${step})
-  set_tests_properties("tool: ${step}" PROPERTIES LABELS tool TIMEOUT 120
-    ENVIRONMENT "PEERQ_PRELOAD_FAIL=$<TARGET_FILE:preload_fail>")
+# Tests of the command line tool. Each step in a script's `# steps:` lines becomes one test (see common.sh).
+file(GLOB scripts CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.sh")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scripts})
+foreach(script IN LISTS scripts)
+  get_filename_component(stem "${script}" NAME_WE)
+  file(STRINGS "${script}" lines REGEX "^# steps: ")
+  string(REPLACE "# steps: " "" lines "${lines}")
+  string(REGEX MATCHALL "[A-Za-z0-9_]+" steps "${lines}")
+  foreach(step IN LISTS steps)
+    set(name "tool: ${stem}: ${step}")
+    if(stem STREQUAL "tool")
+      set(name "tool: ${step}")
+    endif()
+    add_test(NAME "${name}" COMMAND "${script}" $<TARGET_FILE:peerq_peerq> ${step})
+    set_tests_properties("${name}" PROPERTIES LABELS tool TIMEOUT 120
+      ENVIRONMENT "PEERQ_PRELOAD_FAIL=$<TARGET_FILE:preload_fail>")
+  endforeach()
 endforeach()
 foreach(library lmdb raft)
   add_test(NAME "tool: unsupported versions of ${library}"

@@ -1,57 +1,9 @@
 #!/bin/sh
-# One test of the tool `peerq`, by its exit statuses and its words. Usage: tool.sh PEERQ STEP
-# PEERQ_PRELOAD_FAIL: the library that lets a disk fail (tests/preload/fail.cpp), for the step `failure`.
-set -eu
-tool=$1
-step=$2
-work=$(mktemp -d)
-server=
-other=
-trap 'for one in $server $other; do kill "$one" 2>/dev/null || true; done; rm -rf "$work"' EXIT
-cd "$work"
-unset PEERQ_SERVER PEERQ_USER
-
-fail() {
-  echo "$step: $*" >&2
-  exit 1
-}
-
-# expect STATUS TEXT COMMAND...: how it ends, and what it says on either output; an error is one line.
-expect() {
-  wanted=$1
-  text=$2
-  shift 2
-  status=0
-  "$@" >output 2>errors </dev/null || status=$?
-  [ "$status" = "$wanted" ] || fail "status $status, not $wanted: $* ($(cat output errors))"
-  cat output errors | grep -q -- "$text" || fail "no \"$text\" from: $* ($(cat output errors))"
-  [ "$(wc -l <errors)" -le 1 ] || fail "more than a line: $(cat errors)"
-}
-
-# serve ADDRESS...: and waits until it does. A port 0 is chosen by the system.
-serve() {
-  addresses=
-  for address in "$@"; do addresses="$addresses --listen $address"; done
-  : >served
-  $under "$tool" serve $addresses data $options >served 2>log &
-  server=$!
-  tries=0
-  until [ "$(grep -c '^listening on ' served)" = $# ]; do
-    tries=$((tries + 1))
-    [ $tries -lt 200 ] || fail "it does not listen: $(cat served log)"
-    sleep 0.05
-  done
-  PEERQ_SERVER=$(sed -n 's/^listening on \(shm:.*\)/\1/p' served)
-  export PEERQ_SERVER
-}
-options= # of the server
-under=   # what runs it
-
-stop() {
-  kill "-$1" "$server"
-  wait "$server" 2>/dev/null || true
-  server=
-}
+# Tests the tool's exit statuses and output. Usage: tool.sh PEERQ STEP
+# PEERQ_PRELOAD_FAIL names the library that makes a disk fail (tests/preload/fail.cpp), for `failure`.
+# steps: messages arguments writing full batches commands users strangers copies cluster cluster_address
+# steps: leaving replacing quorum removed_user old_copy full_peer forming failure pages
+. "$(dirname "$0")/common.sh"
 
 messages() {
   serve "shm://$work/socket"
@@ -297,12 +249,6 @@ strangers() {
   expect 0 'sent 1' $stranger --server-uid 0 --user ann --password-file password send orders x
 }
 
-# Files `key` and `certificate`, for localhost.
-certify() {
-  openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=localhost \
-    -addext subjectAltName=DNS:localhost -keyout key -out certificate 2>/dev/null
-}
-
 users() {
   certify
   openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=ann -keyout ann.key -out ann.crt 2>/dev/null
@@ -437,46 +383,6 @@ replacing() {
   kill -9 $other
   wait $other 2>/dev/null || true
   stop KILL
-}
-
-# soon STATUS TEXT COMMAND...: as `expect`, within 30 s.
-soon() {
-  deadline=$(($(date +%s) + 30))
-  until (expect "$@") 2>/dev/null; do
-    [ "$(date +%s)" -lt $deadline ] || { expect "$@"; break; }
-    sleep 0.1
-  done
-}
-
-# start_peer NAME: one of the initial members a, b and c, with its directory in NAME.disk.
-start_peer() {
-  mkdir -p "$1.disk"
-  "$tool" serve "$1.disk/data" --listen "shm://$work/$1" --peer "shm://$work/a,shm://$work/b,shm://$work/c" \
-    >/dev/null 2>>"$1.log" &
-  eval "pid_$1=$!"
-  other="$other $!"
-}
-
-# stop_peer SIGNAL NAME: leaves its exit status in `ended`.
-stop_peer() {
-  eval "pid=\$pid_$2"
-  kill "-$1" "$pid"
-  ended=0
-  wait "$pid" 2>/dev/null || ended=$?
-  other=$(for one in $other; do [ "$one" = "$pid" ] || echo "$one"; done)
-}
-
-at() {
-  name=$1
-  shift
-  "$tool" --server "shm://$work/$name" "$@"
-}
-
-# Three peers with the queue `orders`; a leads.
-three_peers() {
-  for name in a b c; do start_peer $name; done
-  soon 0 'orders' at a queue create orders
-  soon 0 'transfer' at a cluster transfer "shm://$work/a"
 }
 
 quorum() {

@@ -69,6 +69,11 @@ void add_common(CLI::App& app, Common& common) {
                "Client: let a password go over a connection that others can read. serve: whoever reaches an\n"
                "address may do everything, also over plain tcp://")
       ->group("Connection");
+  take_time(app.add_option_function<std::int64_t>(
+                "--timeout", [&common](std::int64_t ms) { common.timeout = Milliseconds(ms); },
+                "Give up if connecting or a request takes longer than this"))
+      ->group("Connection");
+  app.add_flag("-y,--yes", common.yes, "Do not ask for confirmation");
   app.add_flag("--json", common.json, "Print JSON, an object a line");
 }
 

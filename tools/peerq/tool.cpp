@@ -20,7 +20,9 @@ namespace {
 /// Bytes that are no text, such as a queue's tag may have, are replaced.
 std::string json_of(const Json& value) { return value.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
-std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : json_of(value); }
+std::string shown(const Json& value) {
+  return printable(value.is_string() ? value.get<std::string>() : json_of(value));
+}
 
 bool shows_progress() {
   static const bool terminal = ::isatty(STDERR_FILENO) == 1;

@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -37,6 +38,11 @@ struct Failure {
   bool detail_only = false;
 };
 
+/// Ends a command with exit status 2. `text` names the option or argument, and what it must be.
+[[noreturn]] inline void refuse_usage(std::string text) {
+  throw Failure{.error = {errc::invalid_argument, std::move(text)}, .detail_only = true};
+}
+
 /// The value, or the end of the command.
 template <class T>
 T need(Result<T> result) {
@@ -57,7 +63,8 @@ struct Common {
   std::vector<std::uint32_t> server_uids;
   bool insecure = false;
   bool json = false;
-  /// For connecting and for each call, if it is not to be the usual one.
+  bool yes = false;
+  /// Limits connecting and each call. If unset, the client's defaults apply.
   std::optional<std::chrono::milliseconds> timeout;
 };
 
@@ -86,6 +93,21 @@ void say(const Common& common, std::string_view text, const Json& same);
 /// Progress on a terminal, rewritten in place, a few times a second at most; nothing elsewhere.
 void show_progress(std::string_view text);
 void end_progress();
+/// Escapes control characters and invalid UTF-8 (`\n`, `\x1b`). Applying it twice changes nothing more.
+/// `print` applies it to every cell.
+std::string printable(std::string_view text);
+/// True on a terminal, unless --yes was given.
+bool asks_for_confirmation(const Common& common);
+/// Asks a question such as "Delete queue orders?" if `asks_for_confirmation`. Any answer but yes ends the
+/// command with exit status 1.
+void confirm(const Common& common, std::string_view question);
+
+/// Adds examples to a command's help. Each is a shell command line, such as "peerq queue create orders".
+/// Every command needs one, and a test parses them all.
+CLI::App* examples(CLI::App* command, std::initializer_list<std::string_view> lines);
+inline CLI::App* examples(CLI::App& command, std::initializer_list<std::string_view> lines) {
+  return examples(&command, lines);
+}
 
 /// `30s`, `5m`, `250ms` to milliseconds; sizes such as `16MB` to bytes.
 CLI::Validator duration();
