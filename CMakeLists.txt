@@ -1,6 +1,13 @@
 # peerq: an embeddable durable message queue. Options and targets are described in docs/building.md.
 cmake_minimum_required(VERSION 3.25)
-project(peerq VERSION 0.1.0 DESCRIPTION "Embeddable durable message queue" LANGUAGES C CXX)
+
+# The version is defined in peerq/version.hpp.
+set(version_header "${CMAKE_CURRENT_SOURCE_DIR}/include/peerq/version.hpp")
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS "${version_header}")
+file(STRINGS "${version_header}" version_parts REGEX "^#define PEERQ_VERSION_(MAJOR|MINOR|PATCH) ")
+list(TRANSFORM version_parts REPLACE "[^0-9]" "")
+list(JOIN version_parts "." header_version)
+project(peerq VERSION ${header_version} DESCRIPTION "Embeddable durable message queue" LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(GNUInstallDirs)

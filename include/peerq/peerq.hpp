@@ -8,3 +8,4 @@
 #include "peerq/session.hpp"
 #include "peerq/transaction.hpp"
 #include "peerq/typed.hpp"
+#include "peerq/version.hpp"
