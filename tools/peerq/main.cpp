@@ -122,6 +122,8 @@ int run(int argc, char** argv) {
   add_bench(app, common);
   add_cluster_commands(app, common);
   add_copy_commands(app, common);
+  add_export(app, common);
+  add_import(app, common);
   add_page_commands(app);
   take_brackets(app);
   try {

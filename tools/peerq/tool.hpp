@@ -125,6 +125,8 @@ void add_statistics(CLI::App& app, const Common& common);
 void add_bench(CLI::App& app, const Common& common);
 void add_cluster_commands(CLI::App& app, const Common& common);
 void add_copy_commands(CLI::App& app, const Common& common);
+void add_export(CLI::App& app, const Common& common);
+void add_import(CLI::App& app, const Common& common);
 void add_page_commands(CLI::App& app);
 
 }  // namespace peerq::tool
