@@ -58,7 +58,8 @@ peerq_package(library ${library_package} SECTION libs
   EMBEDS libxxhash-dev libhowardhinnant-date-dev libcapnp-dev)
 
 # The shared libraries hide their dependencies, so find_package(peerq) needs only threads and Boost's headers.
-set(development_needs "${library_package} (= ${PROJECT_VERSION})" "libc6-dev | libc-dev")
+# peerq/fmt.hpp includes fmt.
+set(development_needs "${library_package} (= ${PROJECT_VERSION})" "libc6-dev | libc-dev" libfmt-dev)
 if(PEERQ_WITH_TCP)
   list(APPEND development_needs
     "libboost-dev (>= 1.83) | libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev")

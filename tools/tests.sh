@@ -38,7 +38,7 @@ run_test() {
     shift
   done
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
-  need build test examples ${all:+bench clang file_systems}
+  need build test examples ${all:+bench clang file_systems package}
   trees=
   for preset in $(preset_for release) ${all:+asan tsan}; do
     build "$preset"

@@ -26,6 +26,8 @@ foreach(kind static shared)
 endforeach()
 peerq_packaging_test("the shared library shows only names of peerq" exported_names
   FIXTURES_REQUIRED installed_shared)
+peerq_packaging_test("the Debian packages have the library's files and dependencies" debian
+  FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory)
 # After the shared library, which leaves most of its objects in the compiler cache.
 peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared

@@ -150,13 +150,28 @@ no_exceptions() {
   fails_with "data_dir is empty" "$scratch/program" ""
 }
 
+# Packages the shared library of install_shared, which has no tool. debian_root.sh tries all three packages.
+debian() {
+  rm -rf "$scratch"
+  cpack --config "$work/install_shared/build/CPackConfig.cmake" -B "$scratch"
+  dpkg-deb --field "$scratch"/libpeerq[0-9]*.deb Depends | tee "$scratch/depends"
+  for name in tzdata liblmdb libraft libssl; do grep -q $name "$scratch/depends"; done
+  dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq[0-9.]* (= .*libboost'
+  for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/root"; done
+  test -s "$scratch/root/usr/share/doc/libpeerq-dev/copyright"
+  # Together they have every file of an installation.
+  (cd "$work/prefix_shared" && find lib include | sort) >"$scratch/installed"
+  (cd "$scratch/root/usr" && find lib include | sort) | diff "$scratch/installed" -
+}
+
 case $step in
+  debian) debian ;;
   install_static) install_tree "$build_dir" static ;;
   install_shared)
     # By itself it is a project without tests: they are for the static library.
     cmake -G Ninja -S "$source_dir" -B "$scratch/alone" $quickly -DBUILD_SHARED_LIBS=ON \
       -DPEERQ_BUILD_EXAMPLES=OFF -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_TOOLS=OFF
-    fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON
+    fetch -DBUILD_SHARED_LIBS=ON -DPEERQ_INSTALL=ON -DPEERQ_PACKAGES=ON
     cmake --build "$scratch/build" -t core_program asio_program testkit_program tcp_program
     run_consumers
     install_tree "$scratch/build" shared
