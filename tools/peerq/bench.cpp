@@ -1,4 +1,4 @@
-// peerq bench: how fast a server is from here.
+// peerq bench: measures a server's latency and throughput from this machine.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -26,7 +26,7 @@ double rate(std::uint64_t count, BenchClock::time_point since) {
   return static_cast<double>(count) / std::chrono::duration<double>(BenchClock::now() - since).count();
 }
 
-/// Batches under way at once; the first error ends it.
+/// Limits the batches in flight, and keeps the first error.
 class Window {
  public:
   explicit Window(std::uint32_t size) : left_(size), size_(size) {}
@@ -37,6 +37,7 @@ class Window {
   void begin() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return left_ > 0; });
+    if (error_.code != errc::ok) throw Failure{error_};
     --left_;
   }
   void end(Error error) {
@@ -93,35 +94,53 @@ double receives(const Queue& queue, const Bench& wanted) {
   return rate(count, began);
 }
 
-void run(const Common& common, const Bench& wanted) {
+Json measure_queue(const Queue& queue, const Bench& wanted) {
+  constexpr int single_sends = 200;
+  const auto began = BenchClock::now();
+  for (int i = 0; i < single_sends; ++i) {
+    show_progress(fmt::format("sent {} of {} one at a time", i, single_sends));
+    need(queue.send(std::string(wanted.bytes, 'x')));
+  }
+  const double one_us = 1e6 / rate(single_sends, began);
+  const double sent = sends(queue, wanted);
+  const double received = receives(queue, wanted);
+  end_progress();
+  return {{"send_one_us", static_cast<std::uint64_t>(one_us)},
+          {"sends_per_second", static_cast<std::uint64_t>(sent)},
+          {"receives_and_deletes_per_second", static_cast<std::uint64_t>(received)}};
+}
+
+void run_bench(const Common& common, const Bench& wanted) {
+  if (wanted.bytes > limits::max_message_size_max)
+    refuse_usage("--bytes must be at most " + size_text(limits::max_message_size_max));
   Reached service = reach(common);
   const std::string name = fmt::format("bench.{}", ::getpid());
   const Queue queue =
       need(service.create_queue(name, {.max_message_size = std::max<std::uint64_t>(wanted.bytes, 1)}));
-  const auto began = BenchClock::now();
-  constexpr int alone = 200;
-  for (int i = 0; i < alone; ++i) need(queue.send(std::string(wanted.bytes, 'x')));
-  const double one_us = 1e6 / rate(alone, began);
-  const double sent = sends(queue, wanted);
-  const double received = receives(queue, wanted);
+  Json result;
+  try {
+    result = measure_queue(queue, wanted);
+  } catch (const Failure&) {
+    (void)service.delete_queue(name);
+    throw;
+  }
   need(service.delete_queue(name));
-  end_progress();
-  print(common, Json{{"send_one_us", static_cast<std::uint64_t>(one_us)},
-                     {"sends_per_second", static_cast<std::uint64_t>(sent)},
-                     {"receives_and_deletes_per_second", static_cast<std::uint64_t>(received)}});
+  print(common, result);
 }
 
 }  // namespace
 
 void add_bench(CLI::App& app, const Common& common) {
-  auto* command = app.add_subcommand("bench", "Measure sends, receives and deletes, in a queue of its own");
+  auto* command =
+      app.add_subcommand("bench", "Measure latency and throughput. Uses a temporary queue named bench.PID");
   auto wanted = std::make_shared<Bench>();
-  command->add_option("-n,--messages", wanted->messages, "How many");
-  take_size(command->add_option("--bytes", wanted->bytes, "Size of each"));
-  command->add_option("--batch", wanted->batch, "Messages in a call")->check(CLI::Range(1, 1'000));
-  command->add_option("--outstanding", wanted->outstanding, "Calls under way at once")
-      ->check(CLI::Range(1, 1'000));
-  command->callback([wanted, &common] { run(common, *wanted); });
+  command->add_option("-n,--messages", wanted->messages, "The number of messages");
+  take_size(command->add_option("--bytes", wanted->bytes, "The size of each message"));
+  take_number(command->add_option("--batch", wanted->batch, "Messages per request"), 1, 1'000);
+  take_number(command->add_option("--outstanding", wanted->outstanding, "Requests in flight at once"), 1,
+              1'000);
+  examples(command, {"peerq bench", "peerq bench -n 10000 --bytes 64KB --batch 10"});
+  command->callback([wanted, &common] { run_bench(common, *wanted); });
 }
 
 }  // namespace peerq::tool

@@ -1,4 +1,4 @@
-// peerq cluster: the peers of a cluster, and who they are to be.
+// peerq cluster: changes to the members and the leader of a cluster.
 
 #include <fmt/format.h>
 
@@ -23,17 +23,19 @@ struct PeerRequest {
   std::string address;
   std::string directory;
   std::int64_t wait_ms = 0;
-  bool only_follows = false;
-  bool ends = false;
-  /// Who is to leave, to vote, and to give way, as the peer that is asked knew them before.
+  bool learner = false;
+  bool ends_drain = false;
+  /// The peers to be removed, promoted and drained, as they were before the change.
   std::optional<PeerStatus> leaver;
   std::uint64_t promoted = 0;
   std::uint64_t drained = 0;
-  /// Why nothing was changed, though that is no failure.
+  /// The id of `peer`; 0 if it has not joined yet.
+  std::uint64_t peer_id = 0;
+  /// Why the command succeeded without changing anything.
   std::string notice;
 };
 
-/// By its id or its address.
+/// `name` is an id or an address.
 std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::string& name) {
   for (const PeerStatus& peer : status.peers) {
     if (peer.address == name || (peer.id != 0 && std::to_string(peer.id) == name)) return peer;
@@ -41,12 +43,15 @@ std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::stri
   return {};
 }
 
-PeerStatus peer_named(QueueService& service, const std::string& name) {
-  if (auto peer = find_peer(need(service.cluster_status()), name)) return *peer;
-  throw Failure{{errc::invalid_argument, "there is no peer " + name}};
+/// Finds `wanted.peer` and notes its id.
+PeerStatus resolve_peer(QueueService& service, PeerRequest& wanted) {
+  auto peer = find_peer(need(service.cluster_status()), wanted.peer);
+  if (!peer) refuse_usage("there is no peer " + wanted.peer + "; peerq cluster status lists them");
+  wanted.peer_id = peer->id;
+  return std::move(*peer);
 }
 
-/// Whether a server is there, if only to turn this user away.
+/// True if a server answers at the address, even with a refusal.
 bool answers_at(const std::string& address, Common common) {
   common.servers = {address};
   common.timeout = std::chrono::seconds(3);
@@ -58,43 +63,42 @@ bool answers_at(const std::string& address, Common common) {
   }
 }
 
-/// Who cannot be reached from here may yet be heard by its peers. One that has just ended is not, by then.
+/// A peer that is unreachable from here may still be heard by the cluster. The attempt to connect takes long
+/// enough for a peer that has just stopped to count as silent.
 bool runs_at(QueueService& service, const std::string& address, const Common& common) {
   if (answers_at(address, common)) return true;
   const auto peer = find_peer(need(service.cluster_status()), address);
   return peer && (peer->is_this || (peer->silent_for && *peer->silent_for < std::chrono::seconds(2)));
 }
 
-/// It may have been said before: then the old peer can be gone, and its address can be the new one's.
+/// The command may be a repeat. The old peer may then be gone, and the new one may have its address.
 void replace_peer(QueueService& service, PeerRequest& wanted, const Common& common) {
   const ClusterStatus status = need(service.cluster_status());
   const auto there = find_peer(status, wanted.address);
-  const bool is_coming = there && there->stage != PeerStage::member && there->stage != PeerStage::damaged &&
-                         there->stage != PeerStage::leaving;
-  if (!find_peer(status, wanted.peer) && there && (is_coming || runs_at(service, there->address, common))) {
+  const bool is_joining = there && there->stage != PeerStage::member && there->stage != PeerStage::damaged &&
+                          there->stage != PeerStage::leaving;
+  if (!find_peer(status, wanted.peer) && there && (is_joining || runs_at(service, there->address, common))) {
     wanted.notice =
-        fmt::format("nothing is changed: there is no peer {}, or not any more, and another one has {}",
+        fmt::format("nothing is changed: {} is not a member, and another peer already has the address {}",
                     wanted.peer, wanted.address);
     return;
   }
-  const PeerStatus old = peer_named(service, wanted.peer);
+  const PeerStatus old = resolve_peer(service, wanted);
   if (wanted.peer == wanted.address && old.stage != PeerStage::leaving) {
     if (old.id == 0) return;
     if (runs_at(service, old.address, common)) {
-      if (is_coming) return;
-      throw Failure{
-          {errc::invalid_argument,
-           fmt::format(
-               "peer {} runs at {}, and may be the new one already; to replace it, close it or name its id",
-               old.id, old.address)}};
+      if (is_joining) return;
+      refuse_usage(fmt::format(
+          "peer {} is running at {} and may be the new one already; to replace it, stop it or name its id",
+          old.id, old.address));
     }
   }
   wanted.leaver = old;
   need(service.replace_peer(old.id, wanted.address));
 }
 
-/// Whether nobody is on the way in or out; and whether who says so has heard of the change, which may come to
-/// it a moment later.
+/// True if no peer is joining or leaving, and the status shows the requested change. The peer that was asked
+/// may learn of it a moment late.
 bool is_done(const ClusterStatus& status, const PeerRequest& wanted) {
   const auto has = [&status](const auto& is_it) {
     return std::any_of(status.peers.begin(), status.peers.end(), is_it);
@@ -102,53 +106,52 @@ bool is_done(const ClusterStatus& status, const PeerRequest& wanted) {
   const auto is_leaver = [&](const PeerStatus& peer) {
     return wanted.leaver && peer.id == wanted.leaver->id && peer.address == wanted.leaver->address;
   };
-  const auto has_come = [&](const PeerStatus& peer) { return peer.address == wanted.address; };
+  const auto is_added = [&](const PeerStatus& peer) { return peer.address == wanted.address; };
   const auto lacks_vote = [&](const PeerStatus& peer) {
     return peer.id != 0 && peer.id == wanted.promoted && !peer.votes;
   };
-  // One that is awaited elsewhere may never come, and holds nothing up.
-  const auto is_on_its_way = [&](const PeerStatus& peer) {
+  // A peer awaited at another address may never start, and does not block this change.
+  const auto is_changing = [&](const PeerStatus& peer) {
     if (peer.stage == PeerStage::awaited) return peer.address == wanted.address;
     return peer.stage != PeerStage::member && peer.stage != PeerStage::damaged;
   };
   if (wanted.drained != 0)
     return has([&](const PeerStatus& peer) { return peer.serves && peer.id != wanted.drained; });
-  return !has(is_on_its_way) && !has(is_leaver) && !has(lacks_vote) &&
-         (wanted.address.empty() || has(has_come));
+  return !has(is_changing) && !has(is_leaver) && !has(lacks_vote) &&
+         (wanted.address.empty() || has(is_added));
 }
 
-/// A peer that has left hears of nothing any more, but says that it has left.
+/// A removed peer receives no more updates, but answers with `peer_rejected`.
 bool has_left(const Error& error, const PeerRequest& wanted) {
   return error.code == errc::peer_rejected && wanted.leaver && wanted.leaver->is_this;
 }
 
-/// Who is on the way in or out, and how far; and whom they may have to wait for.
+/// The progress of joining and leaving peers, and the voters that block them.
 std::string text_of_changes(const ClusterStatus& status) {
   constexpr Milliseconds long_silence = std::chrono::seconds(3);
   std::vector<std::string> parts;
   for (const PeerStatus& peer : status.peers) {
     if (peer.stage != PeerStage::member) {
       std::string text = fmt::format("{}: {}", peer.address, stage_text(peer));
-      if (peer.lag) text += fmt::format(", {} entries to go", *peer.lag);
+      if (peer.lag) text += fmt::format(", {} entries behind", *peer.lag);
       if (peer.lag_bytes) text += fmt::format(" ({} MiB)", *peer.lag_bytes >> 20);
       parts.push_back(std::move(text));
     } else if (peer.drained && peer.serves) {
-      parts.push_back(peer.address + ": still leads");
+      parts.push_back(peer.address + ": still the leader");
     } else if (peer.votes && peer.silent_for > long_silence) {
-      parts.push_back(peer.address +
-                      " is away, and others may have to wait for it: bring it back, or "
-                      "remove or replace it too");
+      parts.push_back(peer.address + " is down and may block the change: restart, remove or replace it");
     }
   }
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 
-/// Asks one of the servers for the status, and the others when that one fails, each for a short time. A
-/// client of all would wait long for one that is away, and not tell that another one has left.
+/// Polls one server at a time, with a short timeout. A client with all addresses would wait long for a server
+/// that is down, and would not report that another one has been removed.
 class StatusWatch {
  public:
   explicit StatusWatch(Common common) : common_(std::move(common)), servers_(common_.servers) {
-    if (!common_.timeout) common_.timeout = std::chrono::seconds(2);
+    constexpr Milliseconds longest = std::chrono::seconds(2);
+    common_.timeout = std::min(common_.timeout.value_or(longest), longest);
   }
 
   Result<ClusterStatus> status() {
@@ -185,14 +188,15 @@ void wait_until_done(const Common& common, const PeerRequest& wanted) {
   using std::chrono::steady_clock;
   const auto until = steady_clock::now() + Milliseconds(wanted.wait_ms);
   while (wanted.wait_ms > 0) {
-    // While the leader changes there may be no answer.
+    // There may be no answer during an election.
     const auto status = watch.status();
     if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) break;
     if (!status && status.error().code == errc::peer_rejected) throw Failure{status.error()};
     std::string text = "no answer";
     if (status) text = text_of_changes(*status);
     show_progress(text);
-    if (steady_clock::now() >= until) throw Failure{{errc::timeout, "decided on, but not done yet: " + text}};
+    if (steady_clock::now() >= until)
+      throw Failure{{errc::timeout, "the change is recorded and continues, but is not done yet: " + text}};
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
   end_progress();
@@ -206,79 +210,97 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
     Reached service = reach(common);
     change(service, *wanted);
     wait_until_done(common, *wanted);
-    const std::string& whom = wanted->peer.empty() ? wanted->address : wanted->peer;
-    if (wanted->notice.empty()) return say(common, fmt::format("{}: {}", name, whom), {{name, whom}});
-    say(common, fmt::format("{}: {}", name, wanted->notice), {{name, whom}, {"notice", wanted->notice}});
+    const std::string& peer = wanted->peer.empty() ? wanted->address : wanted->peer;
+    Json result{{name, peer}};
+    if (!wanted->notice.empty()) result["notice"] = wanted->notice;
+    if (wanted->peer_id != 0) result["peer_id"] = wanted->peer_id;
+    say(common, fmt::format("{}: {}", name, wanted->notice.empty() ? peer : wanted->notice), result);
   });
   return command;
 }
 
 void add_wait(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
   take_time(command.add_option("--wait", wanted->wait_ms,
-                               "Wait so long for it to be done, and show how far it is"));
+                               "Wait up to this long for the change to finish, and show its progress"));
 }
 
 void add_peer_option(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
-  command.add_option("peer", wanted->peer, "Its id or its address")->required();
+  command.add_option("peer", wanted->peer, "The peer's id or address")->required();
+}
+
+void remove_member(QueueService& service, PeerRequest& wanted, const Common& common) {
+  const PeerStatus& peer = wanted.leaver.emplace(resolve_peer(service, wanted));
+  if (peer.id == 0) return need(service.remove_peer(peer.address));
+  confirm(common, fmt::format("Remove peer {} at {} permanently?", peer.id, peer.address));
+  need(service.remove_peer(peer.id));
 }
 
 void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
   auto* add = add_change(cluster, "add",
-                         "Add a peer, which is started with --peer and addresses of others, now or later",
+                         "Add a peer. Start it before or afterwards, with --peer naming existing members",
                          common, wanted, [](QueueService& service, const PeerRequest& of) {
-                           need(service.add_peer(of.address, {.votes = !of.only_follows}));
+                           need(service.add_peer(of.address, {.votes = !of.learner}));
                          });
-  add->add_option("address", wanted->address, "Where it listens: tls://host:port")->required();
-  add->add_flag("--learner", wanted->only_follows, "It only follows, until it is promoted");
+  add->add_option("address", wanted->address, "The new peer's address")->required();
+  add->add_flag("--learner", wanted->learner, "The peer replicates, but does not vote until it is promoted");
   add_wait(*add, wanted);
-  auto* promote = add_change(cluster, "promote", "Let a learner vote", common, wanted,
+  examples(add, {"peerq cluster add tls://d.example:7400 --wait 10m"});
+
+  auto* promote = add_change(cluster, "promote", "Make a learner a voter", common, wanted,
                              [](QueueService& service, PeerRequest& of) {
-                               of.promoted = peer_named(service, of.peer).id;
+                               of.promoted = resolve_peer(service, of).id;
                                need(service.promote_peer(of.promoted));
                              });
   add_peer_option(*promote, wanted);
   add_wait(*promote, wanted);
+  examples(promote, {"peerq cluster promote tls://d.example:7400"});
+
   auto* remove =
-      add_change(cluster, "remove", "Remove a peer for good", common, wanted,
-                 [](QueueService& service, PeerRequest& of) {
-                   const PeerStatus& peer = of.leaver.emplace(peer_named(service, of.peer));
-                   need(peer.id == 0 ? service.remove_peer(peer.address) : service.remove_peer(peer.id));
-                 });
+      add_change(cluster, "remove", "Remove a peer permanently", common, wanted,
+                 [&common](QueueService& service, PeerRequest& of) { remove_member(service, of, common); });
   add_peer_option(*remove, wanted);
   add_wait(*remove, wanted);
+  examples(remove, {"peerq cluster remove tls://c.example:7400 --wait 1m"});
+
   auto* replace = add_change(
-      cluster, "replace",
-      "Let a new peer take the place of one, which leaves when the new one has everything", common, wanted,
+      cluster, "replace", "Replace a peer with a new one. The old peer leaves once the new one has caught up",
+      common, wanted,
       [&common](QueueService& service, PeerRequest& of) { replace_peer(service, of, common); });
   add_peer_option(*replace, wanted);
-  replace->add_option("address", wanted->address, "Where the new one listens; may be the old one's")
+  replace->add_option("address", wanted->address, "The new peer's address, which may be the old one")
       ->required();
   add_wait(*replace, wanted);
+  examples(replace, {"peerq cluster replace tls://c.example:7400 tls://d.example:7400 --wait 10m"});
 }
 
-void add_leading(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
-  auto* transfer = add_change(cluster, "transfer", "Let a peer lead", common, wanted,
-                              [](QueueService& service, const PeerRequest& of) {
-                                need(service.transfer_leadership(peer_named(service, of.peer).id));
+void add_leadership(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* transfer = add_change(cluster, "transfer", "Make a peer the leader", common, wanted,
+                              [](QueueService& service, PeerRequest& of) {
+                                need(service.transfer_leadership(resolve_peer(service, of).id));
                               });
   add_peer_option(*transfer, wanted);
-  auto* drain = add_change(cluster, "drain", "Let a peer lead no more, before work on its machine", common,
+  examples(transfer, {"peerq cluster transfer tls://b.example:7400"});
+
+  auto* drain = add_change(cluster, "drain", "Keep leadership away from a peer, before maintenance", common,
                            wanted, [](QueueService& service, PeerRequest& of) {
-                             const std::uint64_t peer = peer_named(service, of.peer).id;
-                             need(service.drain_peer(peer, !of.ends));
-                             if (!of.ends) of.drained = peer;
+                             const std::uint64_t peer = resolve_peer(service, of).id;
+                             need(service.drain_peer(peer, !of.ends_drain));
+                             if (!of.ends_drain) of.drained = peer;
                            });
   add_peer_option(*drain, wanted);
-  drain->add_flag("--end", wanted->ends, "It may lead again");
+  drain->add_flag("--end", wanted->ends_drain, "End the drain, so that the peer may lead again");
   add_wait(*drain, wanted);
+  examples(drain, {"peerq cluster drain tls://a.example:7400 --wait 1m",
+                   "peerq cluster drain tls://a.example:7400 --end"});
 }
 
 void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
   auto* command =
       cluster.add_subcommand("id",
-                             "Show the id of the peer that a directory is, or is going to be.\n"
-                             "For tls:// its certificate needs the alternative name URI:urn:peerq:peer:ID");
-  command->add_option("directory", wanted->directory, "Its data directory; created when missing")->required();
+                             "Show or generate the peer id of a data directory. For tls://, the "
+                             "peer's certificate needs the alternative name URI:urn:peerq:peer:ID");
+  command->add_option("directory", wanted->directory, "The data directory; created if missing")->required();
+  examples(command, {"peerq cluster id /var/lib/peerq"});
   command->callback([wanted, &common] {
     const std::uint64_t id = need(peer_id_of(wanted->directory));
     say(common, std::to_string(id), {{"peer", id}});
@@ -286,33 +308,45 @@ void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerR
 }
 
 void recover(const Common& common, const PeerRequest& wanted) {
+  confirm(common, fmt::format("Start a new cluster from {}, and lose what only the other peers have?",
+                              wanted.directory));
+  show_progress("recovering " + wanted.directory);
   const auto done = need(recover_from_lost_majority(wanted.directory, {.address = wanted.address}));
+  end_progress();
   say(common, done.warning);
-  std::string lost;
-  for (const std::string& peer : done.lost_peers) lost += (lost.empty() ? "" : " ") + peer;
-  Json row{{"directory", wanted.directory}, {"cluster", done.cluster_id}, {"lost_peers", lost}};
+  Json row{{"directory", wanted.directory},
+           {"cluster", done.cluster_id},
+           {"lost_peers", fmt::format("{}", fmt::join(done.lost_peers, " "))}};
   if (common.json) row["warning"] = done.warning;
   print(common, row);
+}
+
+void add_recover(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* command = cluster.add_subcommand(
+      "recover",
+      "Recover from the permanent loss of a majority. A stopped peer becomes the only member of a new "
+      "cluster. Whatever only the other peers had is lost");
+  command->add_option("directory", wanted->directory, "The surviving peer's data directory")->required();
+  command->add_option("--address", wanted->address, "The peer's new address, if it changes");
+  examples(command, {"peerq cluster recover /var/lib/peerq"});
+  command->callback([wanted, &common] { recover(common, *wanted); });
 }
 
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, const Common& common) {
-  auto& cluster = *app.add_subcommand("cluster", "The peers of a cluster");
+  auto& cluster = *app.add_subcommand("cluster", "Show and change the members of a cluster");
   cluster.require_subcommand(1);
   const auto wanted = std::make_shared<PeerRequest>();
-  cluster.add_subcommand("status", "Show the peers and their health; exit status 3 without a quorum")
-      ->callback([&common] { show_cluster_status(common); });
+  auto* status =
+      cluster.add_subcommand("status", "Show the peers and their health. Exits with 3 if there is no quorum");
+  examples(status, {"peerq cluster status", "peerq --json cluster status"});
+  status->callback([&common] { show_cluster_status(common); });
   add_id(cluster, common, wanted);
   add_members(cluster, common, wanted);
-  add_leading(cluster, common, wanted);
-  auto* last = cluster.add_subcommand(
-      "recover",
-      "When most peers are lost for good: make the directory of one that is left, which must not be open,\n"
-      "the only peer of a new cluster. What only the others had is gone");
-  last->add_option("directory", wanted->directory, "Its data directory")->required();
-  last->add_option("--address", wanted->address, "Where others reach it from now on; else where they did");
-  last->callback([wanted, &common] { recover(common, *wanted); });
+  add_leadership(cluster, common, wanted);
+  add_recover(cluster, common, wanted);
+  examples(cluster, {"peerq cluster status", "peerq cluster add tls://d.example:7400"});
 }
 
 }  // namespace peerq::tool

@@ -27,18 +27,6 @@ std::string health_text(const PeerStatus& peer) {
   return "unknown";
 }
 
-/// Empty if nothing is known to be wrong.
-std::string trouble_of(const PeerStatus& peer) {
-  const std::string name = fmt::format("peer {} at {}", peer.id, peer.address);
-  if (!peer.reachable.value_or(true)) {
-    if (peer.is_this) return name + " hears the leader, but the leader does not hear it";
-    if (!peer.silent_for) return name + " is unreachable";
-    return fmt::format("{} is unreachable, last heard {:.1f} s ago", name,
-                       std::chrono::duration<double>(*peer.silent_for).count());
-  }
-  return peer.problem == PeerProblem::none ? "" : fmt::format("{} {}", name, explanation_of(peer.problem));
-}
-
 Json row_of(const PeerStatus& peer) {
   Json row{{"peer", peer.id},
            {"address", peer.address},
@@ -87,6 +75,19 @@ bool digests_agree(const ClusterStatus& status) {
   return true;
 }
 
+}  // namespace
+
+std::string trouble_of(const PeerStatus& peer) {
+  const std::string name = fmt::format("peer {} at {}", peer.id, peer.address);
+  if (!peer.reachable.value_or(true)) {
+    if (peer.is_this) return name + " hears the leader, but the leader does not hear it";
+    if (!peer.silent_for) return name + " is unreachable";
+    return fmt::format("{} is unreachable, last heard {:.1f} s ago", name,
+                       std::chrono::duration<double>(*peer.silent_for).count());
+  }
+  return peer.problem == PeerProblem::none ? "" : fmt::format("{} {}", name, explanation_of(peer.problem));
+}
+
 std::string why_no_quorum(const ClusterStatus& status) {
   std::size_t voters = 0;
   std::size_t reachable = 0;
@@ -106,20 +107,17 @@ std::string why_no_quorum(const ClusterStatus& status) {
                        voters / 2 + 1, unreachable);
   }
   if (status.has_leader) return "no quorum: too few voters can store entries" + unreachable;
-  return "no quorum: this peer knows of no leader" + unreachable;
+  return "no quorum: this peer knows no leader" + unreachable;
 }
 
-/// An election, or a peer that has just started, is no reason for an alarm.
-ClusterStatus settled_status(QueueService& service) {
+Result<ClusterStatus> settled_status(QueueService& service) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(1);
   for (;;) {
-    ClusterStatus status = need(service.cluster_status());
-    if (status.has_quorum || std::chrono::steady_clock::now() >= until) return status;
+    auto status = service.cluster_status();
+    if (!status || status->has_quorum || std::chrono::steady_clock::now() >= until) return status;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
 }
-
-}  // namespace
 
 std::string stage_text(const PeerStatus& peer) {
   switch (peer.stage) {
@@ -135,16 +133,16 @@ std::string stage_text(const PeerStatus& peer) {
 
 void show_cluster_status(const Common& common) {
   Reached service = reach(common);
-  const ClusterStatus status = settled_status(service);
-  if (status.peers.empty()) return say(common, "this node is alone", {{"peers", 0}});
+  const ClusterStatus status = need(settled_status(service));
+  if (status.peers.empty()) return say(common, "this node is not part of a cluster", {{"peers", 0}});
   std::vector<Json> rows;
   std::string notes;
   for (const PeerStatus& peer : status.peers) {
     rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer));
-    if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + trouble;
+    if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
   }
   if (!digests_agree(status))
-    notes += "\nPeers that have applied the same have different digests: one of them is wrong";
+    notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";
   print(common, rows);
   if (!notes.empty()) say(common, notes);
   if (!status.has_quorum)

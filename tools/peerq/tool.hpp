@@ -1,5 +1,5 @@
 #pragma once
-// What the commands of the tool share: how they reach queues, print, and end.
+// What the commands of the tool share: connecting, printing and failing.
 
 #include <CLI/CLI.hpp>
 #include <chrono>
@@ -32,10 +32,10 @@ enum class Exit : std::uint8_t {
   nothing_there = 6
 };
 
-/// Ends a command: told once, in one line, with the exit status that fits.
+/// Thrown to end a command. It is reported in one line, and its code decides the exit status.
 struct Failure {
   Error error;
-  /// The general advice for the error's code does not apply.
+  /// Report the detail without the name of the code.
   bool detail_only = false;
 };
 
@@ -44,14 +44,14 @@ struct Failure {
   throw Failure{.error = {errc::invalid_argument, std::move(text)}, .detail_only = true};
 }
 
-/// The value, or the end of the command.
+/// Returns the value, or ends the command with the error.
 template <class T>
 T need(Result<T> result) {
   if (!result) throw Failure{std::move(result).error()};
   if constexpr (!std::is_void_v<T>) return std::move(*result);
 }
 
-/// Options that every command has.
+/// The global options.
 struct Common {
   std::vector<std::string> servers;
   std::string directory;
@@ -69,25 +69,36 @@ struct Common {
   std::optional<std::chrono::milliseconds> timeout;
 };
 
-/// The queues that a command works on: a server's, or those of a directory that nobody has open.
+/// The queues that a command works on, at a server or in a data directory.
 class Reached : public QueueService {
  public:
-  Reached(QueueService&& service) noexcept  // NOLINT(google-explicit-constructor): it is one
-      : QueueService(std::move(service)) {}
-  /// What an `interval` queue was told is written then, and a client's session ends.
-  ~Reached() { (void)close(); }
+  // NOLINTNEXTLINE(google-explicit-constructor): a node or a client is returned as one
+  Reached(QueueService&& service, std::optional<Milliseconds> close_timeout = {}) noexcept
+      : QueueService(std::move(service)), close_timeout_(close_timeout) {}
+  /// Syncs `interval` queues, or ends the client's session.
+  ~Reached() { (void)(close_timeout_ ? close(*close_timeout_) : close()); }
+
+ private:
+  std::optional<Milliseconds> close_timeout_;
 };
+/// Connects to --server or opens --dir.
 Reached reach(const Common& common);
 
-/// Rows of one kind: a table with the first row's names on top, or a JSON object a line.
+/// Prints a table headed by the keys of the first row, or one JSON object per row.
 void print(const Common& common, const std::vector<Json>& rows);
-/// One thing: `name value` lines, or a JSON object.
+/// Prints `name value` lines, or one JSON object.
 void print(const Common& common, const Json& one);
-/// A line for people; nothing with --json.
+/// Prints a line, except with --json.
 void say(const Common& common, std::string_view text);
-/// What was done: a line for people, or the same as a JSON object.
+/// Prints a line, or with --json the object `same`.
 void say(const Common& common, std::string_view text, const Json& same);
-/// Progress on a terminal, rewritten in place, a few times a second at most; nothing elsewhere.
+/// Prints a line to standard error, as text or JSON. The command continues.
+void warn(const Common& common, std::string_view text);
+/// One line of JSON, in which invalid UTF-8 is replaced.
+std::string json_text(const Json& value);
+/// The width of the terminal at this descriptor, or 100 if it is not one.
+std::size_t terminal_columns(int file);
+/// Rewrites a status line, at most ten times a second, if standard error is a terminal.
 void show_progress(std::string_view text);
 void end_progress();
 /// Escapes control characters and invalid UTF-8 (`\n`, `\x1b`). Applying it twice changes nothing more.
@@ -106,12 +117,13 @@ inline CLI::App* examples(CLI::App& command, std::initializer_list<std::string_v
   return examples(&command, lines);
 }
 
-/// An option that may be given several times takes one value each time: the argument behind is not its own.
+/// Makes a repeatable option take one value each time, so that it does not consume the next argument.
 CLI::Option* take_one_each(CLI::Option* option);
 
-/// Both sides of KEY=VALUE. `form` says what an argument without `=` should be: "--tag is KEY=VALUE".
+/// Splits KEY=VALUE. `form` begins the error for a text without `=`: "--tag must be KEY=VALUE".
 std::pair<std::string, std::string> pair_of(const std::string& text, std::string_view form);
 
+/// RFC 3339, in UTC, with milliseconds.
 std::string text_of(std::chrono::system_clock::time_point time);
 
 // Each adds its commands to the program.
@@ -122,6 +134,7 @@ void add_message_commands(CLI::App& app, const Common& common);
 void add_explain(CLI::App& app, const Common& common);
 void add_user_commands(CLI::App& app, const Common& common);
 void add_statistics(CLI::App& app, const Common& common);
+void add_health(CLI::App& app, const Common& common);
 void add_bench(CLI::App& app, const Common& common);
 void add_cluster_commands(CLI::App& app, const Common& common);
 void add_copy_commands(CLI::App& app, const Common& common);
