@@ -9,7 +9,7 @@ server=
 other=
 trap 'for one in $server $other; do kill "$one" 2>/dev/null || true; done; rm -rf "$work"' EXIT
 cd "$work"
-unset PEERQ_SERVER PEERQ_USER
+unset PEERQ_SERVER PEERQ_USER NOTIFY_SOCKET JOURNAL_STREAM
 
 fail() {
   echo "$step: $*" >&2
@@ -106,5 +106,5 @@ on_terminal() {
   shift
   line=
   for word in "$@"; do line="$line '$word'"; done
-  printf '%s\n' "$typed" | SHELL=/bin/sh script -qec "$line" /dev/null
+  printf '%s\n' "$typed" | SHELL=/bin/sh TERM=xterm script -qec "$line" /dev/null
 }
