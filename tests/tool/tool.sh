@@ -73,7 +73,7 @@ writing() {
   id=$("$tool" --json send orders second | sed -n 's/.*"id":"\([^"]*\)".*/\1/p')
   mkdir -p "bodies/$id"
   expect 1 "cannot write bodies/$id" "$tool" receive orders -n 2 --to-dir bodies
-  expect 0 '"in_flight":1.*"deleted":5' "$tool" --json stats orders
+  expect 0 '"ready":1.*"deleted":5' "$tool" --json stats orders
 }
 
 # Who sends more than there is room for is told how much went.

@@ -1,24 +1,14 @@
-// peerq explain: why a message is not handed out now.
+// peerq explain: why a message is not being delivered.
 
 #include "peerq/explain.hpp"
 
-#include "tool.hpp"
+#include "queue_command.hpp"
 
 namespace peerq::tool {
 
 namespace {
 
-std::string_view name_of(MessageStatus status) {
-  switch (status) {
-    case MessageStatus::ready: return "ready";
-    case MessageStatus::delayed: return "delayed";
-    case MessageStatus::in_flight: return "in_flight";
-    case MessageStatus::parked: return "parked";
-  }
-  return "unknown";
-}
-
-std::string_view name_of(HoldKind kind) {
+std::string_view hold_word(HoldKind kind) {
   switch (kind) {
     case HoldKind::queue_paused: return "queue_paused";
     case HoldKind::window_closed: return "window_closed";
@@ -42,28 +32,29 @@ std::string_view name_of(HoldKind kind) {
 Json holds_of(const Explanation& explanation) {
   Json holds = Json::array();
   for (const Hold& hold : explanation.holds) {
-    Json one{{"kind", name_of(hold.kind)}};
-    if (hold.until) one["until"] = text_of(*hold.until);
+    Json one{{"kind", hold_word(hold.kind)}};
+    if (hold.until) put_time_point(one, "until", *hold.until);
     if (!hold.receipt.empty()) one["receipt"] = hold.receipt;
     holds.push_back(std::move(one));
   }
   return holds;
 }
 
+void explain_message(const Common& common, const Queue& queue, const std::string& id) {
+  const Explanation why = need(queue.explain(need(parse_message_id(id))));
+  say(common, printable(to_string(why)),
+      {{"id", id}, {"status", state_word(why.status)}, {"holds", holds_of(why)}, {"text", to_string(why)}});
+}
+
 }  // namespace
 
 void add_explain(CLI::App& app, const Common& common) {
-  auto* command = app.add_subcommand("explain", "Say why a message is not handed out now");
-  auto queue = std::make_shared<std::string>();
-  auto id = std::make_shared<std::string>();
-  command->add_option("queue", *queue, "Name of the queue")->required();
-  command->add_option("id", *id, "The message's id")->required();
-  command->callback([queue, id, &common] {
-    Reached service = reach(common);
-    const auto why = need(need(service.open_queue(*queue)).explain(need(parse_message_id(*id))));
-    say(common, to_string(why),
-        {{"id", *id}, {"status", name_of(why.status)}, {"holds", holds_of(why)}, {"text", to_string(why)}});
-  });
+  const auto id = std::make_shared<std::string>();
+  auto* command =
+      add_queue_command(app, "explain", "Show what keeps a message from being delivered", common,
+                        [id, &common](const Queue& queue) { explain_message(common, queue, *id); });
+  command->add_option("id", *id, "Id of the message")->required();
+  examples(command, {"peerq explain orders ID"});
 }
 
 }  // namespace peerq::tool

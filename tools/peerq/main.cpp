@@ -115,8 +115,13 @@ int run(int argc, char** argv) {
   add_serve(app, common);
   add_queue_commands(app, common);
   add_send(app, common);
+  add_receive(app, common);
+  add_settle_commands(app, common);
   add_message_commands(app, common);
   add_explain(app, common);
+  add_redrive(app, common);
+  add_group_commands(app, common);
+  add_schedule_commands(app, common);
   add_user_commands(app, common);
   add_statistics(app, common);
   add_bench(app, common);

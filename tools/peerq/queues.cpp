@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include "parameters.hpp"
-#include "tool.hpp"
+#include "queue_command.hpp"
 
 namespace peerq::tool {
 
 namespace {
 
-void list(const Common& common, const std::string& prefix) {
+void list_queues(const Common& common, const std::string& prefix) {
   Reached service = reach(common);
   std::vector<Json> rows;
   for (std::string after;;) {
@@ -24,16 +24,18 @@ void list(const Common& common, const std::string& prefix) {
     after = page.back().name;
   }
   print(common, rows);
+  if (rows.empty() && prefix.empty())
+    hint_on_terminal(common, "No queues. Create one with `peerq queue create NAME`.");
 }
 
-void show(const Common& common, const std::string& name) {
-  Reached service = reach(common);
-  Json out{{"queue", name}};
-  out.update(parameters_of(need(need(service.open_queue(name)).options())));
+void show_queue(const Common& common, const Queue& queue) {
+  Json out{{"queue", queue.name()}};
+  out.update(parameters_of(need(queue.options())));
   print(common, out);
 }
 
-void change(const Common& common, const std::string& name, const Edits& edits) {
+void update_queue(const Common& common, const std::string& name, const Edits& edits) {
+  if (edits.empty()) notify("no option was given, so nothing changes; see peerq queue update --help");
   Reached service = reach(common);
   auto changed = service.edit_queue(name, [&](QueueOptions& options) { options = edited(options, edits); });
   if (!changed && changed.error() == errc::not_supported) {
@@ -44,73 +46,91 @@ void change(const Common& common, const std::string& name, const Edits& edits) {
   say(common, "updated " + name, {{"updated", name}});
 }
 
-void purge(const Common& common, const Queue& queue) {
+/// "its 5 messages", or "all its messages" if the user may not read the statistics.
+std::string messages_at_stake(const Result<QueueStatistics>& now) {
+  if (!now) return "all its messages";
+  return "its " + count_with_noun(now->ready + now->delayed + now->in_flight + now->parked, "message");
+}
+
+void purge_queue(const Common& common, const Queue& queue) {
+  if (asks_for_confirmation(common))
+    confirm(common,
+            fmt::format("Purge queue {} and lose {}?", queue.name(), messages_at_stake(queue.statistics())));
   const std::uint64_t purged = need(queue.purge());
   say(common, fmt::format("purged {} messages", purged), {{"queue", queue.name()}, {"purged", purged}});
 }
 
-void pause(const Common& common, const Queue& queue) {
+void delete_queue(const Common& common, const std::string& name, bool force) {
+  Reached service = reach(common);
+  if (asks_for_confirmation(common)) {
+    const Queue queue = need(service.open_queue(name));
+    confirm(common, fmt::format("Delete queue {} and {}?", name, messages_at_stake(queue.statistics())));
+  }
+  need(service.delete_queue(name, {.force = force}));
+  say(common, "deleted " + name, {{"deleted", name}});
+}
+
+void pause_queue(const Common& common, const Queue& queue) {
   need(queue.pause());
   say(common, "paused " + queue.name(), {{"paused", queue.name()}});
 }
 
-void resume(const Common& common, const Queue& queue) {
+void resume_queue(const Common& common, const Queue& queue) {
   need(queue.resume());
   say(common, "resumed " + queue.name(), {{"resumed", queue.name()}});
 }
 
-/// `queue NAME` of the commands that take a queue and nothing else.
-void add_simple(CLI::App& parent, const char* name, const char* what, const Common& common,
-                void (*run)(const Common&, const Queue&)) {
-  auto* command = parent.add_subcommand(name, what);
-  auto queue = std::make_shared<std::string>();
-  command->add_option("queue", *queue, "Name of the queue")->required();
-  command->callback([queue, &common, run] {
-    Reached service = reach(common);
-    run(common, need(service.open_queue(*queue)));
-  });
-}
-
-void add_changes(CLI::App& parent, const Common& common) {
-  auto* create = parent.add_subcommand("create", "Create a queue; an equal one that is there will do");
-  auto name = std::make_shared<std::string>();
-  create->add_option("queue", *name, "Its name")->required();
+void add_queue_changes(CLI::App& parent, const Common& common) {
+  const auto name = std::make_shared<std::string>();
+  auto* create =
+      parent.add_subcommand("create", "Create a queue; succeeds if it exists with the same options");
+  create->add_option("queue", *name, "Name of the queue")->required();
   create->callback([name, edits = add_parameters(*create, true), &common] {
     Reached service = reach(common);
     need(service.create_queue(*name, edited({}, *edits)));
     say(common, "created " + *name, {{"created", *name}});
   });
-  auto* update = parent.add_subcommand("update", "Change the parameters that are named");
-  update->add_option("queue", *name, "Its name")->required();
+  examples(create, {"peerq queue create orders", "peerq queue create payments --type fifo",
+                    "peerq queue create orders --max-receives 5 --dead-letter-queue failed"});
+
+  auto* update = parent.add_subcommand("update", "Change the given options of a queue, and keep the others");
+  update->add_option("queue", *name, "Name of the queue")->required();
   update->callback(
-      [name, edits = add_parameters(*update, false), &common] { change(common, *name, *edits); });
-  auto* remove = parent.add_subcommand("delete", "Delete a queue and its messages");
-  auto force = std::make_shared<bool>(false);
-  remove->add_option("queue", *name, "Its name")->required();
-  remove->add_flag("--force", *force, "Also when it is a dead-letter queue");
-  remove->callback([name, force, &common] {
-    Reached service = reach(common);
-    need(service.delete_queue(*name, {.force = *force}));
-    say(common, "deleted " + *name, {{"deleted", *name}});
-  });
+      [name, edits = add_parameters(*update, false), &common] { update_queue(common, *name, *edits); });
+  examples(update, {"peerq queue update orders --visibility-timeout 2m --rate 100",
+                    "peerq queue update orders --max-messages none"});
+
+  const auto force = std::make_shared<bool>(false);
+  auto* remove = parent.add_subcommand("delete", "Delete a queue and its messages; asks first on a terminal");
+  remove->add_option("queue", *name, "Name of the queue")->required();
+  remove->add_flag("--force", *force, "Delete it even if it is another queue's dead-letter queue");
+  remove->callback([name, force, &common] { delete_queue(common, *name, *force); });
+  examples(remove->alias("remove"), {"peerq queue delete orders", "peerq queue delete failed --force --yes"});
 }
 
 }  // namespace
 
 void add_queue_commands(CLI::App& app, const Common& common) {
-  auto& queue = *app.add_subcommand("queue", "Create, show and change queues");
-  queue.require_subcommand(1);
-  add_changes(queue, common);
-  auto* all = queue.add_subcommand("list", "Show all queues");
-  auto prefix = std::make_shared<std::string>();
-  all->add_option("prefix", *prefix, "Only names that begin so");
-  all->callback([prefix, &common] { list(common, *prefix); });
-  auto* one = queue.add_subcommand("show", "Show a queue's parameters");
-  one->add_option("queue", *prefix, "Name of the queue")->required();
-  one->callback([prefix, &common] { show(common, *prefix); });
-  add_simple(queue, "purge", "Remove all messages of a queue", common, purge);
-  add_simple(queue, "pause", "Stop deliveries of a queue", common, pause);
-  add_simple(queue, "resume", "Let deliveries go on", common, resume);
+  auto& parent = *app.add_subcommand("queue", "Create, show, change and delete queues");
+  parent.require_subcommand(1);
+  examples(parent, {"peerq queue create orders", "peerq queue list"});
+  add_queue_changes(parent, common);
+
+  const auto prefix = std::make_shared<std::string>();
+  auto* list = parent.add_subcommand("list", "List the queues");
+  list->add_option("prefix", *prefix, "List only the queues whose names start with this");
+  list->callback([prefix, &common] { list_queues(common, *prefix); });
+  examples(list, {"peerq queue list", "peerq queue list orders. --json"});
+
+  const auto add = [&](const char* name, const char* description, void (*run)(const Common&, const Queue&)) {
+    examples(add_queue_command(parent, name, description, common,
+                               [&common, run](const Queue& queue) { run(common, queue); }),
+             {fmt::format("peerq queue {} orders", name)});
+  };
+  add("show", "Show the options of a queue", show_queue);
+  add("purge", "Remove all messages from a queue; asks first on a terminal", purge_queue);
+  add("pause", "Stop delivering messages; the queue still accepts sends", pause_queue);
+  add("resume", "Deliver the messages of a paused queue again", resume_queue);
 }
 
 }  // namespace peerq::tool

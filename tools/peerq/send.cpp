@@ -1,140 +1,238 @@
 // peerq send.
 
+#include "send.hpp"
+
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
-#include <fstream>
+#include <cerrno>
+#include <cstring>
 #include <iostream>
-#include <iterator>
 
-#include "tool.hpp"
+#include "queue_command.hpp"
 
 namespace peerq::tool {
 
 namespace {
 
-constexpr std::size_t batch_max = 100;
-
-struct Send {
+struct SendArguments {
   std::string queue;
   std::vector<std::string> bodies;
   std::vector<std::string> files;
   bool lines = false;
-  SendOptions options;
-  std::int64_t delay_ms = -1;
-  std::vector<std::string> attributes;
+  std::string deduplication_id;
+  std::optional<std::int64_t> delay_ms;
+  std::optional<std::int64_t> deliver_at_ms;
+  MessageArguments message;
 };
 
-std::string whole_file(const std::string& path) {
-  std::ifstream in(path, std::ios::binary);
-  std::string body(std::istreambuf_iterator<char>(in), {});
-  if (!in.is_open() || in.bad()) throw Failure{{errc::invalid_argument, "cannot read " + path}};
-  return body;
-}
+/// Where a message came from, such as "line 7".
+struct MessageOrigin {
+  std::string_view kind;
+  std::uint64_t number = 0;
+};
 
-/// Sends in batches, as large as one call may be; each message is told by its id.
-class Sender {
+/// Sends messages in batches, and counts what became of them.
+class BatchSender {
  public:
-  Sender(Queue queue, const SendOptions& options, const Common& common)
-      : queue_(std::move(queue)), options_(options), common_(common) {
-    for (const auto& [key, value] : options.attributes) attribute_bytes_ += key.size() + value.size();
+  BatchSender(Queue queue, SendOptions options, const Common& common)
+      : queue_(std::move(queue)), options_(std::move(options)), common_(common) {
+    for (const auto& [key, value] : options_.attributes) attribute_bytes_ += key.size() + value.size();
   }
 
-  void add(std::string body) {
+  void add(std::string body, MessageOrigin origin) {
     const std::size_t bytes = body.size() + attribute_bytes_;
-    if (batch_.size() == batch_max || bytes_ + bytes > limits::send_bytes_max) flush();
+    if (batch_.size() == batch_size_max || bytes_ + bytes > limits::send_bytes_max) flush();
     bytes_ += bytes;
     batch_.push_back({std::move(body), options_});
+    origins_.push_back(origin);
   }
-  /// Of a batch some messages may have been sent and others not: those are counted, then it fails.
+
+  /// Throws `Failure` if a message is refused. The others of its batch may have been sent.
   void flush() {
     if (batch_.empty()) return;
-    Error first;
-    for (const auto& sent : need(queue_.send(batch_))) {
-      if (!sent && first.code == errc::ok) first = sent.error();
+    const auto results = need(queue_.send(batch_));
+    if (common_.json) end_progress();
+    for (const auto& sent : results) {
       if (!sent) continue;
       if (common_.json)
         print(common_, Json{{"id", to_string(sent->id)}, {"deduplicated", sent->deduplicated}});
-      ++count_;
+      ++(sent->deduplicated ? duplicates_ : stored_);
     }
     std::cout.flush();
-    if (first.code != errc::ok) throw Failure{std::move(first)};
+    check_refusals(results);
     batch_.clear();
+    origins_.clear();
     bytes_ = 0;
-    show_progress(fmt::format("sent {}", count_));
+    show_progress(summary());
   }
-  std::uint64_t count() const noexcept { return count_; }
+
+  std::string summary() const {
+    if (duplicates_ == 0) return fmt::format("sent {}", stored_);
+    return fmt::format("sent {}, {}", stored_, count_with_noun(duplicates_, "duplicate"));
+  }
 
  private:
+  static constexpr std::size_t batch_size_max = 100;
+
+  /// Names the first refused message and, if later ones were sent all the same, the last of those.
+  void check_refusals(const std::vector<Result<Sent>>& results) const {
+    std::size_t first = 0;
+    while (first < results.size() && results[first]) ++first;
+    if (first == results.size()) return;
+    const auto name = [&](std::size_t i) {
+      return fmt::format("{} {}", origins_[i].kind, origins_[i].number);
+    };
+    std::size_t last_sent = 0;
+    std::vector<std::string> refused;
+    for (std::size_t i = first; i < results.size(); ++i) last_sent = results[i] ? i : last_sent;
+    for (std::size_t i = first; i == first || i < last_sent; ++i) {
+      if (!results[i]) refused.push_back(name(i));
+    }
+    std::string what = fmt::format("{} failed", fmt::join(refused, ", "));
+    if (last_sent != 0) what += " (the others up to " + name(last_sent) + " were sent)";
+    throw Failure{{results[first].error().code, what + ": " + cause_of_error(results[first].error())}};
+  }
+
   Queue queue_;
   const SendOptions options_;
   const Common& common_;
   std::size_t attribute_bytes_ = 0;
   std::vector<Message> batch_;
+  std::vector<MessageOrigin> origins_;
   std::size_t bytes_ = 0;
-  std::uint64_t count_ = 0;
+  std::uint64_t stored_ = 0;
+  std::uint64_t duplicates_ = 0;
 };
 
-/// What has come is sent before it waits for more: `tail -f log | peerq send lines` holds nothing back.
-void send_lines(Sender& sender) {
-  std::string text;
-  std::array<char, 65'536> part{};
-  ssize_t size = 0;
-  while ((size = ::read(STDIN_FILENO, part.data(), part.size())) > 0) {
-    std::size_t end = text.size();  // there is none before
-    text.append(part.data(), static_cast<std::size_t>(size));
-    std::size_t begin = 0;
-    for (; (end = text.find('\n', end)) != std::string::npos; begin = ++end)
-      sender.add(text.substr(begin, end - begin));
-    text.erase(0, begin);
+/// Sends what has arrived before it waits for more, so `tail -f log | peerq send lines` holds nothing back.
+void send_input_lines(BatchSender& sender) {
+  const bool typed = ::isatty(STDIN_FILENO) == 1;
+  if (typed) notify("type one message per line; Ctrl-D ends the input");
+  LineReader reader(STDIN_FILENO, "standard input", limits::max_message_size_max);
+  const auto before_read = [&] {
     sender.flush();
-  }
-  if (size < 0) throw Failure{{errc::invalid_argument, "cannot read standard input"}};
-  if (!text.empty()) sender.add(std::move(text));
+    if (typed) end_progress();
+  };
+  std::uint64_t lines = 0;
+  for (; auto line = need(reader.next(before_read)); ++lines)
+    sender.add(std::move(*line), {"line", reader.number()});
+  sender.flush();
+  end_progress();
+  if (reader.number() > lines) notify("skipped " + count_with_noun(reader.number() - lines, "empty line"));
 }
 
-void send_all(Send& wanted, Sender& sender) {
-  for (std::string& body : wanted.bodies) sender.add(std::move(body));
-  for (const std::string& file : wanted.files) sender.add(whole_file(file));
-  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty())) send_lines(sender);
+void send_everything(const SendArguments& wanted, BatchSender& sender) {
+  std::uint64_t number = 0;
+  for (const std::string& body : wanted.bodies) {
+    if (body == "-")
+      send_input_lines(sender);
+    else
+      sender.add(body, {"message", ++number});
+  }
+  number = 0;
+  for (const std::string& file : wanted.files) sender.add(read_message_body(file), {"file", ++number});
+  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty())) send_input_lines(sender);
   sender.flush();
 }
 
-void send(Send& wanted, const Common& common) {
-  if (wanted.delay_ms >= 0) wanted.options.delay = Milliseconds(wanted.delay_ms);
-  for (const std::string& text : wanted.attributes)
-    wanted.options.attributes.insert(pair_of(text, "--attribute is KEY=VALUE"));
+void send_messages(const Common& common, const SendArguments& wanted) {
+  if (wanted.delay_ms && wanted.deliver_at_ms) refuse_usage("--delay and --at cannot be combined");
+  SendOptions options = wanted.message.send_options();
+  options.deduplication_id = wanted.deduplication_id;
+  if (wanted.delay_ms) options.delay = Milliseconds(*wanted.delay_ms);
+  if (wanted.deliver_at_ms) {
+    // The clock's nanoseconds overflow after the year 2262. The library refuses much less than that.
+    const Milliseconds latest = std::chrono::floor<Milliseconds>(std::chrono::system_clock::duration::max());
+    options.deliver_at = std::chrono::system_clock::time_point(
+        std::clamp(Milliseconds(*wanted.deliver_at_ms), Milliseconds(0), latest));
+  }
   Reached service = reach(common);
-  Sender sender(need(service.open_queue(wanted.queue)), wanted.options, common);
+  BatchSender sender(need(service.open_queue(wanted.queue)), std::move(options), common);
   try {
-    send_all(wanted, sender);
+    send_everything(wanted, sender);
   } catch (Failure& failure) {
-    std::string& detail = failure.error.detail;
-    detail = fmt::format("sent {}{}{}", sender.count(), detail.empty() ? "" : ", then ", detail);
+    failure.error.detail = fmt::format("{}, then {}", sender.summary(), cause_of_error(failure.error));
     throw;
   }
   end_progress();
-  say(common, fmt::format("sent {}", sender.count()));
-  need(service.close());  // or the server would keep the session of this command for 10 minutes
+  say(common, sender.summary());
+  need(service.close());  // with --dir, this writes the messages of an `interval` queue
 }
 
 }  // namespace
 
+std::string read_message_body(const std::string& path) {
+  const int file = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  std::string body;
+  std::array<char, 65'536> part{};
+  ssize_t size = file < 0 ? -1 : 1;
+  while (size > 0 && body.size() <= limits::max_message_size_max) {
+    size = ::read(file, part.data(), part.size());
+    if (size > 0) body.append(part.data(), static_cast<std::size_t>(size));
+  }
+  const int error = errno;
+  if (file > STDIN_FILENO) ::close(file);
+  const std::string name = path == "-" ? "standard input" : path;
+  if (size < 0) refuse_usage(fmt::format("cannot read {}: {}", name, std::strerror(error)));
+  if (body.size() > limits::max_message_size_max) {
+    throw Failure{{errc::message_too_large, fmt::format("{} is larger than {}, the limit for any message",
+                                                        name, size_text(limits::max_message_size_max))},
+                  true};
+  }
+  return body;
+}
+
+void MessageArguments::add_to(CLI::App& command) {
+  command.add_option("-g,--group", options_.group_id, "Message group; a FIFO queue requires one");
+  take_number(command.add_option("--priority", priority_, "From 0 to 9; 9 is delivered first"), 0,
+              limits::priority_max);
+  take_time(command.add_option("--ttl,--time-to-live", time_to_live_ms_,
+                               "Expire a message this long after it becomes ready (default: the queue's)"));
+  take_one_each(command.add_option("-a,--attribute", attributes_, "Attach an attribute; repeatable"))
+      ->type_name("KEY=VALUE");
+  command.add_option("--reply-to", options_.reply_to, "Name of the queue that a reply should go to");
+  command.add_option("--correlation-id", options_.correlation_id,
+                     "Id that connects a reply with its request");
+}
+
+SendOptions MessageArguments::send_options() const {
+  SendOptions options = options_;
+  options.priority = static_cast<std::uint8_t>(priority_);
+  if (time_to_live_ms_) options.time_to_live = Milliseconds(*time_to_live_ms_);
+  for (const std::string& text : attributes_) {
+    const auto [key, value] = pair_of(text, "--attribute must be KEY=VALUE");
+    if (options.attributes.emplace(key, value).first->second != value)
+      refuse_usage(fmt::format("--attribute {} is given twice, with different values", key));
+  }
+  return options;
+}
+
 void add_send(CLI::App& app, const Common& common) {
-  auto* command = app.add_subcommand("send", "Send messages: arguments, files, or lines of standard input");
-  auto wanted = std::make_shared<Send>();
+  const auto wanted = std::make_shared<SendArguments>();
+  auto* command = app.add_subcommand("send", "Send arguments, files or lines of standard input as messages");
+  command->callback([wanted, &common] { send_messages(common, *wanted); });
   command->add_option("queue", wanted->queue, "Name of the queue")->required();
-  command->add_option("body", wanted->bodies, "A message each")->default_str("");
-  take_one_each(command->add_option("-f,--file", wanted->files, "A file's bytes as a message"));
-  command->add_flag("-i,--lines", wanted->lines, "Each line of standard input, as without body and file");
-  command->add_option("-g,--group", wanted->options.group_id, "Message group; fifo queues need one");
-  command->add_option("--deduplication-id", wanted->options.deduplication_id, "Sent once under it");
-  command->add_option("--priority", wanted->options.priority, "0 to 9; 9 is handed out first")
-      ->default_str(std::to_string(limits::priority_default));  // CLI11 shows it as a character
-  take_time(command->add_option("--delay", wanted->delay_ms, "Not before that time has passed"));
-  take_one_each(command->add_option("-a,--attribute", wanted->attributes, "KEY=VALUE beside the body"));
-  command->callback([wanted, &common] { send(*wanted, common); });
+  command
+      ->add_option("body", wanted->bodies,
+                   "One message each. With - or no body, each non-empty line of standard input is a message")
+      ->default_str("");
+  take_one_each(
+      command->add_option("-f,--file", wanted->files,
+                          "Send a file as one message, byte for byte; - is standard input; repeatable"));
+  command->add_flag("-i,--lines", wanted->lines, "Also send the lines of standard input");
+  take_time(command->add_option("--delay", wanted->delay_ms, "Deliver only after this time has passed"));
+  take_timestamp(command->add_option("--at,--deliver-at", wanted->deliver_at_ms,
+                                     "Deliver only from this time on, such as 2030-01-31T09:00:00Z"));
+  command->add_option("--deduplication-id", wanted->deduplication_id,
+                      "Store only the first message with this id within the queue's deduplication window");
+  wanted->message.add_to(*command);
+  examples(command, {"peerq send orders 'two tickets'", "peerq send orders --file order.json --ttl 1h",
+                     "peerq send orders reminder --at 2030-01-31T09:00:00Z",
+                     "peerq send orders --group customer-17 --attribute source=web first second"});
 }
 
 }  // namespace peerq::tool

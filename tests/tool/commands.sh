@@ -1,0 +1,263 @@
+#!/bin/sh
+# The commands that work with messages, groups, schedules and users. Usage: commands.sh PEERQ STEP
+# A step whose name ends in _dir repeats another one with --dir instead of a server.
+# steps: sending send_options pipes slow_readers failed_output browsing browsing_dir settling settling_dir
+# steps: groups groups_dir schedules schedules_dir redrive redrive_dir accounts accounts_dir confirmation
+. "$(dirname "$0")/common.sh"
+
+directory=
+case $step in *_dir) step=${step%_dir} directory="--dir data" ;; esac
+
+peerq() { "$tool" $directory "$@"; }
+
+# start [OPTION...]: provides the queue q, which is created with these options.
+start() {
+  serve "shm://$work/socket"
+  "$tool" queue create q "$@" >/dev/null
+  [ -z "$directory" ] || { stop TERM && unset PEERQ_SERVER; }
+}
+
+# field KEY: the values of a key in the JSON objects on standard input.
+field() { sed -n "s/.*\"$1\":\"\{0,1\}\([^\",}]*\).*/\1/p"; }
+
+same() { [ "$1" = "$2" ] || fail "\"$1\" instead of \"$2\""; }
+
+bodies() { peerq --json list "$@" | field body | tr '\n' ' '; }
+
+receipt() { peerq --json receive q --keep --visibility-timeout 1h | field receipt; }
+
+sending() {
+  start
+  expect 0 '^sent 1, 2 duplicates$' peerq send q a b c --deduplication-id x
+  expect 0 '"deduplicated":true' peerq --json send q d --deduplication-id x
+  same "$(peerq receive q -n 9)" a
+
+  printf '\357\273\277a\r\n\r\n b \r\nc' >windows
+  same "$(peerq send q <windows 2>errors)" 'sent 3'
+  same "$(cat errors)" 'peerq: skipped 1 empty line'
+  same "$(peerq receive q -n 9 | tr '\n' '|')" 'a| b |c|'
+  peerq get q "$(peerq --json send q --file windows | field id)" --raw | cmp - windows
+  peerq get q "$(peerq --json send q --file - <windows | field id)" --raw | cmp - windows
+  expect 0 'purged 2' peerq queue purge q
+
+  same "$(echo hi | peerq send q first - last)" 'sent 3'
+  same "$(bodies q)" 'first hi last '
+  expect 2 'cannot read .: Is a directory' peerq send q --file .
+  expect 1 '/dev/zero is larger than 16MB' peerq send q --file /dev/zero
+  expect 0 'updated' peerq queue update q --max-message-size 1KB
+  expect 1 'sent 2, then message 2 failed (the others up to message 3 were sent)' \
+    peerq send q a "$(printf '%2000s' x)" c
+}
+
+send_options() {
+  start
+  expect 6 'no message is available in queue q: the queue is empty$' peerq receive q
+  year=$(($(date +%Y) + 2))
+  due=$(date -d "$year-01-31T08:00:00Z" +%s)
+  id=$(peerq --json send q later --at "$year-01-31T09:00:00+01:00" --ttl 1h30m | field id)
+  expect 0 "\"due_at\":\"$year-01-31T08:00:00.000Z\",\"due_at_ms\":${due}000," peerq --json get q "$id"
+  expect 0 "^expires_at *$year-01-31T09:30:00.000Z" peerq get q "$id"
+  expect 6 'queue q: 1 delayed, 0 in flight' peerq receive q
+  expect 2 'cannot be combined' peerq send q x --at "$year-01-31T09:00:00Z" --delay 1s
+  expect 2 '' peerq send q x --at 9999-01-31T09:00:00Z
+  expect 2 'given twice' peerq send q x -a k=1 -a k=2
+  expect 0 'sent 1' peerq send q x --priority 09 --reply-to r --correlation-id c
+  expect 0 '"sent_at_ms":[0-9]*,"priority":9,"reply_to":"r","correlation_id":"c"' peerq --json receive q
+}
+
+# Only what the reader of a pipe has read is deleted. The rest is ready again, and no receive is counted.
+pipes() {
+  start
+  seq 50 | peerq send q >/dev/null
+  same "$({ peerq receive q --follow && echo ended >status; } | head -1)" 1
+  same "$(cat status)" ended
+  expect 0 '"ready":49,"delayed":0,"in_flight":0' peerq --json stats q
+  same "$(peerq --json receive q -n 49 | head -1 | field receive_count)" 1
+  same "$(peerq receive q --follow | { read -r a && read -r b && read -r c && echo "$a $b $c"; })" '3 4 5'
+  peerq receive q --follow 2>errors | true
+  grep -q 'no message was deleted' errors || fail "$(cat errors)"
+  same "$(peerq receive q --follow -n 44 | tr '\n' ' ')" "$(seq 6 49 | tr '\n' ' ')"
+  same "$(peerq receive q --follow | head -1)" 50 # ends although no further message arrives
+
+  head -c 200000 /dev/zero >large
+  peerq send q --file large >/dev/null
+  peerq receive q 2>/dev/null | head -c 100000 >/dev/null
+  same "$(peerq receive q | wc -c)" 200001
+  expect 0 '"ready":0,"delayed":0,"in_flight":0' peerq --json stats q
+}
+
+slow_readers() {
+  start
+  seq 9 | peerq send q >/dev/null
+  # While the reader pauses, one message waits for it and the others are free for other consumers.
+  peerq receive q --follow -n 9 --visibility-timeout 1h | {
+    read -r _
+    soon 0 '"ready":7,"delayed":0,"in_flight":1,.*"deleted":1,' peerq --json stats q
+    cat >rest
+  }
+  same "$(cat rest)" "$(seq 2 9)"
+  # This reader starts only when the command has ended.
+  peerq send q a b >/dev/null
+  { peerq receive q -n 2 && echo ended >status; } | { soon 0 ended cat status && cat >rest; }
+  same "$(tr '\n' ' ' <rest)" 'a b '
+}
+
+failed_output() {
+  start
+  peerq send q a b >/dev/null
+  expect 1 'cannot write to standard output: No space left' sh -c "'$tool' receive q -n 2 >/dev/full"
+  expect 1 'standard output' sh -c "'$tool' receive q -n 2 >&-"
+  same "$(peerq --json list q --state ready | field receives | tr '\n' ' ')" '0 0 '
+}
+
+browsing() {
+  start
+  peerq send q parked leased ready >/dev/null
+  id=$(peerq --json send q delayed --delay 1h -a k=v | field id)
+  peerq reject q "$(receipt)" --reason broken >/dev/null
+  receipt >/dev/null
+  same "$(bodies q)" 'parked leased ready delayed '
+  for state in ready delayed parked; do same "$(bodies q --state $state)" "$state "; done
+  same "$(bodies q --state In-Flight)" 'leased '
+  same "$(bodies q -n 2)" 'parked leased '
+  expect 0 ' parked .* rejected in q: broken  *parked$' peerq list q
+  expect 2 'in_flight' peerq list q --state waiting
+  expect 0 '"state":"delayed".*"attributes":{"k":"v"}.*"bytes":9,"body":"delayed"' peerq --json get q "$id"
+  expect 0 '^body  *delayed$' peerq get q "$id"
+  expect 6 '' peerq get q 00000000000000000000000000000001
+
+  peerq queue purge q >/dev/null
+  id=$(peerq --json send q "$(printf '\033[2Jone\ntwo\377')" | field id)
+  for command in "peek q" "list q" "get q $id"; do expect 0 ' \\x1b\[2Jone\\ntwo\\xff$' peerq $command; done
+  on_terminal '' "$tool" $directory receive q | grep -q '\\x1b\[2Jone' || fail "escapes on a terminal"
+  seq 1200 | peerq send q >/dev/null
+  same "$(peerq list q | wc -l) $(peerq peek q -n 1100 | wc -l)" '1201 1101'
+}
+
+settling() {
+  start
+  id=$(peerq --json send q a | field id)
+  old=$(receipt)
+  expect 0 '^{"extended":1,"granted_ms":7200000}$' peerq --json extend q "$old" --for 2h
+  expect 1 'lease_held' peerq cancel q "$id"
+  expect 0 '^released 1$' peerq release q "$old"
+  expect 0 '^{"released":0,"already_returned":1}$' peerq --json release q "$old"
+  expect 0 '"state":"ready".*"receives":0' peerq --json get q "$id"
+  expect 6 'is not parked; its state is ready' peerq kick q "$id"
+  expect 0 '^rejected 1$' peerq reject q "$(receipt)"
+  expect 0 '^{"kicked":1}$' peerq --json kick q "$id"
+  expect 0 '^nacked 1$' peerq nack q "$(receipt)" --delay 1h --reason busy
+  expect 0 '"state":"delayed".*"last_error":"busy","receives":1' peerq --json get q "$id"
+  expect 2 '' peerq cancel q "$id" mistyped
+  expect 0 '^{"cancelled":1}$' peerq --json cancel q "$id"
+  expect 6 "queue q has no message $id" peerq cancel q "$id"
+
+  peerq send q a b c >/dev/null
+  expect 0 '^rejected 2$' peerq reject q "$(receipt)" "$(receipt)"
+  last=$(receipt)
+  expect 1 '1 of 2 failed (position 1), deleted 1' peerq delete q mistyped "$last"
+  expect 0 '^deleted 0, 1 already gone$' peerq ack q "$last"
+  expect 2 'or --all' peerq kick q
+  expect 0 '^kicked 2$' peerq kick q --all
+  same "$(bodies q --state ready)" 'a b '
+}
+
+groups() {
+  start --type fifo
+  peerq send q a1 a2 --group a >/dev/null
+  peerq send q b1 --group b >/dev/null
+  expect 0 '^paused group a of q$' peerq group pause q a
+  expect 0 '^{"queue":"q","parked":"b"}$' peerq --json group park q b
+  expect 6 '3 held by their group' peerq receive q
+  expect 0 '^a  *2  *2  *0  *true  *false' peerq group list q
+  same "$(peerq --json group list q --state parked | field group_id)" b
+  expect 0 'still parked' peerq group resume q b
+  expect 0 '^unparked group b of q$' peerq group unpark q b
+  same "$(peerq receive q -n 9)" b1
+  expect 0 '^resumed group a of q$' peerq group resume q a
+  same "$(peerq --json receive q -n 9 --keep | field body | tr '\n' ' ')" 'a1 a2 '
+}
+
+schedules() {
+  start
+  expect 0 'next run is at 2...-12-31T23:00:00.000Z' peerq schedule set q year @yearly --zone Europe/Berlin
+  expect 0 '"set":"tick","next":"2' peerq --json schedule set q tick 'every 1s' hello -a k=v --missed all
+  expect 0 '"attributes":{"k":"v"},"body":"hello"' peerq --json receive q --wait 60s
+  expect 0 '"schedule":"tick",.*"missed":"all",.*"next_ms":[0-9]*,"sent":[1-9]' peerq --json schedule list q
+  expect 2 '' peerq schedule set q tick sometimes
+  expect 0 '^removed schedule tick$' peerq schedule remove q tick
+  expect 6 'queue q has no schedule tick' peerq schedule remove q tick
+  expect 0 '^year .* Europe/Berlin' peerq schedule list q
+  same "$(wc -l <output)" 2
+}
+
+redrive() {
+  start --dead-letter-queue failed --max-receives 1
+  seq 200 | peerq send q >/dev/null
+  peerq nack q "$(receipt)" >/dev/null
+  peerq reject q $(peerq --json receive q -n 199 --keep | field receipt) >/dev/null
+  expect 0 '^{"state":"none"}$' peerq --json redrive failed --status
+  expect 0 '^would move 200 messages$' peerq redrive failed --dry-run
+  expect 0 '^{"would_move":1}$' peerq --json redrive failed --dry-run --cause attempts
+  same "$(bodies q)" ''
+  expect 0 '^{"moved":1,"skipped":199,"failed":0}$' peerq --json redrive failed --cause attempts
+  expect 0 'started the redrive' peerq redrive failed --rate 60/m --no-wait
+  expect 0 '^state  *running$' peerq redrive failed --status
+  expect 2 'cannot be combined' peerq redrive failed --stop --dry-run
+  expect 0 '^stopped the redrive of failed$' peerq redrive failed --stop
+  expect 0 '"stopped":false' peerq --json redrive failed --stop
+  expect 0 '"state":"finished"' peerq --json redrive failed --status
+  same "$(peerq --json list q | wc -l)" $(($(field moved <output) + 1))
+}
+
+# logs_in STATUS OPTION...: as ann. A directory has no logins.
+logs_in() {
+  [ -z "$directory" ] || return 0
+  status=$1
+  shift
+  expect "$status" '' "$tool" --user ann "$@" queue list
+}
+
+accounts() {
+  start
+  umask 077
+  printf 'first secret\r\n' >first.crlf
+  printf 'first secret' >first
+  echo 'second secret' >second
+  expect 0 'added ann' peerq user add ann --new-password-file first.crlf
+  expect 0 'ann: q: send, look' peerq user grant ann q Send,LOOK
+  logs_in 0 --password-file first
+  same "$(peerq --json user passwd ann <second)" '{"updated":"ann"}'
+  logs_in 4 --password-file first
+  logs_in 0 --password-file second
+
+  old=$(peerq user key old.key)
+  new=$(peerq user key new.key)
+  same "$(peerq user key new.key --show)" "$new"
+  expect 0 'updated ann' peerq user update ann --key "$old" --no-password
+  logs_in 4 --password-file second
+  expect 0 'updated ann' peerq user update ann --add-key "$new" --administrator
+  logs_in 0 --key-file old.key
+  expect 0 'updated ann' peerq user update ann --remove-key "$old"
+  logs_in 4 --key-file old.key
+  logs_in 0 --key-file new.key
+  expect 0 '"administrator":true,"password":false,"keys":1,.*"grants":{"q":\["send","look"\]}' \
+    peerq --json user show ann
+  grep -qF "\"public_keys\":[\"$new\"]" output || fail "$(cat output)"
+  expect 2 'does not have the key' peerq user update ann --remove-key "$old"
+  expect 2 'name something to change' peerq user update ann
+  expect 6 'user_not_found' peerq user update bob --no-keys
+}
+
+confirmation() {
+  start
+  peerq send q a b >/dev/null
+  for command in purge delete; do
+    if on_terminal n "$tool" queue $command q >asked; then fail "$command after a no"; fi
+    grep -q 'queue q and .*its 2 messages?' asked || fail "$(cat asked)"
+  done
+  on_terminal y "$tool" queue purge q | grep -q 'purged 2 messages' || fail "no purge after a yes"
+  on_terminal n "$tool" queue delete q --yes | grep -q 'deleted q' || fail "--yes was ignored"
+}
+
+"$step"
