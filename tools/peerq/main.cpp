@@ -61,8 +61,13 @@ void add_commands(CLI::App& app, const Common& common) {
   add_serve(app, common);
   add_queue_commands(app, common);
   add_send(app, common);
+  add_receive(app, common);
+  add_settle_commands(app, common);
   add_message_commands(app, common);
   add_explain(app, common);
+  add_redrive(app, common);
+  add_group_commands(app, common);
+  add_schedule_commands(app, common);
   add_user_commands(app, common);
   add_statistics(app, common);
   add_health(app, common);
