@@ -74,6 +74,8 @@ void add_commands(CLI::App& app, const Common& common) {
   add_bench(app, common);
   add_cluster_commands(app, common);
   add_copy_commands(app, common);
+  add_export(app, common);
+  add_import(app, common);
   add_page_commands(app);
   add_help_commands(app, common);
 }
