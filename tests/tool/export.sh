@@ -76,14 +76,14 @@ export_round_trip() {
   cat >settings <<END
 $header
 {"type":"group","queue":"z.dead","group":"g","paused":true,"parked":true}
-{"type":"schedule","queue":"idle","name":"new","specification":"@yearly","zone":"UTC","missed":"all","body":"x"}
+{"type":"schedule","queue":"idle","name":"new","specification":"@yearly","missed":"all","body":"x"}
 {"type":"schedule","queue":"idle","name":"bare","specification":"@yearly"}
 {"type":"end"}
 END
   expect 0 'not set.*idle/bare' "$tool" import settings
   expect 0 'add a "body" to 1 line' "$tool" export --output third
   has third "$(sed -n 2p settings)"
-  has third "$(sed -n '3s/,"body":"x"//p' settings)"
+  has third '"queue":"idle","name":"new","specification":"@yearly","zone":"UTC","missed":"all"}'
   if grep -q bare third; then fail "a schedule without a body was set"; fi
 }
 

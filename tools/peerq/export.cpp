@@ -7,7 +7,6 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <iostream>
 
 #include "export_format.hpp"
 
@@ -128,18 +127,16 @@ class Exporter {
     moving_ += need(queue.statistics()).moving;
   }
 
-  void print_warnings() const {
+  void print_warnings(const Common& common) const {
     if (schedules_ > 0) {
-      std::cerr << fmt::format(
-          "peerq: warning: the messages of schedules cannot be read; add a \"body\" to {} of type "
-          "\"schedule\" before you import\n",
-          export_count(schedules_, "line"));
+      warn(common, fmt::format("the messages of schedules cannot be read; add a \"body\" to {} of type "
+                               "\"schedule\" before you import",
+                               export_count(schedules_, "line")));
     }
     if (moving_ > 0) {
-      std::cerr << fmt::format(
-          "peerq: warning: the export may lack {} in transfer between queues; repeat it when peerq stats "
-          "shows none as moving\n",
-          export_count(moving_, "message"));
+      warn(common, fmt::format("the export may lack {} in transfer between queues; repeat it when none "
+                               "is moving",
+                               export_count(moving_, "message")));
     }
   }
 
@@ -203,7 +200,7 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   output.finish();
 
   end_progress();
-  exporter.print_warnings();
+  exporter.print_warnings(common);
   if (path == "-" || path == "/dev/stdout") return;
   say(common,
       fmt::format("exported {} and {} to {}", export_count(queues.size(), "queue"),

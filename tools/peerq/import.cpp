@@ -11,7 +11,6 @@
 #include <csignal>
 #include <cstring>
 #include <filesystem>
-#include <iostream>
 
 #include "import_loader.hpp"
 #include "input_options.hpp"
@@ -78,12 +77,17 @@ void check_export(ExportReader& reader) {
   }
 }
 
+/// Leaves a directory with other files alone, since its name is more likely a mistake.
+void create_if_new(const std::string& directory) {
+  std::error_code error;
+  if (std::filesystem::exists(directory, error) && !std::filesystem::is_empty(directory, error)) return;
+  need(need(Node::open({.data_dir = directory})).close());
+}
+
 void print_import_result(const Common& common, const ImportTotals& totals) {
   if (!totals.skipped_schedules.empty()) {
-    std::cerr << printable(fmt::format(
-                     "peerq: warning: these schedules have no \"body\" and were not set; set them again: {}",
-                     fmt::join(totals.skipped_schedules, ", ")))
-              << '\n';
+    warn(common, fmt::format("these schedules have no \"body\" and were not set; use peerq schedule set: {}",
+                             fmt::join(totals.skipped_schedules, ", ")));
   }
   std::string text = fmt::format("imported {} and {}", export_count(totals.queues, "queue"),
                                  export_count(totals.messages, "message"));
@@ -107,8 +111,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
     check_export(first_pass);
   }
   ExportReader reader = input.read_from_start();
-  if (!common.directory.empty() && !std::filesystem::exists(common.directory + "/FORMAT"))
-    need(need(Node::open({.data_dir = common.directory})).close());
+  if (!common.directory.empty()) create_if_new(common.directory);
   Reached service = reach(common);
   ImportLoader loader(service, wanted.options);
   catch_import_interrupts();
