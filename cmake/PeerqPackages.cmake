@@ -50,11 +50,16 @@ function(peerq_package component name)
   endforeach()
 endfunction()
 
+# dpkg-shlibdeps goes by symbols, and would accept versions that Node::open refuses.
+set(library_needs tzdata "liblmdb0 (>= 0.9.24)")
+if(PEERQ_WITH_CLUSTER)
+  list(APPEND library_needs "libraft0 (>= 0.22.1)")
+endif()
 peerq_package(library ${library_package} SECTION libs
   DESCRIPTION
     "peerq is a C++20 library for durable message queues, in one process, behind a"
     "server or in a Raft cluster. This package has the shared libraries."
-  DEPENDS tzdata
+  DEPENDS ${library_needs}
   EMBEDS libxxhash-dev libhowardhinnant-date-dev libcapnp-dev)
 
 # The shared libraries hide their dependencies, so find_package(peerq) needs only threads and Boost's headers.

@@ -155,7 +155,7 @@ debian() {
   rm -rf "$scratch"
   cpack --config "$work/install_shared/build/CPackConfig.cmake" -B "$scratch"
   dpkg-deb --field "$scratch"/libpeerq[0-9]*.deb Depends | tee "$scratch/depends"
-  for name in tzdata liblmdb libraft libssl; do grep -q $name "$scratch/depends"; done
+  for name in tzdata libsodium libraft libssl; do grep -q $name "$scratch/depends"; done
   dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq[0-9.]* (= .*libboost'
   for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/root"; done
   test -s "$scratch/root/usr/share/doc/libpeerq-dev/copyright"
