@@ -1,5 +1,5 @@
 #pragma once
-// The parameters of a queue as options of a command, and as the tool shows them.
+// The parameters of a queue as command line options, and as the tool prints them.
 
 #include <functional>
 #include <memory>
@@ -10,15 +10,16 @@
 
 namespace peerq::tool {
 
-/// Parameters that were named, to be applied to defaults or to what a queue has.
+/// The parameters that were given, to be applied to the defaults or to a queue's current options.
 using Edits = std::vector<std::function<void(QueueOptions&)>>;
 
-/// Adds an option for each parameter; those that are fixed at creation only when the command `creates`.
+/// Adds an option for each parameter. Those that are fixed at creation, and the defaults in the help, are
+/// added only if the command `creates` a queue.
 std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates);
 
 QueueOptions edited(QueueOptions options, const Edits& edits);
 
-/// All of them, under the names of the options with `_` for `-`; durations in ms.
+/// All parameters, named as their options with `_` for `-`. Durations are in milliseconds.
 Json parameters_of(const QueueOptions& options);
 
 }  // namespace peerq::tool
