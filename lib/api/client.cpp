@@ -11,6 +11,7 @@
 #include "api/make_executor.hpp"
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
+#include "peerq/base/input.hpp"
 #include "remote/client.hpp"
 #include "remote/transport_for.hpp"
 #include "runtime/system_clock.hpp"
@@ -57,7 +58,10 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
   if (Error error = detail::check_timeout(options.call_timeout); error.code != errc::ok) return error;
   auto identification = detail::make_identification(options.credentials);
   if (!identification) return std::move(identification).error();
-  for (const std::string& address : addresses) {
+  const bool uses_tls = !options.tls.authority_file.empty() || !options.tls.certificate_file.empty();
+  std::vector<std::string> standard = addresses;
+  for (std::string& address : standard) {
+    address = detail::input::standard_address(address, uses_tls);
     const auto transport = remote::transport_for(options.transports, address);
     if (transport == nullptr) continue;  // reported by `connect`
     if (auto ready = transport->prepare_to_dial(); !ready) return std::move(ready).error();
@@ -69,7 +73,7 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
                                   .entropy = security::make_system_entropy(),
                                   .identification = std::move(*identification),
                                   .real_time = true},
-                                 addresses, options);
+                                 standard, options);
 }
 
 }  // namespace peerq

@@ -10,6 +10,7 @@
 
 #include "api/node_state.hpp"
 #include "node/peer_problems.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/engine/members.hpp"
 #include "peerq/queue_service.hpp"
 
@@ -25,6 +26,17 @@ std::shared_ptr<node::MembersRequest> about(MemberVerb verb, std::uint64_t peer,
   request->peer = PeerId(peer);
   request->address = address;
   return request;
+}
+
+/// An address without a scheme uses TLS if a member of the cluster does.
+Result<std::string> member_address(QueueService& service, std::string_view typed) {
+  std::string plain = detail::input::standard_address(typed, false);
+  std::string secure = detail::input::standard_address(typed, true);
+  if (plain == secure) return plain;
+  const auto status = service.cluster_status();
+  if (!status) return status.error();
+  const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
+  return std::ranges::any_of(status->peers, uses_tls) ? secure : plain;
 }
 
 Result<void> ask(detail::NodeState& node, const std::shared_ptr<node::MembersRequest>& request) {
@@ -131,7 +143,9 @@ Result<ClusterStatus> QueueService::cluster_status() {
 }
 
 Result<void> QueueService::add_peer(std::string_view address, const AddPeerOptions& options) {
-  auto request = about(MemberVerb::add, 0, address);
+  const auto standard = member_address(*this, address);
+  if (!standard) return standard.error();
+  auto request = about(MemberVerb::add, 0, *standard);
   request->votes = options.votes;
   return ask(*state_, request);
 }
@@ -146,11 +160,15 @@ Result<void> QueueService::remove_peer(std::uint64_t peer) {
 }
 
 Result<void> QueueService::remove_peer(std::string_view address) {
-  return ask(*state_, about(MemberVerb::remove, 0, address));
+  const auto standard = member_address(*this, address);
+  if (!standard) return standard.error();
+  return ask(*state_, about(MemberVerb::remove, 0, *standard));
 }
 
 Result<void> QueueService::replace_peer(std::uint64_t peer, std::string_view address) {
-  return ask(*state_, about(MemberVerb::replace, peer, address));
+  const auto standard = member_address(*this, address);
+  if (!standard) return standard.error();
+  return ask(*state_, about(MemberVerb::replace, peer, *standard));
 }
 
 Result<void> QueueService::transfer_leadership(std::uint64_t peer) {

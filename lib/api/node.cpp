@@ -6,6 +6,7 @@
 
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
+#include "calendar/spelling.hpp"
 #include "peerq/engine/validate.hpp"
 
 namespace peerq {
@@ -41,7 +42,9 @@ Result<QueueId> id_of(NodeState& state, std::string_view name) {
   }
 }
 
-Error check(const NodeState& state, std::string_view name, const QueueOptions& options) {
+/// Also gives zones their exact names, which is how every version expects them in the log.
+Error prepare_options(const NodeState& state, std::string_view name, QueueOptions& options) {
+  for (DeliveryWindow& window : options.windows) window.zone = calendar::standard_zone(window.zone);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (Error error = engine::validate(options); error.code != errc::ok) return error;
   if (options.windows.empty()) return {};
@@ -83,9 +86,9 @@ QueueService::~QueueService() {
 }
 
 Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptions& options) {
-  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
   auto request = named(Kind::create_queue, name);
   request->options = options;
+  if (Error error = prepare_options(*state_, name, request->options); error.code != errc::ok) return error;
   if (auto result = called(*state_, request); !result) return std::move(result).error();
   return detail::handle_of(state_, request->configs.front());
 }
@@ -117,9 +120,9 @@ Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueues
 }
 
 Result<void> QueueService::update_queue(std::string_view name, const QueueOptions& options) {
-  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
   auto request = named(Kind::update_queue, name);
   request->options = options;
+  if (Error error = prepare_options(*state_, name, request->options); error.code != errc::ok) return error;
   return called(*state_, request);
 }
 
@@ -137,7 +140,7 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     update->guard.expected_version = current.version;
     update->options = std::move(current.options);
     edit(update->options);
-    if (Error error = check(*state_, name, update->options); error.code != errc::ok) return error;
+    if (Error error = prepare_options(*state_, name, update->options); error.code != errc::ok) return error;
     if (auto updated = called(*state_, update); update->error.code != errc::in_use) return updated;
   } while (clock.steady() < deadline);
   return Error(errc::timeout, fmt::format("other callers kept changing queue {}", name));

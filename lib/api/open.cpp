@@ -12,6 +12,7 @@
 #include "calendar/system_calendar.hpp"
 #include "node/core.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/node.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
@@ -71,6 +72,18 @@ Result<void> open_directory(const port::StoreOptions& options, detail::OpenParts
   parts.store = std::move(*store);
   parts.keep_alive = surroundings;
   return {};
+}
+
+ClusterOptions with_standard_addresses(ClusterOptions options) {
+  const auto standard = [uses_tls = !options.tls.certificate_file.empty()](const std::string& address) {
+    return detail::input::standard_address(address, uses_tls);
+  };
+  options.address = standard(options.address);
+  options.listen = standard(options.listen);
+  for (std::string& peer : options.peers) peer = standard(peer);
+  for (const auto& [address, local] : std::exchange(options.local_addresses, {}))
+    options.local_addresses.emplace(standard(address), standard(local));
+  return options;
 }
 
 Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
@@ -224,10 +237,11 @@ Result<Node> Node::open(const NodeOptions& options) {
   parts.call_timeout = options.call_timeout;
   if (!options.cluster) return open_alone(store_options, std::move(parts), surroundings);
   if (auto started = start_threads(parts, *surroundings); !started) return started.error();
-  auto peer = open_peer(*options.cluster, std::move(store_options), parts, surroundings);
+  const ClusterOptions cluster = with_standard_addresses(*options.cluster);
+  auto peer = open_peer(cluster, std::move(store_options), parts, surroundings);
   // No node took the executor over. A task of it may hold the last other reference, and cannot join itself.
   if (!peer && parts.executor != nullptr) parts.executor->stop();
-  if (!peer) return with_way_out(std::move(peer).error(), options.cluster->address);
+  if (!peer) return with_way_out(std::move(peer).error(), cluster.address);
   return peer;
 }
 

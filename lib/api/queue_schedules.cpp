@@ -2,6 +2,7 @@
 
 #include "api/arguments.hpp"
 #include "api/outgoing.hpp"
+#include "calendar/spelling.hpp"
 #include "peerq/engine/validate.hpp"
 
 namespace peerq {
@@ -19,12 +20,18 @@ Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptio
   if (!options.message.deduplication_id.empty()) {
     return {errc::invalid_argument, "message.deduplication_id: every run is a message of its own"};
   }
-  const auto& core = queue.node->core();
-  if (Error error = detail::check_message(queue, options.body, options.message); error.code != errc::ok) {
-    return error;
-  }
-  auto checked = core.calendar().check_schedule(options.specification, options.zone);
-  return checked ? Error() : std::move(checked).error();
+  return detail::check_message(queue, options.body, options.message);
+}
+
+/// A spelling that every version reads is stored as it was given; others are rewritten.
+Result<void> set_timing(const port::Calendar& known, const ScheduleOptions& options,
+                        ScheduleRequest& request) {
+  request.specification = options.specification;
+  request.zone = options.zone;
+  if (known.check_schedule(request.specification, request.zone)) return {};
+  request.specification = calendar::standard_specification(options.specification);
+  request.zone = calendar::standard_zone(options.zone);
+  return known.check_schedule(request.specification, request.zone);
 }
 
 ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
@@ -46,10 +53,9 @@ ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
 Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& options) const {
   if (Error error = check(*handle_, name, options); error.code != errc::ok) return error;
   auto request = std::make_shared<ScheduleRequest>(node::Kind::put_schedule);
+  if (auto timed = set_timing(handle_->node->core().calendar(), options, *request); !timed) return timed;
   detail::address_once(*request, *handle_);
   request->name = name;
-  request->specification = options.specification;
-  request->zone = options.zone;
   request->missed = options.missed;
   detail::reserve(*request, 1);
   detail::add_message(*handle_, options.body, options.message, *request);

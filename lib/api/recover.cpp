@@ -7,6 +7,7 @@
 #include "api/cluster_text.hpp"
 #include "api/new_life.hpp"
 #include "api/peer.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/members.hpp"
 #include "security/system_entropy.hpp"
@@ -31,7 +32,9 @@ class LostMajority {
     RecoverySummary out;
     for (const auto& member : members->peers) {
       if (member.id != self) out.lost_peers.push_back(member.address);
-      if (member.id == self && address.empty()) address = member.address;
+      if (member.id != self) continue;
+      const bool uses_tls = member.address.starts_with("tls://");
+      address = address.empty() ? member.address : detail::input::standard_address(address, uses_tls);
     }
     if (members->is_empty || members->are_one() || members->are_new())
       return Error(errc::invalid_argument, directory_.path() + ": holds nothing of a cluster");

@@ -7,6 +7,7 @@
 #include "api/doorkeeper.hpp"
 #include "api/node_state.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/base/input.hpp"
 #include "remote/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"
@@ -65,7 +66,9 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
                           .peer = identity->peer});
   auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);
   for (const std::string& address : addresses) {
-    if (auto listening = started->listen(address); !listening) return std::move(listening).error();
+    const std::string standard =
+        detail::input::standard_address(address, !options.tls.certificate_file.empty());
+    if (auto listening = started->listen(standard); !listening) return std::move(listening).error();
   }
   return Server(std::move(started));
 }

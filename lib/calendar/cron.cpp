@@ -53,7 +53,7 @@ Result<unsigned> Cron::read_number(const Kind& kind, std::string_view text) {
   const auto at = upper.size() == 3 ? kind.names.find(upper) : std::string_view::npos;
   if (at != std::string_view::npos && at % 3 == 0) return kind.low + static_cast<unsigned>(at / 3);
   if (text.empty() || text.find_first_not_of("0123456789") != text.npos) {
-    const auto* const names = kind.names.empty() ? "" : ", nor a name of three letters";
+    const auto* const names = kind.names.empty() ? "" : " or an English name";
     return wrong(kind.name, text, fmt::format("is not a number from {} to {}{}", kind.low, kind.high, names));
   }
   unsigned value = 0;
@@ -113,9 +113,10 @@ Result<Cron> Cron::read(std::string_view text) {
   if (words.size() != kinds.size())
     return wrong(
         "expression", text,
-        fmt::format("has {} fields; it needs minute, hour, day of month, month, day of week, or is one of "
-                    "@hourly, @daily, @weekly, @monthly, @yearly, or 'every 5m'",
-                    words.size()));
+        fmt::format(
+            "has {} field{}, not 5 (minute, hour, day of month, month, day of week); write for example "
+            "'0 9 * * mon-fri', '@daily' or 'every 5m'",
+            words.size(), words.size() == 1 ? "" : "s"));
   Cron cron;
   for (std::size_t i = 0; i < kinds.size(); ++i) {
     auto field = read_field(kinds[i], words[i]);
@@ -124,7 +125,7 @@ Result<Cron> Cron::read(std::string_view text) {
   }
   if (has(cron.fields_[day_of_week].values, sunday)) cron.fields_[day_of_week].values |= 1;
   if (!cron.next(LocalMinutes()))
-    return wrong("expression", text, "never runs: no month that it names has a day that it names");
+    return wrong("expression", text, "never runs: its months do not have that day");
   return cron;
 }
 

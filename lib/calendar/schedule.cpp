@@ -16,9 +16,8 @@ using std::chrono::minutes;
 
 Error wrong_interval(std::string_view text) {
   return {errc::invalid_argument,
-          fmt::format(
-              "schedule: interval '{}' is outside 1s to 3650d; write a whole number and one of s, m, h, d",
-              text)};
+          fmt::format("schedule: interval '{}' must be whole seconds between 1s and 3650d, as in 'every 5m'",
+                      text)};
 }
 
 /// None for another letter.
@@ -116,8 +115,8 @@ std::vector<WallTime> runs_by_clock(const Cron& cron, const date::time_zone& zon
 Result<Schedule> Schedule::read(std::string_view specification, std::string_view zone, const Zones& zones) {
   if (specification.size() > limits::schedule_specification_size_max)
     return Error(errc::invalid_argument,
-                 fmt::format("schedule: specification of {} bytes; at most {}", specification.size(),
-                             limits::schedule_specification_size_max));
+                 fmt::format("schedule: the specification has {} bytes, but the limit is {}",
+                             specification.size(), limits::schedule_specification_size_max));
   const std::string_view text = trimmed(specification);
   if (text == "every" || text.starts_with("every ") || text.starts_with("every\t")) {
     const auto interval = read_interval(trimmed(text.substr(5)));

@@ -10,6 +10,7 @@
 #include <system_error>
 
 #include "os/descriptors.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/base/limits.hpp"
 
 namespace peerq::calendar {
@@ -81,6 +82,24 @@ void Zones::preload() const {
   }
 }
 
+std::string Zones::standard_name(std::string_view name) const {
+  std::string wanted = detail::input::folded(name);
+  std::replace(wanted.begin(), wanted.end(), ' ', '_');
+  if (wanted == "z") wanted = "utc";
+  const std::lock_guard lock(reading());
+  os::reserve_standard_descriptors();
+  try {
+    const date::tzdb& database = database_();
+    if (find_in(database, name) != nullptr) return std::string(name);
+    for (const date::time_zone& zone : database.zones) {
+      if (detail::input::folded(zone.name()) == wanted) return zone.name();
+    }
+  } catch (const std::runtime_error&) {
+    // `find` reports that there is no database.
+  }
+  return std::string(name);
+}
+
 Result<const date::time_zone*> Zones::find(std::string_view field, std::string_view name) const {
   const std::lock_guard lock(reading());
   os::reserve_standard_descriptors();
@@ -89,7 +108,7 @@ Result<const date::time_zone*> Zones::find(std::string_view field, std::string_v
     const date::tzdb& database = database_();
     if (database.zones.empty()) return unusable("is empty");
     if (!lists_our_days(database))
-      return unusable("has the form 'slim', which cannot be used; 'zic -b fat' makes the other");
+      return unusable("is in the unsupported 'slim' format ('zic -b fat' builds the supported one)");
     const date::time_zone* zone = is_zone_name(name) ? find_in(database, name) : nullptr;
     if (zone == nullptr) {
       return Error(

@@ -5,6 +5,7 @@
 #include <date/tz.h>
 
 #include <chrono>
+#include <string>
 #include <string_view>
 
 #include "peerq/base/result.hpp"
@@ -52,6 +53,10 @@ class Zones {
   /// **Errors** `invalid_argument` for an unknown name, with `field` in front; `not_supported` without a
   /// database; `limit_exceeded` when there is no file descriptor to read the zone with.
   Result<const date::time_zone*> find(std::string_view field, std::string_view name) const;
+
+  /// The database's spelling of a name that differs from it only in letter case or spaces, as `utc` and
+  /// `america/new york` do. Any other name is returned as it is.
+  std::string standard_name(std::string_view name) const;
 
  private:
   Database database_;

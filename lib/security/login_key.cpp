@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -14,12 +15,13 @@
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/base/input.hpp"
 
 namespace peerq::security {
 
 namespace {
 
-// The file: a line that says what it is, and a line with the seed of the pair.
+// A key file has two lines: this one, and the seed of the key pair.
 constexpr std::string_view first_line = "peerq key 1\n";
 constexpr int key_variant = sodium_base64_VARIANT_URLSAFE_NO_PADDING;
 constexpr std::size_t key_text_size = sodium_base64_ENCODED_LEN(32, key_variant) - 1;
@@ -82,18 +84,36 @@ Error system_error(const std::string& path, std::string_view what) {
           fmt::format("{}: {}: {}", path, what, os::error_text(code))};
 }
 
-/// Nobody else may read it, or put another key there.
+/// Other users must be able neither to read the key nor to replace it.
 Error check_owner(const std::string& path, int file) {
-  struct stat facts {};
-  if (fstat(file, &facts) != 0) return system_error(path, "cannot be read");
-  if (!S_ISREG(facts.st_mode)) return {errc::invalid_argument, path + ": is no file"};
-  if (facts.st_uid != geteuid()) {
-    return {errc::config_insecure,
-            fmt::format("{} belongs to user {}, must be this user's", path, facts.st_uid)};
+  struct stat status {};
+  if (fstat(file, &status) != 0) return system_error(path, "cannot be read");
+  if (!S_ISREG(status.st_mode)) return {errc::invalid_argument, path + " is not a regular file"};
+  const bool own = status.st_uid == geteuid();
+  if (!own && status.st_uid != 0) {
+    return {errc::config_insecure, fmt::format("{} belongs to user {}; it must belong to user {} or to root",
+                                               path, status.st_uid, geteuid())};
   }
-  if ((facts.st_mode & 077) == 0) return {};
+  if (detail::input::is_private_mode(status.st_mode, own)) return {};
   return {errc::config_insecure,
-          fmt::format("{} has mode {:04o}, others can use it; chmod 600", path, facts.st_mode & 07777)};
+          fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 to "
+                      "let its group read it",
+                      path, status.st_mode & 07777)};
+}
+
+std::string_view without_blanks(std::string_view text) {
+  constexpr std::string_view blanks = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
+/// Editors and secret stores add a byte-order mark, spaces and blank lines, and change or drop line ends.
+bool decode_key_file(std::string_view text, Seed& seed) {
+  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
+  text = without_blanks(text);
+  const std::size_t end = text.find_last_of(" \t\r\n");
+  return end != text.npos && without_blanks(text.substr(0, end)) == without_blanks(first_line) &&
+         decode(text.substr(end + 1), seed.data());
 }
 
 }  // namespace
@@ -127,14 +147,19 @@ Result<std::unique_ptr<port::LoginKey>> read_key_file(const std::string& path) {
   const KeyFile file{os::open_file(path, O_RDONLY)};
   if (file.number < 0) return system_error(path, "cannot be read");
   if (Error error = check_owner(path, file.number); error.code != errc::ok) return error;
-  std::array<char, file_size + 1> text{};
+  std::array<char, 1'024> text{};
   const ssize_t size = read(file.number, text.data(), text.size());
-  const std::string_view all(text.data(), size > 0 ? static_cast<std::size_t>(size) : 0);
+  if (size < 0) return system_error(path, "cannot be read");
+  const std::string_view all(text.data(), static_cast<std::size_t>(size));
   Seed seed{};
-  const bool good = all.size() == file_size && all.starts_with(first_line) && all.ends_with('\n') &&
-                    decode(all.substr(first_line.size(), key_text_size), seed.data());
+  const bool good = all.size() < text.size() && decode_key_file(all, seed);
   port::wipe(text);
-  if (!good) return Error(errc::invalid_argument, path + ": no key of this version is in it");
+  if (!good) {
+    return Error(errc::invalid_argument,
+                 path +
+                     " is not a peerq key file, which is UTF-8 text with the line \"peerq key 1\" and a line "
+                     "of 43 characters; `peerq user key FILE` creates one");
+  }
   return std::unique_ptr<port::LoginKey>(std::make_unique<SodiumKey>(seed));
 }
 
@@ -148,8 +173,8 @@ std::string to_string(const PublicKey& key) {
 
 Result<PublicKey> parse_public_key(std::string_view text) {
   PublicKey key{};
-  if (decode(text, reinterpret_cast<unsigned char*>(key.data()))) return key;
-  return Error(errc::invalid_argument, "a public key has 43 characters, A-Z a-z 0-9 - and _");
+  if (decode(without_blanks(text), reinterpret_cast<unsigned char*>(key.data()))) return key;
+  return Error(errc::invalid_argument, "a public key must be 43 characters of A-Z, a-z, 0-9, '-' and '_'");
 }
 
 }  // namespace peerq::security

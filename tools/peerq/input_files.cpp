@@ -13,6 +13,8 @@
 #include <cstring>
 #include <utility>
 
+#include "input_values.hpp"
+
 namespace peerq::tool {
 
 namespace {
@@ -75,7 +77,7 @@ class HiddenTyping {
   std::array<struct sigaction, signals.size()> previous_{};
 };
 
-/// The same rule as the library applies to key files.
+/// Other users must be able neither to read the secret nor to replace it.
 Result<void> check_secret_file(const std::string& path, int file) {
   struct stat status {};
   if (::fstat(file, &status) != 0) return read_failure(path);
@@ -85,8 +87,7 @@ Result<void> check_secret_file(const std::string& path, int file) {
     return Error(errc::config_insecure,
                  fmt::format("{} belongs to user {}; it must belong to you or to root", path, status.st_uid));
   }
-  const bool group_may_read = !own || (status.st_mode & S_IWUSR) == 0;
-  if ((status.st_mode & (group_may_read ? 037U : 077U)) == 0) return {};
+  if (is_private_mode(status.st_mode, own)) return {};
   return Error(
       errc::config_insecure,
       fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 "

@@ -1,5 +1,5 @@
 #pragma once
-// Reads points in time, weekdays and delivery windows. Errors are as in input_values.hpp.
+// Reads points in time, weekdays and delivery windows. Errors are as in peerq/base/input.hpp.
 
 #include <cstdint>
 #include <string>

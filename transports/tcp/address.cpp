@@ -1,6 +1,7 @@
 #include "address.hpp"
 
 #include <fmt/format.h>
+#include <strings.h>
 
 #include <boost/url/parse.hpp>
 #include <boost/url/url_view.hpp>
@@ -18,16 +19,18 @@ Error no_address(const std::string& text, const char* why) {
 
 Result<Address> parse_address(const std::string& text) {
   const auto parsed = boost::urls::parse_uri(text);
-  if (!parsed) return no_address(text, "this is no address");
+  if (!parsed) return no_address(text, "this is not a valid address");
   const boost::urls::url_view& url = *parsed;
-  if (url.scheme() != "tcp" && url.scheme() != "tls") return no_address(text, "the scheme is another's");
+  if (url.scheme() != "tcp" && url.scheme() != "tls") return no_address(text, "the scheme is not tcp or tls");
   if (url.host_address().empty()) return no_address(text, "the host is missing");
   if (url.port().empty()) return no_address(text, "the port is missing");
   if (url.port_number() == 0 && url.port().find_first_not_of('0') != std::string_view::npos)
     return no_address(text, "the port is above 65535");
   if (url.has_userinfo() || !url.encoded_path().empty() || url.has_query() || url.has_fragment())
-    return no_address(text, "there is more than host and port");
-  return Address{url.scheme() == "tls", url.host_address(), url.port_number(), text};
+    return no_address(text, "nothing but a host and a port is allowed");
+  const std::string host = url.host_address();
+  const bool is_localhost = ::strcasecmp(host.c_str(), "localhost") == 0;
+  return Address{url.scheme() == "tls", is_localhost ? "localhost" : host, url.port_number(), text};
 }
 
 std::optional<boost::asio::ip::address> in_numbers(const std::string& host) {

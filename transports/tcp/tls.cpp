@@ -13,6 +13,7 @@
 
 #include "address.hpp"
 #include "os/descriptors.hpp"
+#include "peerq/base/input.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -61,9 +62,13 @@ Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
   // Unbuffered, so that no copy of the key stays behind.
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
   struct stat status {};
-  if (::fstat(opened, &status) != 0 || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0)
-    return Error(errc::config_insecure,
-                 fmt::format("key_file {}: others than its owner may use it; chmod 600", file));
+  if (::fstat(opened, &status) != 0 ||
+      !detail::input::is_private_mode(status.st_mode, status.st_uid == ::geteuid()))
+    return Error(
+        errc::config_insecure,
+        fmt::format("the TLS key_file {} has mode {:04o}, so other users have access; run chmod 600 on it, "
+                    "or chmod 440 to let its group read it",
+                    file, status.st_mode & 07777));
   // Without this function OpenSSL would ask for a password on the terminal.
   const auto no_password = [](char*, int, int, void*) { return -1; };
   const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(

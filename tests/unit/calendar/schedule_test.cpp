@@ -1,6 +1,7 @@
 // When schedules run (S79): intervals, cron expressions, changes of clocks.
 #include <catch2/catch_test_macros.hpp>
 
+#include "calendar/spelling.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/base/limits.hpp"
 #include "unit/calendar/times.hpp"
@@ -36,8 +37,7 @@ std::string fault(std::string_view specification, std::string_view zone = "UTC")
 }
 
 std::string interval_fault(const std::string& text) {
-  return "schedule: interval '" + text +
-         "' is outside 1s to 3650d; write a whole number and one of s, m, h, d";
+  return "schedule: interval '" + text + "' must be whole seconds between 1s and 3650d, as in 'every 5m'";
 }
 
 }  // namespace
@@ -78,8 +78,7 @@ TEST_CASE("S79 an interval is 1 s to 10 years") {
     CHECK(fault("every " + bad) == interval_fault(bad));
   CHECK(fault("every") == interval_fault(""));
   CHECK(fault("every ") == interval_fault(""));
-  CHECK(
-      fault("everyday").starts_with("schedule: expression 'everyday' has 1 fields; it needs minute, hour,"));
+  CHECK(fault("everyday").starts_with("schedule: expression 'everyday' has 1 field, not 5 (minute, hour,"));
 }
 
 TEST_CASE("S79 the short forms run at the first minute of what they name") {
@@ -88,8 +87,8 @@ TEST_CASE("S79 the short forms run at the first minute of what they name") {
   CHECK(runs_of("@weekly", "UTC", "2025-06-02 10:00", 1) == Lines{"2025-06-08 00:00"});
   CHECK(runs_of("@monthly", "UTC", "2025-06-02 10:00", 1) == Lines{"2025-07-01 00:00"});
   CHECK(runs_of(" @yearly ", "UTC", "2025-06-02 10:00", 1) == Lines{"2026-01-01 00:00"});
-  CHECK(fault("@never").starts_with("schedule: expression '@never' has 1 fields;"));
-  CHECK(fault("@Daily").starts_with("schedule: expression '@Daily' has 1 fields;"));
+  CHECK(fault("@never").starts_with("schedule: expression '@never' has 1 field,"));
+  CHECK(fault("@Daily").starts_with("schedule: expression '@Daily' has 1 field,"));
 }
 
 TEST_CASE("S79 runs are later than the time asked for, and at most as many as asked for") {
@@ -146,8 +145,7 @@ TEST_CASE("S79 leap days run, also on a weekday that is rare") {
 
 TEST_CASE("S79 an expression that never runs is refused") {
   for (const std::string never : {"0 0 30 2 *", "0 0 31 4,6,9,11 *", "0 0 30-31 FEB *", "0 0 30 2 */2"})
-    CHECK(fault(never) ==
-          "schedule: expression '" + never + "' never runs: no month that it names has a day that it names");
+    CHECK(fault(never) == "schedule: expression '" + never + "' never runs: its months do not have that day");
   CHECK(runs_of("0 0 30 2 MON", "UTC", "2025-06-01 00:00", 1) == Lines{"2026-02-02 00:00"});
 }
 
@@ -165,12 +163,9 @@ TEST_CASE("S79 the fault of a specification names the field, the text and what i
   CHECK(fault("-5 * * * *") == "schedule: minute '' is not a number from 0 to 59");
   CHECK(fault("1-2-3 * * * *") == "schedule: minute '2-3' is not a number from 0 to 59");
   CHECK(fault("** * * * *") == "schedule: minute '**' is not a number from 0 to 59");
-  CHECK(fault("* * * JANU *") ==
-        "schedule: month 'JANU' is not a number from 1 to 12, nor a name of three letters");
-  CHECK(fault("* * * ANF *") ==
-        "schedule: month 'ANF' is not a number from 1 to 12, nor a name of three letters");
-  CHECK(fault("* * * * JAN") ==
-        "schedule: day of week 'JAN' is not a number from 0 to 7, nor a name of three letters");
+  CHECK(fault("* * * JANU *") == "schedule: month 'JANU' is not a number from 1 to 12 or an English name");
+  CHECK(fault("* * * ANF *") == "schedule: month 'ANF' is not a number from 1 to 12 or an English name");
+  CHECK(fault("* * * * JAN") == "schedule: day of week 'JAN' is not a number from 0 to 7 or an English name");
   CHECK(fault("MON * * * *") == "schedule: minute 'MON' is not a number from 0 to 59");
   CHECK(fault("* 5-3 * * *") == "schedule: hour '5-3' runs backwards; write two ranges with a comma");
   CHECK(fault("* * * * 5-2") == "schedule: day of week '5-2' runs backwards; write two ranges with a comma");
@@ -180,14 +175,40 @@ TEST_CASE("S79 the fault of a specification names the field, the text and what i
 }
 
 TEST_CASE("S79 a specification has five fields and at most 256 bytes") {
-  for (const auto& [text, count] : {std::pair("", "0"), std::pair("* * * *", "4"),
-                                    std::pair("* * * * * *", "6"), std::pair("daily", "1")})
+  for (const auto& [text, count] : {std::pair("", "0 fields"), std::pair("* * * *", "4 fields"),
+                                    std::pair("* * * * * *", "6 fields"), std::pair("daily", "1 field")})
     CHECK(fault(text) == std::string("schedule: expression '") + text + "' has " + count +
-                             " fields; it needs minute, hour, day of month, month, day of week, or is one of "
-                             "@hourly, @daily, @weekly, @monthly, @yearly, or 'every 5m'");
+                             ", not 5 (minute, hour, day of month, month, day of week); write for example "
+                             "'0 9 * * mon-fri', '@daily' or 'every 5m'");
   const std::string wide(256 - 8, ' ');
   CHECK(calendar::make_calendar()->check_schedule("* *" + wide + "* * *", "UTC").has_value());
-  CHECK(fault("* * " + wide + "* * *") == "schedule: specification of 257 bytes; at most 256");
+  CHECK(fault("* * " + wide + "* * *") == "schedule: the specification has 257 bytes, but the limit is 256");
+}
+
+TEST_CASE("S79 other spellings of a schedule become those that every version reads") {
+  const std::vector<std::pair<std::string_view, std::string_view>> spellings{
+      {"every 5 minutes", "every 5m"},
+      {"Every 1h30m", "every 90m"},
+      {"every 1.5 DAYS", "every 36h"},
+      {"@every 90s", "every 90s"},
+      {"every hour", "every 1h"},
+      {"every 2 weeks\r\n", "every 14d"},
+      {"@midnight", "@daily"},
+      {"@Annually", "@yearly"},
+      {"HOURLY", "@hourly"},
+      {"0/15 * * * *", "0-59/15 * * * *"},
+      {"5/20,1 2/6 2/9 3/3 ?", "5-59/20,1 2-23/6 2-31/9 3-12/3 *"},
+      {"0 9 ? January,Sept Monday-Friday", "0 9 * jan,sep mon-fri"},
+      {"0, 30 9 * * mon/2", "0,30 9 * * mon-6/2"}};
+  for (const auto& [typed, standard] : spellings) {
+    CHECK(calendar::standard_specification(typed) == standard);
+    CHECK(calendar::make_calendar()->check_schedule(standard, "UTC").has_value());
+    // Not from the wire: an older peer could not read it in the log.
+    CHECK(!calendar::make_calendar()->check_schedule(typed, "UTC").has_value());
+  }
+  for (const std::string_view bad :
+       {"every 500 ms", "every 1 month", "every 5", "every 4000 Days", "@reboot"})
+    CHECK(calendar::standard_specification(bad) == bad);
 }
 
 TEST_CASE("S79 a cron expression needs a zone") {

@@ -33,6 +33,15 @@ TEST_CASE("a zone has exactly its name in the IANA database") {
   }
 }
 
+TEST_CASE("a zone's name is corrected for letter case and spaces, and nothing else") {
+  const calendar::Zones zones;
+  for (const std::string_view typed : {"UTC", "utc", " Utc ", "Z"})
+    CHECK(zones.standard_name(typed) == "UTC");
+  CHECK(zones.standard_name("america/new york") == "America/New_York");
+  for (const std::string_view unknown : {"", "Berlin", "UTC+2"})
+    CHECK(zones.standard_name(unknown) == unknown);
+}
+
 TEST_CASE("without a zone database the error says what to install, and a later database is found") {
   static int asked = 0;
   const calendar::Zones zones([]() -> const date::tzdb& {

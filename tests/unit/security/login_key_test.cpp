@@ -43,14 +43,16 @@ TEST_CASE("a key file that others can use is config_insecure and says what to do
   const test::ScratchDirectory scratch;
   const std::string path = scratch / "key";
   REQUIRE(security::create_key_file(path).has_value());
-  for (const mode_t mode : {0640, 0620, 0604, 0602, 0610, 0601}) {
+  for (const mode_t mode : {0640, 0444, 0460, 0620, 0604, 0602, 0610, 0601}) {
     REQUIRE(chmod(path.c_str(), mode) == 0);
     const Error error = security::read_key_file(path).error();
     CHECK(error == errc::config_insecure);
     CHECK(error.detail.find("chmod 600") != std::string::npos);
   }
-  REQUIRE(chmod(path.c_str(), 0400) == 0);
-  CHECK(security::read_key_file(path).has_value());
+  for (const mode_t mode : {0400, 0440}) {
+    REQUIRE(chmod(path.c_str(), mode) == 0);
+    CHECK(security::read_key_file(path).has_value());
+  }
   if (geteuid() != 0) return;  // only root gives files away
   REQUIRE(chown(path.c_str(), 12'345, 0) == 0);
   CHECK(security::read_key_file(path).error() == errc::config_insecure);
@@ -73,6 +75,20 @@ TEST_CASE("what is no key file is refused by name") {
     CHECK(error == errc::invalid_argument);
     CHECK(error.detail.find(path) == 0);
   }
+}
+
+TEST_CASE("a key file gives the same key however an editor saved it") {
+  const test::ScratchDirectory scratch;
+  const std::string path = scratch / "key";
+  const PublicKey made = security::create_key_file(path).value();
+  std::string seed;
+  std::ifstream(path).ignore(12) >> seed;
+  for (const std::string& text : {"peerq key 1\r\n" + seed + "\r\n", "peerq key 1\n" + seed,
+                                  "\xEF\xBB\xBF\npeerq key 1 \n\n  " + seed + "\t\n\n"}) {
+    std::ofstream(path, std::ios::trunc) << text;
+    CHECK(security::read_key_file(path).value()->public_key() == made);
+  }
+  CHECK(security::parse_public_key(security::to_string(made) + "\r\n").value() == made);
 }
 
 TEST_CASE("a full disk leaves no half of a key file") {

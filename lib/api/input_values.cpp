@@ -1,4 +1,4 @@
-#include "input_values.hpp"
+#include "peerq/base/input.hpp"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include <optional>
 #include <span>
 
-namespace peerq::tool {
+namespace peerq::detail::input {
 
 namespace {
 
@@ -296,6 +296,27 @@ Result<std::size_t> read_word(std::string_view text, const std::vector<std::stri
   return unreadable(text, fmt::format("is not one of {}", fmt::join(words, ", ")));
 }
 
+std::string standard_address(std::string_view text, bool uses_tls) {
+  constexpr std::string_view spaces = " \t\r\n";
+  take_span(text, spaces);
+  text = text.substr(0, text.find_last_not_of(spaces) + 1);
+  if (text.starts_with('/')) return fmt::format("shm://{}", text);
+  const std::size_t mark = text.find("://");
+  std::string scheme = uses_tls ? "tls" : "tcp";
+  std::string_view rest = text;
+  if (mark != text.npos) {
+    scheme = folded(text.substr(0, mark));
+    rest.remove_prefix(mark + 3);
+  } else if (const auto colon = text.rfind(':'); colon == text.npos || !has_digit_at(text, colon + 1)) {
+    return std::string(text);
+  }
+  const bool has_port = scheme == "tcp" || scheme == "tls";
+  if (!has_port && scheme != "shm" && scheme != "inproc") return std::string(text);
+  if (has_port && rest.ends_with('/')) rest.remove_suffix(1);
+  // The host keeps its spelling: peers compare their addresses with those that they stored.
+  return fmt::format("{}://{}", scheme, rest);
+}
+
 std::string duration_text(Milliseconds duration) {
   if (duration <= Milliseconds(0))
     return duration.count() == 0 ? "0s" : fmt::format("{}ms", duration.count());
@@ -316,4 +337,4 @@ std::string size_text(std::uint64_t bytes) {
   return fmt::format("{}{}", bytes, names[unit]);
 }
 
-}  // namespace peerq::tool
+}  // namespace peerq::detail::input

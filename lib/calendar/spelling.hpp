@@ -1,0 +1,19 @@
+#pragma once
+// Rewrites schedules and zones as people type them into the spellings that `port::Calendar` reads.
+//
+// The calendar itself stays strict: what it accepts enters the log, where a peer of an earlier version must
+// be able to read it. What cannot be rewritten is left for the calendar to refuse.
+
+#include <string>
+#include <string_view>
+
+namespace peerq::calendar {
+
+/// `every 5 minutes` becomes `every 5m`, `@midnight` becomes `@daily`, and `0/15 * ? * Monday` becomes
+/// `0-59/15 * * * mon`.
+std::string standard_specification(std::string_view text);
+
+/// As `Zones::standard_name`, for the system's zone database.
+std::string standard_zone(std::string_view name);
+
+}  // namespace peerq::calendar
