@@ -32,10 +32,6 @@ CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& word
 /// reads 010 as 8, -1 as 2^64-1 and an empty text as 0. Call it after all options are added.
 void take_all_numbers(CLI::App& app);
 
-/// Replaces the library's names for options (`max_disk_bytes`) in an error message with the flags that
-/// `command` or its parents have for them (`--max-disk`). Quoted text stays as it is.
-std::string with_flag_names(std::string_view text, const CLI::App& command);
-
 /// The text of `read_secret`, for a password that is about to be stored. Throws `Failure`.
 std::string secret_of(const std::string& path, std::string_view prompt = "New password: ");
 
