@@ -145,13 +145,13 @@ commands() {
     '"windows":[],"tags":{"a":"b=c"}' '"partitions":4' '"priority_aging_ms":5000'; do
     grep -qF "$part" shown || fail "no $part in $(cat shown)"
   done
-  expect 2 'HH:MM' "$tool" queue update windy --window 22-06
-  expect 2 'HH:MM' "$tool" queue update windy --window 10:-5-06:00
-  expect 2 'HH:MM' "$tool" queue update windy --window 10:60-11:00
-  expect 2 'a day is' "$tool" queue update windy --window '22:00-06:00 UTC monday'
+  expect 2 'not a window' "$tool" queue update windy --window 22-06
+  expect 2 'not a window' "$tool" queue update windy --window 10:-5-06:00
+  expect 2 'not a window' "$tool" queue update windy --window 10:60-11:00
+  expect 2 'weekdays' "$tool" queue update windy --window '22:00-06:00 UTC moonday'
   expect 2 'ten numbers' "$tool" queue update windy --weights 1,2
-  expect 2 'ten numbers' "$tool" queue update windy --weights 1,2,3,4,5,6,7,8,9,-1
-  expect 2 'max_messages' "$tool" queue update windy --max-messages -1
+  expect 2 'negative' "$tool" queue update windy --weights 1,2,3,4,5,6,7,8,9,-1
+  expect 2 'max-messages' "$tool" queue update windy --max-messages -1
   expect 2 'max-messages' "$tool" queue update windy --max-messages many
   expect 0 '' "$tool" queue delete windy
 

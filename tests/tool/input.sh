@@ -1,0 +1,122 @@
+#!/bin/sh
+# The tool reads values and files as people type and save them.
+# steps: typed_values refused_values typed_addresses saved_secrets typed_password
+. "$(dirname "$0")/common.sh"
+
+# shows QUEUE PART...: each part occurs in the queue's parameters.
+shows() {
+  "$tool" --json queue show "$1" >shown
+  shift
+  for part in "$@"; do grep -qF -- "$part" shown || fail "no $part in $(cat shown)"; done
+}
+
+# Leaves the port of the server's first TCP or TLS address in `port`.
+find_port() {
+  port=$(sed -n 's/^listening on t[a-z]*:.*:\([0-9]*\)$/\1/p' served | head -1)
+}
+
+typed_values() {
+  serve "shm://$work/socket"
+  expect 0 'created' "$tool" queue create q --type FIFO --overflow Drop-Oldest --retention 010d \
+    --visibility-timeout 1h30m --delay '2 minutes' --max-bytes 1.5GB --max-messages 10,000 \
+    --max-receives 010 --dead-letter-queue none --rate 0.003 --group-rate 30/m --retry-jitter 25% \
+    --weights '1, 2, 3, 4, 5, 6, 7, 8, 9, 010' --window '9:00 - 17:00 utc mon-fri' \
+    --window '10pm-6am Sat, Sunday europe/berlin' --window '00:00-24:00 friday-monday'
+  shows q '"type":"fifo"' '"overflow":"drop_oldest"' '"retention_ms":864000000' '"delay_ms":120000' \
+    '"visibility_timeout_ms":5400000' '"max_messages":10000,"max_bytes":1610612736' \
+    '"max_receives":10,"dead_letter_queue":""' '"rate":0.003' '"group_rate":0.5' '"retry_jitter":0.25' \
+    '"weights":[1,2,3,4,5,6,7,8,9,10]' '"09:00-17:00 UTC mon,tue,wed,thu,fri"' \
+    '"22:00-06:00 Europe/Berlin sat,sun"' '"00:00-00:00 UTC mon,fri,sat,sun"'
+  expect 6 'none' "$tool" queue show none
+  expect 0 'rounded to 0.017/s' "$tool" queue update q --rate 1/m --max-bytes NONE --max-receives none \
+    --window '08:00-09:00 america/lima'
+  shows q '"rate":0.017' '"max_bytes":null' '"max_receives":0' '["08:00-09:00 America/Lima"]'
+  for pair in 'every 5 minutes=every 5m' '@midnight=@daily' '0/15 * * * *=0-59/15 * * * *'; do
+    expect 0 '' "$tool" schedule set q tick "${pair%=*}" body --group g --zone utc
+    "$tool" --json schedule list q | grep -qF "\"${pair#*=}\"" || fail "$pair is not stored"
+  done
+}
+
+refused_values() {
+  serve "shm://$work/socket"
+  refuses() {
+    message=$1
+    shift
+    expect 2 "$message" "$tool" queue create q "$@"
+  }
+  refuses '--rate must be between 0.001/s' --rate 0.0003
+  refuses '--visibility-timeout must be between 1ms and 12h, not 13h' --visibility-timeout 13h
+  refuses '--max-message-size must be between 1 and 16MB, not 1GB' --max-message-size 1GB
+  refuses '--retry-jitter must be between 0 and 1, not 20' --retry-jitter 20
+  refuses '--max-receives must be between 1 and 1000000' --max-receives 4294967297
+  refuses "--max-messages: '-1' must not be negative" --max-messages -1
+  refuses "--delay: '30' needs a unit" --delay 30
+  refuses "--type: 'lifo' is not one of standard, fifo" --type lifo
+  refuses "--window: 'mon-fry' is not a list of weekdays" --window '09:00-17:00 mon-fry'
+  refuses "zone 'Berlin' is not in the zone database" --window '09:00-17:00 Berlin'
+  refuses '--max-lease-time is .*between' --visibility-timeout 2h --max-lease-time 1h
+  expect 6 '' "$tool" queue show q
+  expect 0 '' "$tool" queue create q
+  expect 0 'sent 12' "$tool" send q 1 2 3 4 5 6 7 8 9 10 11 12
+  [ "$("$tool" --json peek q --count 010 | wc -l)" = 10 ] || fail "010 is not ten"
+  expect 2 'must not be negative' "$tool" peek q --count -1
+  expect 2 'needs a zone' "$tool" send q late --at '2030-01-31 09:00'
+  expect 2 'not a day of the calendar' "$tool" send q late --at 2030-02-30T09:00:00Z
+}
+
+typed_addresses() {
+  options=--insecure
+  serve "SHM://$work/socket" LocalHost:0
+  find_port
+  expect 0 'created q' "$tool" --server "localhost:$port" queue create q
+  expect 0 'sent 1' "$tool" --server "TCP://127.0.0.1:$port/" send q one
+  expect 0 'one' "$tool" --server "$work/socket" receive q
+  stop TERM
+  # A peer is stored under its standard address, whichever spelling it starts with.
+  for spelling in "$work/peer" "SHM://$work/peer"; do
+    options="--peer $spelling"
+    serve "shm://$work/peer"
+    soon 0 "shm://$work/peer" "$tool" cluster status
+    stop TERM
+  done
+}
+
+saved_secrets() {
+  certify
+  "$tool" user key made >public
+  printf '\357\273\277a long password\r\n\r\n' >windows
+  printf 'a long password' >plain
+  printf 'a long password\r\n' >crlf
+  # Only the last carriage return is a line end, so this stores what earlier versions stored for `crlf`.
+  printf 'a long password\r\r\n' >as_stored
+  printf %s "$(sed 's/$/\r/' made)" >login
+  chmod 440 windows plain crlf as_stored login key
+  options='--cert-file certificate --cert-key-file key'
+  serve "shm://$work/socket" localhost:0
+  find_port
+  expect 0 '' "$tool" user add ann --administrator --new-password-file windows --key "$(cat public)"
+  expect 0 '' "$tool" user add bob --administrator --new-password-file as_stored
+  remote="$tool --server localhost:$port --ca-file certificate"
+  expect 0 'bob' $remote --user ann --password-file plain user list
+  expect 0 'bob' $remote --user ann --key-file login user list
+  expect 0 'ann' $remote --user bob --password-file crlf user list
+  expect 4 'auth_failed' $remote --user bob --password-file plain user list
+  chmod 444 plain
+  expect 4 'mode 0444' $remote --user ann --password-file plain user list
+}
+
+typed_password() {
+  serve "shm://$work/socket"
+  : >screen
+  # The terminal echoes what is typed before the prompt, so wait for it.
+  {
+    soon 0 'password: ' cat screen
+    echo 'a long secret'
+    soon 0 'added ann' cat screen
+  } | SHELL=/bin/sh script -qefc "'$tool' user add ann --administrator --new-password-file -" /dev/null >screen
+  grep -q 'added ann' screen || fail "no user: $(cat screen)"
+  if grep -q 'secret' screen; then fail "the password was echoed"; fi
+  echo 'a long secret' | "$tool" --user ann --password-file - user list >/dev/null
+}
+
+"$step"
