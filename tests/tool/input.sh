@@ -27,6 +27,13 @@ typed_values() {
     '"max_receives":10,"dead_letter_queue":""' '"rate":0.003' '"group_rate":0.5' '"retry_jitter":0.25' \
     '"weights":[1,2,3,4,5,6,7,8,9,10]' '"09:00-17:00 UTC mon,tue,wed,thu,fri"' \
     '"22:00-06:00 Europe/Berlin sat,sun"' '"00:00-00:00 UTC mon,fri,sat,sun"'
+  expect 0 '' "$tool" queue create timed
+  year=$(($(date +%Y) + 2))
+  for time in $year-01-31T08:00:00Z "$year-01-31 09:00 +01:00" $year-01-31t02:29:59.9999-0530; do
+    expect 0 '' "$tool" send timed late --at "$time"
+  done
+  "$tool" --json list timed --state delayed >listed
+  [ "$(grep -c "$year-01-31T0\(7:59:59\|8:00:00\)" listed)" = 3 ] || fail "other times: $(cat listed)"
   expect 6 'none' "$tool" queue show none
   expect 0 'rounded to 0.017/s' "$tool" queue update q --rate 1/m --max-bytes NONE --max-receives none \
     --window '08:00-09:00 america/lima'
@@ -57,6 +64,7 @@ refused_values() {
   refuses '--max-lease-time is .*between' --visibility-timeout 2h --max-lease-time 1h
   expect 6 '' "$tool" queue show q
   expect 0 '' "$tool" queue create q
+  expect 1 '--rate is 0, not 1.5' "$tool" queue create q --rate 1.5
   expect 0 'sent 12' "$tool" send q 1 2 3 4 5 6 7 8 9 10 11 12
   [ "$("$tool" --json peek q --count 010 | wc -l)" = 10 ] || fail "010 is not ten"
   expect 2 'must not be negative' "$tool" peek q --count -1
@@ -79,6 +87,8 @@ typed_addresses() {
     soon 0 "shm://$work/peer" "$tool" cluster status
     stop TERM
   done
+  serve "shm://$work/peer"
+  soon 0 "add: shm://$work/second" "$tool" cluster add "$work/second"
 }
 
 saved_secrets() {

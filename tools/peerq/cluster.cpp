@@ -202,12 +202,21 @@ void wait_until_done(const Common& common, const PeerRequest& wanted) {
   end_progress();
 }
 
+/// The spelling that the status will show. An address without a scheme uses TLS if a member does.
+std::string as_in_status(QueueService& service, const std::string& typed) {
+  if (standard_address(typed, true) == standard_address(typed, false)) return standard_address(typed, false);
+  const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
+  return standard_address(typed, std::ranges::any_of(need(service.cluster_status()).peers, uses_tls));
+}
+
 CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, const Common& common,
                      const std::shared_ptr<PeerRequest>& wanted,
                      std::function<void(QueueService&, PeerRequest&)> change) {
   auto* command = cluster.add_subcommand(name, what);
   command->callback([wanted, &common, change = std::move(change), name] {
     Reached service = reach(common);
+    wanted->peer = as_in_status(service, wanted->peer);
+    wanted->address = as_in_status(service, wanted->address);
     change(service, *wanted);
     wait_until_done(common, *wanted);
     const std::string& peer = wanted->peer.empty() ? wanted->address : wanted->peer;

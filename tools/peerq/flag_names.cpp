@@ -1,5 +1,7 @@
 // The library's messages name its option fields. A user of the tool knows them as flags.
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
 #include <map>
@@ -21,6 +23,32 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {" (recover_from_lost_majority)", ""},
     {"tls.authority_file (--client-ca-file)", "--client-ca-file"},
     {"max_disk_bytes (--max-disk)", "--max-disk"}};
+
+/// The nested fields of `QueueOptions`. Longer names come first.
+constexpr std::pair<std::string_view, std::string_view> nested_fields[] = {
+    {"group_rate.per_second_thousandths", "--group-rate"},
+    {"rate.per_second_thousandths", "--rate"},
+    {"group_rate.burst", "--group-burst"},
+    {"rate.burst", "--burst"},
+    {"retry.base", "--retry-base"},
+    {"retry.cap", "--retry-cap"},
+    {"retry.factor_thousandths", "--retry-factor"},
+    {"retry.jitter_thousandths", "--retry-jitter"}};
+
+/// Rewrites "retry.factor_thousandths is 1500, not 2000" as "--retry-factor is 1.5, not 2".
+void rename_nested_field(std::string& text) {
+  for (const auto& [field, flag] : nested_fields) {
+    std::size_t at = text.find(fmt::format("{} is ", field));
+    if (at == std::string::npos) continue;
+    text.replace(at, field.size(), flag);
+    while (field.ends_with("_thousandths") && (at = text.find_first_of("0123456789", at)) != text.npos) {
+      std::size_t length = 0;
+      const std::string number = fmt::format("{}", std::stod(text.substr(at, 20), &length) / 1'000);
+      text.replace(at, length, number);
+      at += number.size();
+    }
+  }
+}
 
 bool is_field_character(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
 
@@ -112,6 +140,7 @@ std::string with_flag_names(std::string_view message, const CLI::App& command) {
     if (const std::size_t at = text.find(library); at != std::string::npos)
       text.replace(at, library.size(), flags);
   }
+  rename_nested_field(text);
   const FlagNames names(command, text);
   std::string out;
   for (std::size_t at = 0; at < text.size();) {

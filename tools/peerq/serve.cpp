@@ -135,6 +135,8 @@ std::optional<Server> start_listening(const Node& node, const Serve& wanted, con
                                       ServerLog& log) {
   const auto first_other = wanted.addresses.begin() + (wanted.peers.empty() ? 0 : 1);
   std::vector<std::string> bound(wanted.addresses.begin(), first_other);
+  for (std::string& address : bound)
+    address = standard_address(address, !wanted.tls.certificate_file.empty());
   std::optional<Server> server;
   if (first_other != wanted.addresses.end()) {
     server = need(Server::start(node, {first_other, wanted.addresses.end()},
