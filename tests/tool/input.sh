@@ -120,10 +120,13 @@ typed_password() {
   : >screen
   # The terminal echoes what is typed before the prompt, so wait for it.
   {
-    soon 0 'password: ' cat screen
-    echo 'a long secret'
+    for prompt in 'New password: ' 'Repeat'; do
+      soon 0 "$prompt" cat screen
+      echo 'a long secret'
+    done
     soon 0 'added ann' cat screen
-  } | SHELL=/bin/sh script -qefc "'$tool' user add ann --administrator --new-password-file -" /dev/null >screen
+  } | SHELL=/bin/sh script -qefc "'$tool' user add ann --administrator --new-password-file -" \
+    /dev/null >screen
   grep -q 'added ann' screen || fail "no user: $(cat screen)"
   if grep -q 'secret' screen; then fail "the password was echoed"; fi
   echo 'a long secret' | "$tool" --user ann --password-file - user list >/dev/null
