@@ -80,7 +80,6 @@ systemd() {
 }
 
 health() {
-  options="--max-disk 4MB"
   serve "shm://$work/socket"
   expect 0 '"healthy":true,"latency_ms":[0-9.]*,"log_bytes":[0-9]*,.*"problem":null' "$tool" --json health
   expect 3 "nobody  *false .*unreachable" "$tool" -s "$PEERQ_SERVER,shm://$work/nobody" health --timeout 2s
@@ -88,13 +87,12 @@ health() {
   expect 0 '"healthy":true,.*"log_bytes":null' "$tool" --json -u ann --key-file ann.key health
   expect 4 'false .*auth_failed' "$tool" -u bob --key-file ann.key health
   expect 0 '' "$tool" queue create orders
-  head -c 8000 /dev/zero | tr '\0' x >line
-  yes "$(cat line)" | head -2000 | "$tool" send orders >output 2>&1 && fail "the disk did not fill"
-  fill_up() {
-    "$tool" send orders --file line >/dev/null 2>&1 || true
-    "$tool" health
-  }
-  soon 1 'false .*storage_full' fill_up
+  head -c 200000 /dev/zero >body
+  for _ in $(seq 15); do expect 0 'sent 1' "$tool" send orders --file body; done
+  stop TERM
+  options="--max-disk 1MB"
+  serve "shm://$work/socket"
+  soon 1 'false .*storage_full' "$tool" health
   soon 0 ' error  *storage_full' cat log
 }
 

@@ -29,7 +29,7 @@ messages() {
   expect 0 'orders' env "PEERQ_SERVER=shm://$work/nobody,$PEERQ_SERVER" "$tool" queue list
 }
 
-# An argument is what the shell made of it, and none belongs to the option before the one before it.
+# Arguments arrive unchanged, and a repeatable option takes only one value at a time.
 arguments() {
   serve "shm://$work/socket"
   expect 0 'created orders' "$tool" queue create --server "$PEERQ_SERVER" orders
@@ -45,7 +45,7 @@ arguments() {
   expect 0 'body.*\.\.\.' "$tool" send --help
 }
 
-# What is no text can be received like everything else, and only what was written is deleted.
+# Binary data can be received, and only messages that were written out are deleted.
 writing() {
   serve "shm://$work/socket"
   expect 0 '' "$tool" queue create orders
@@ -76,7 +76,7 @@ writing() {
   expect 0 '"ready":1.*"deleted":5' "$tool" --json stats orders
 }
 
-# Who sends more than there is room for is told how much went.
+# A send to a full queue reports how many messages were stored.
 full() {
   serve "shm://$work/socket"
   expect 0 '' "$tool" queue create orders --max-messages 3
@@ -86,7 +86,7 @@ full() {
   expect 2 'sent 0, then cannot read nothing' "$tool" send lines one --file nothing
 }
 
-# Many or large messages go in several calls; lines of a pipe that stays open go as they come.
+# Many or large messages are sent in several calls. Lines from an open pipe are sent as they arrive.
 batches() {
   serve "shm://$work/socket"
   expect 0 '' "$tool" queue create large --max-message-size 16MB
@@ -188,7 +188,7 @@ commands() {
   expect 4 'auth_failed' "$tool" --user ann --key-file ann.key stats
 }
 
-# The manual page is one to troff, and the completion knows the words of each command.
+# The manual page is valid troff, and the completion knows the words of each command.
 pages() {
   "$tool" man >page
   groff -man -Tascii -ww -P-cbou page >text 2>errors || fail "groff: $(cat errors)"
@@ -200,6 +200,7 @@ pages() {
   "$tool" completion >completion
   completes 'send' peerq sen
   completes 'create' peerq --json queue cr
+  completes 'create' peerq help queue cr
   completes '--max-receives' peerq queue update --max-r
   completes '--server --server-uid' peerq receive --serv
 }
@@ -231,9 +232,9 @@ failure() {
   grep -q 'node_failed' log || fail "$(cat log)"
 }
 
-# Another user of this machine: the server names him, he names the server's, and he logs in.
+# Another system user can log in once each side allows the other's uid.
 strangers() {
-  [ "$(id -u)" = 0 ] || return 0 # only root can be somebody else
+  [ "$(id -u)" = 0 ] || return 0 # only root can switch users
   options="--allow-uid 65534"
   serve "shm://$work/socket"
   (umask 077 && echo "a long password" >password)
@@ -296,7 +297,7 @@ copies() {
   stop TERM
 }
 
-# A cluster of one peer, which others are added to and taken from, and that loses a majority it never had.
+# Membership changes and recovery, in a cluster of one peer.
 cluster() {
   expect 2 'add --peer' "$tool" serve --listen "shm://$work/socket" data --address tls://a.example:7400
   options="--peer shm://$work/socket"
@@ -307,8 +308,8 @@ cluster() {
   expect 0 "add: shm://$work/second" "$tool" cluster add "shm://$work/second"
   expect 0 'awaited' "$tool" cluster status
   expect 0 '"state":"awaited","lag_entries":null' "$tool" --json cluster status
-  expect 3 'decided on, but not done yet' "$tool" cluster add "shm://$work/second" --wait 300ms
-  expect 0 'remove' "$tool" cluster remove "shm://$work/second" --wait 10s
+  expect 3 'recorded and continues, but is not done yet' "$tool" cluster add "shm://$work/second" --wait 300ms
+  expect 0 "remove: shm://$work/second" "$tool" cluster remove "$work/second" --wait 10s
   expect 2 'no transport for the address' "$tool" cluster add foo://bar
   expect 2 'host:port' "$tool" cluster add tcp://b.example
   expect 2 'port is not 0' "$tool" cluster add tcp://b.example:0
@@ -323,15 +324,14 @@ cluster() {
   expect 0 'as of entry [0-9]' "$tool" peek orders --stale
   expect 0 '"applied":[0-9]*,"body":"x"' "$tool" --json peek orders --stale
   stop TERM
-  expect 2 'NodeOptions::cluster' "$tool" --dir data queue list
+  expect 2 'peerq serve --peer' "$tool" --dir data queue list
   expect 0 'ends with entry' "$tool" cluster recover data
   serve "shm://$work/socket"
   expect 0 'x' "$tool" receive orders
   stop TERM
 }
 
-# A peer over TLS as docs/cluster.md has it: its certificate names its id, and it listens at an address in
-# numbers.
+# A peer over TLS, as in docs/cluster.md: its certificate names its id, and it listens at a numeric address.
 cluster_address() {
   openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=peers -keyout authority.key -out authority.crt \
     2>/dev/null
@@ -355,7 +355,7 @@ join() {
   other="$other $!"
 }
 
-# A lost peer is replaced at its own address; to say that again, at any time, harms nobody.
+# A lost peer is replaced at its own address; repeating the command at any time is harmless.
 replacing() {
   options="--peer shm://$work/socket"
   serve "shm://$work/socket"
@@ -475,13 +475,13 @@ full_peer() {
   for name in a b c; do stop_peer KILL $name; done
 }
 
-# Who waits for other founders can be ended.
+# A peer that waits for the other initial members stops on a signal.
 forming() {
   expect 124 'waiting for the other peers' timeout --kill-after 30 3 \
     "$tool" serve data --listen "shm://$work/socket" --peer "shm://$work/socket,shm://$work/nobody"
 }
 
-# A peer is removed, and nobody but itself is asked: it says that it has left.
+# A removal finishes even if only the removed peer is asked.
 leaving() {
   options="--peer shm://$work/socket"
   serve "shm://$work/socket"
@@ -490,7 +490,7 @@ leaving() {
   expect 0 'add' "$tool" cluster add "$second"
   join second
   expect 0 'add' "$tool" cluster add "$second" --wait 60s
-  # Neither a peer that never comes nor a server that is away holds that up.
+  # Neither a peer that never starts nor a server that is down delays it.
   expect 0 'add' "$tool" cluster add "shm://$work/nobody"
   expect 0 'add' "$tool" cluster add "$second" --wait 60s
   expect 0 'remove' "$tool" --server "$second,shm://$work/nobody" cluster remove "$second" --wait 60s

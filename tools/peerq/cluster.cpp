@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cluster_status.hpp"
+#include "peerq/base/input.hpp"
 #include "tool.hpp"
 
 namespace peerq::tool {
@@ -41,6 +42,15 @@ std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::stri
     if (peer.address == name || (peer.id != 0 && std::to_string(peer.id) == name)) return peer;
   }
   return {};
+}
+
+/// Spells an address as the cluster stores it, so that it can be compared with those of the members.
+void standardise_address(QueueService& service, std::string& address) {
+  if (detail::input::standard_address(address, false) == address) return;
+  const ClusterStatus status = need(service.cluster_status());
+  if (find_peer(status, address)) return;
+  const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
+  address = detail::input::standard_address(address, std::ranges::any_of(status.peers, uses_tls));
 }
 
 /// Finds `wanted.peer` and notes its id.
@@ -208,6 +218,8 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
   auto* command = cluster.add_subcommand(name, what);
   command->callback([wanted, &common, change = std::move(change), name] {
     Reached service = reach(common);
+    standardise_address(service, wanted->peer);
+    standardise_address(service, wanted->address);
     change(service, *wanted);
     wait_until_done(common, *wanted);
     const std::string& peer = wanted->peer.empty() ? wanted->address : wanted->peer;

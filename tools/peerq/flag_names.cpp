@@ -47,6 +47,7 @@ class FlagNames {
         text_.substr(0, at) == "invalid_argument: " &&
         (rest.starts_with(" is ") || rest.starts_with(" must ") || rest.starts_with(" has "));
     if (word.find('_') == std::string::npos && !is_subject) return word;
+    if (path_of(command_) == "peerq import") return word;  // a key of the file
     std::string flag = "--" + word;
     std::replace(flag.begin(), flag.end(), '_', '-');
     const CLI::App* queue_options = program_->get_subcommand("queue")->get_subcommand("create");

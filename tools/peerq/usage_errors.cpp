@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 
 #include "command_line.hpp"
@@ -13,24 +12,11 @@ namespace peerq::tool {
 namespace {
 
 /// What other queue tools call a command, and its name here.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 17> command_synonyms{
-    {{"add", "create"},
-     {"create", "add"},
-     {"delete", "remove"},
-     {"remove", "delete"},
-     {"rm", "delete"},
-     {"rm", "remove"},
-     {"ls", "list"},
-     {"list", "status"},
-     {"info", "show"},
-     {"describe", "show"},
-     {"edit", "update"},
-     {"publish", "send"},
-     {"consume", "receive"},
-     {"recv", "receive"},
-     {"ack", "delete"},
-     {"ping", "health"},
-     {"verify", "inspect"}}};
+constexpr std::pair<std::string_view, std::string_view> command_synonyms[] = {
+    {"add", "create"},   {"create", "add"},   {"delete", "remove"},   {"rm", "delete"},
+    {"rm", "remove"},    {"ls", "list"},      {"list", "status"},     {"info", "show"},
+    {"edit", "update"},  {"publish", "send"}, {"consume", "receive"}, {"describe", "show"},
+    {"recv", "receive"}, {"ping", "health"},  {"verify", "inspect"}};
 
 /// The number of characters to insert, delete, replace or swap with a neighbour.
 std::size_t edit_distance(std::string_view from, std::string_view to) {
