@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "cluster_status.hpp"
-#include "peerq/base/input.hpp"
 #include "tool.hpp"
 
 namespace peerq::tool {
@@ -46,11 +45,11 @@ std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::stri
 
 /// Spells an address as the cluster stores it, so that it can be compared with those of the members.
 void standardise_address(QueueService& service, std::string& address) {
-  if (detail::input::standard_address(address, false) == address) return;
+  if (standard_address(address, false) == address) return;
   const ClusterStatus status = need(service.cluster_status());
   if (find_peer(status, address)) return;
   const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
-  address = detail::input::standard_address(address, std::ranges::any_of(status.peers, uses_tls));
+  address = standard_address(address, std::ranges::any_of(status.peers, uses_tls));
 }
 
 /// Finds `wanted.peer` and notes its id.
