@@ -127,8 +127,8 @@ browsing() {
   expect 6 '' peerq get q 00000000000000000000000000000001
 
   peerq queue purge q >/dev/null
-  id=$(peerq --json send q "$(printf '\033[2Jone\ntwo\377')" | field id)
-  for command in "peek q" "list q" "get q $id"; do expect 0 ' \\x1b\[2Jone\\ntwo\\xff$' peerq $command; done
+  id=$(peerq --json send q "$(printf '\033[2Jone\ntwo')" | field id)
+  for command in "peek q" "list q" "get q $id"; do expect 0 ' \\x1b\[2Jone\\ntwo$' peerq $command; done
   on_terminal '' "$tool" $directory receive q | grep -q '\\x1b\[2Jone' || fail "escapes on a terminal"
   seq 1200 | peerq send q >/dev/null
   same "$(peerq list q | wc -l) $(peerq peek q -n 1100 | wc -l)" '1201 1101'

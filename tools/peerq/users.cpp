@@ -17,6 +17,7 @@ namespace {
 struct UserArguments {
   std::string name;
   std::string new_password_file;
+  bool ask_twice = false;
   bool no_password = false;
   std::vector<std::string> keys;
   std::vector<std::string> keys_to_add;
@@ -92,17 +93,17 @@ void show_user(const Common& common, const UserArguments& wanted) {
   print(common, row);
 }
 
-/// A password that is typed without echo is asked for twice, since a typing error would lock the user out.
-std::string read_new_password(const std::string& path) {
-  std::string password = secret_of(path);
-  if (path == "-" && ::isatty(STDIN_FILENO) == 1 && secret_of(path, "Repeat the new password: ") != password)
+/// Empty if no password is to be set.
+std::string read_new_password(const UserArguments& wanted) {
+  const std::string& path = wanted.new_password_file;
+  std::string password = path.empty() ? "" : secret_of(path);
+  if (wanted.ask_twice && secret_of(path, "Repeat the new password: ") != password)
     refuse_usage("the two passwords differ; nothing was changed");
   return password;
 }
 
 void add_new_user(const Common& common, const UserArguments& wanted) {
-  const std::string password =
-      wanted.new_password_file.empty() ? "" : read_new_password(wanted.new_password_file);
+  const std::string password = read_new_password(wanted);
   Reached service = reach(common);
   need(service.add_user(wanted.name,
                         {.password = password, .keys = wanted.keys, .administrator = wanted.administrator}));
@@ -128,8 +129,7 @@ std::optional<std::vector<std::string>> changed_keys(Reached& service, const Use
 void change_user(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
   UserChanges changes{.keys = changed_keys(service, wanted)};
-  const std::string password =
-      wanted.new_password_file.empty() ? "" : read_new_password(wanted.new_password_file);
+  const std::string password = read_new_password(wanted);
   if (!password.empty() || wanted.no_password) changes.password = password;
   if (wanted.administrator || wanted.no_administrator) changes.administrator = wanted.administrator;
   if (!changes.password && !changes.keys && !changes.administrator)
@@ -141,6 +141,7 @@ void change_user(const Common& common, const UserArguments& wanted) {
 void change_password(const Common& common, const UserArguments& wanted) {
   UserArguments change = wanted;
   if (change.new_password_file.empty()) change.new_password_file = "-";
+  change.ask_twice = change.new_password_file == "-" && ::isatty(STDIN_FILENO) == 1;
   change_user(common, change);
 }
 
