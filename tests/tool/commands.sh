@@ -34,7 +34,7 @@ sending() {
 
   printf '\357\273\277a\r\n\r\n b \r\nc' >windows
   same "$(peerq send q <windows 2>errors)" 'sent 3'
-  same "$(cat errors)" 'peerq: skipped 1 empty line'
+  same "$(cat errors)" 'peerq: warning: skipped 1 empty line'
   same "$(peerq receive q -n 9 | tr '\n' '|')" 'a| b |c|'
   peerq get q "$(peerq --json send q --file windows | field id)" --raw | cmp - windows
   peerq get q "$(peerq --json send q --file - <windows | field id)" --raw | cmp - windows
@@ -60,6 +60,7 @@ send_options() {
   expect 6 'queue q: 1 delayed, 0 in flight' peerq receive q
   expect 2 'cannot be combined' peerq send q x --at "$year-01-31T09:00:00Z" --delay 1s
   expect 2 '' peerq send q x --at 9999-01-31T09:00:00Z
+  expect 2 'sent 0, then message 1 failed: --time-to-live' peerq send q x --ttl 0
   expect 2 'given twice' peerq send q x -a k=1 -a k=2
   expect 0 'sent 1' peerq send q x --priority 09 --reply-to r --correlation-id c
   expect 0 '"sent_at_ms":[0-9]*,"priority":9,"reply_to":"r","correlation_id":"c"' peerq --json receive q

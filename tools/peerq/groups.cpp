@@ -77,7 +77,7 @@ void resume_message_group(const Common& common, const Queue& queue, const GroupA
   need(queue.resume_group(wanted.group));
   report_group_change(common, queue, wanted.group, "resumed");
   if (group_is_in_state(queue, wanted.group, GroupState::parked))
-    notify("the group is still parked; `peerq group unpark` lets it continue");
+    warn(common, "the group is still parked; `peerq group unpark` lets it continue");
 }
 
 void park_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
@@ -89,7 +89,7 @@ void unpark_message_group(const Common& common, const Queue& queue, const GroupA
   need(queue.resume_parked_group(wanted.group));
   report_group_change(common, queue, wanted.group, "unparked");
   if (group_is_in_state(queue, wanted.group, GroupState::paused))
-    notify("the group is still paused; `peerq group resume` lets it continue");
+    warn(common, "the group is still paused; `peerq group resume` lets it continue");
 }
 
 }  // namespace

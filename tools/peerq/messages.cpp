@@ -115,7 +115,7 @@ class MessageTable {
         print_row("id", "state", "sent_at", "receives", "bytes", "group", "detail", "body");
       print_row(to_string(message.id), state_word(message.status), text_of(message.sent_at),
                 std::to_string(message.receive_count), std::to_string(message.size), group_cell(message),
-                detail_cell(message), table_excerpt(message.body, 60));
+                detail_cell(message), message.body.empty() ? "" : table_excerpt(message.body, 60));
     }
   }
 

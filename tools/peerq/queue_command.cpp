@@ -43,8 +43,6 @@ std::string count_with_noun(std::uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }
 
-void notify(std::string_view text) { std::cerr << "peerq: " << printable(text) << '\n'; }
-
 void hint_on_terminal(const Common& common, std::string_view text) {
   if (!common.json && ::isatty(STDOUT_FILENO) == 1) std::cerr << printable(text) << '\n';
 }

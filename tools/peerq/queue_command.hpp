@@ -15,9 +15,7 @@ CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* desc
 /// "1 message", "2 messages".
 std::string count_with_noun(std::uint64_t count, std::string_view noun);
 
-/// Writes one line to standard error, where it does not disturb output that a script parses.
-void notify(std::string_view text);
-/// The same, but only if a person is watching the output.
+/// Writes one line to standard error, but only if a person is watching the output.
 void hint_on_terminal(const Common& common, std::string_view text);
 
 /// The error's detail, or the meaning of its code if it has no detail.

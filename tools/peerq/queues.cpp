@@ -35,7 +35,7 @@ void show_queue(const Common& common, const Queue& queue) {
 }
 
 void update_queue(const Common& common, const std::string& name, const Edits& edits) {
-  if (edits.empty()) notify("no option was given, so nothing changes; see peerq queue update --help");
+  if (edits.empty()) warn(common, "no option was given, so nothing changes; see peerq queue update --help");
   Reached service = reach(common);
   auto changed = service.edit_queue(name, [&](QueueOptions& options) { options = edited(options, edits); });
   if (!changed && changed.error() == errc::not_supported) {

@@ -149,8 +149,7 @@ class MessagePrinter {
   std::string text_for(const Delivery& delivery) const {
     static const bool terminal = ::isatty(STDOUT_FILENO) == 1;
     const std::string file = wanted_.directory.empty() ? "" : save_body(delivery, wanted_.directory);
-    if (common_.json)
-      return delivery_as_json(delivery, file).dump(-1, ' ', false, Json::error_handler_t::replace) + '\n';
+    if (common_.json) return json_text(delivery_as_json(delivery, file)) + '\n';
     if (!file.empty()) return file + '\n';
     return (terminal ? body_for_terminal(delivery.body()) : std::string(delivery.body())) + '\n';
   }

@@ -94,7 +94,11 @@ class BatchSender {
     }
     std::string what = fmt::format("{} failed", fmt::join(refused, ", "));
     if (last_sent != 0) what += " (the others up to " + name(last_sent) + " were sent)";
-    throw Failure{{results[first].error().code, what + ": " + cause_of_error(results[first].error())}};
+    // The library's position in the batch means nothing to the user.
+    Error error = results[first].error();
+    const std::string position = fmt::format("message {}: ", first);
+    if (error.detail.starts_with(position)) error.detail.erase(0, position.size());
+    throw Failure{{error.code, what + ": " + cause_of_error(error)}};
   }
 
   Queue queue_;
@@ -109,9 +113,9 @@ class BatchSender {
 };
 
 /// Sends what has arrived before it waits for more, so `tail -f log | peerq send lines` holds nothing back.
-void send_input_lines(BatchSender& sender) {
+void send_input_lines(const Common& common, BatchSender& sender) {
   const bool typed = ::isatty(STDIN_FILENO) == 1;
-  if (typed) notify("type one message per line; Ctrl-D ends the input");
+  if (typed) hint_on_terminal(common, "Type one message per line. Ctrl-D ends the input.");
   LineReader reader(STDIN_FILENO, "standard input", limits::max_message_size_max);
   const auto before_read = [&] {
     sender.flush();
@@ -122,20 +126,21 @@ void send_input_lines(BatchSender& sender) {
     sender.add(std::move(*line), {"line", reader.number()});
   sender.flush();
   end_progress();
-  if (reader.number() > lines) notify("skipped " + count_with_noun(reader.number() - lines, "empty line"));
+  if (reader.number() > lines)
+    warn(common, "skipped " + count_with_noun(reader.number() - lines, "empty line"));
 }
 
-void send_everything(const SendArguments& wanted, BatchSender& sender) {
+void send_everything(const Common& common, const SendArguments& wanted, BatchSender& sender) {
   std::uint64_t number = 0;
   for (const std::string& body : wanted.bodies) {
     if (body == "-")
-      send_input_lines(sender);
+      send_input_lines(common, sender);
     else
       sender.add(body, {"message", ++number});
   }
   number = 0;
   for (const std::string& file : wanted.files) sender.add(read_message_body(file), {"file", ++number});
-  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty())) send_input_lines(sender);
+  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty())) send_input_lines(common, sender);
   sender.flush();
 }
 
@@ -153,7 +158,7 @@ void send_messages(const Common& common, const SendArguments& wanted) {
   Reached service = reach(common);
   BatchSender sender(need(service.open_queue(wanted.queue)), std::move(options), common);
   try {
-    send_everything(wanted, sender);
+    send_everything(common, wanted, sender);
   } catch (Failure& failure) {
     failure.error.detail = fmt::format("{}, then {}", sender.summary(), cause_of_error(failure.error));
     throw;

@@ -114,8 +114,8 @@ void extend_by_receipt(const Common& common, const Queue& queue, const SettleArg
   };
   settle_each(common, wanted.items, {"extended"}, extend, granted);
   if (shortest_ms < wanted.time_ms && !common.json) {
-    notify(fmt::format("the queue's --max-lease-time allowed only {}",
-                       duration_text(Milliseconds(shortest_ms))));
+    warn(common, fmt::format("the queue's --max-lease-time allowed only {}",
+                             duration_text(Milliseconds(shortest_ms))));
   }
 }
 
