@@ -18,4 +18,7 @@ Error check_extend(Milliseconds duration);
 Error check_group(std::string_view group_id);
 Error check_batch(std::size_t count, std::string_view what);
 
+/// The error for a lookup of an id that the queue does not hold.
+Error no_such_message(std::string_view queue, const MessageId& id);
+
 }  // namespace peerq::detail

@@ -32,9 +32,11 @@ Result<BackupSummary> Node::backup(const std::string& directory, const BackupOpt
   const detail::NodeState::Guest guest(*state);
   auto request = std::make_shared<node::CopierRequest>();
   state->call(request, state->call_timeout());
-  if (request->error == errc::outcome_unknown) return Error(errc::timeout, "the log is not written in time");
+  if (request->error == errc::outcome_unknown)
+    return Error(errc::timeout, "the backup did not start: pending writes did not reach the disk in time");
   if (request->error.code != errc::ok) return request->error;
-  if (request->copier == nullptr) return Error(errc::not_supported, "this store cannot be copied");
+  if (request->copier == nullptr)
+    return Error(errc::not_supported, "this kind of storage does not support backups");
   const auto copier = std::exchange(request->copier, nullptr);
   port::Look look = [&, tell = detail::looker(options.progress, options.stop)](auto so_far,
                                                                                auto all) mutable {

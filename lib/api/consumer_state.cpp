@@ -7,6 +7,7 @@
 
 #include "api/arguments.hpp"
 #include "node/completion.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {
 
@@ -20,12 +21,10 @@ constexpr auto executor_poll = std::chrono::milliseconds(50);
 
 Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
   if (options.concurrency < 1 || options.concurrency > concurrency_max) {
-    return {errc::invalid_argument,
-            "concurrency is " + std::to_string(options.concurrency) + ", must be 1 to 1024"};
+    return engine::out_of_range("concurrency", options.concurrency, 1, 1024);
   }
   if (options.prefetch > limits::receive_messages_max) {
-    return {errc::invalid_argument,
-            "prefetch is " + std::to_string(options.prefetch) + ", must be 0 to 1000"};
+    return engine::out_of_range("prefetch", options.prefetch, 0, 1000);
   }
   if (Access::handle(queue)->origin != engine::Origin{}) {
     return {errc::invalid_argument, "a consumer cannot use a handle made for a single request of a session"};

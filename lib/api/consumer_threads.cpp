@@ -26,8 +26,8 @@ Error HandlerThreads::start(std::size_t count) {
   try {
     while (started.size() < count) started.emplace_back(run);
   } catch (const std::system_error& failure) {
-    error = {errc::limit_exceeded,
-             fmt::format("started {} of {} handler threads: {}", started.size(), count, failure.what())};
+    error = {errc::limit_exceeded, fmt::format("could start only {} of {} handler threads: {}",
+                                               started.size(), count, failure.what())};
   }
   const std::lock_guard lock(mutex_);
   threads_ = std::move(started);

@@ -38,8 +38,9 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
                 const port::PeerIdentity& client, Answer answer) override {
     if (login.method == LoginMethod::none) return answer(by_place(client));
     if (login.method == LoginMethod::password && !client.is_private && !insecure_) {
-      return answer(Error(errc::config_insecure,
-                          "a password came over a connection that others can read; use tls:// or a key"));
+      return answer(
+          Error(errc::config_insecure,
+                "the server does not accept passwords over an unencrypted connection; use tls:// or a key"));
     }
     const auto users = service_->permissions();
     if (!users->are_known()) return answer(users_unknown());

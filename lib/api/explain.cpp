@@ -7,6 +7,7 @@
 
 #include <algorithm>
 
+#include "api/arguments.hpp"
 #include "api/node_state.hpp"
 
 namespace peerq {
@@ -73,7 +74,7 @@ std::string what_of(HoldKind kind, const std::string& group) {
     case HoldKind::delayed: return "delayed";
     case HoldKind::in_flight: return "in flight";
     case HoldKind::parked: return "parked until it is kicked";
-    case HoldKind::expired: return "past its time, it is about to go";
+    case HoldKind::expired: return "expired and about to be removed";
     case HoldKind::group_leased: return fmt::format("its group '{}' is leased", group);
     case HoldKind::group_delayed: return fmt::format("its group '{}' waits for a retry", group);
     case HoldKind::group_cap:
@@ -82,7 +83,7 @@ std::string what_of(HoldKind kind, const std::string& group) {
     case HoldKind::group_rate: return fmt::format("the rate of its group '{}' is used up", group);
     case HoldKind::group_paused: return fmt::format("its group '{}' is paused", group);
     case HoldKind::group_parked: return fmt::format("its group '{}' is parked", group);
-    case HoldKind::group_order: return fmt::format("others of its group '{}' come first", group);
+    case HoldKind::group_order: return fmt::format("earlier messages of its group '{}' come first", group);
   }
   return "held";
 }
@@ -105,7 +106,7 @@ std::string to_string(const Explanation& explanation) {
     if (hold.until) out += " until " + shown(*hold.until);
     if (!hold.receipt.empty()) out += " under receipt " + hold.receipt;
   }
-  return out.empty() ? "ready: handed out after those before it" : out;
+  return out.empty() ? "ready: it will be delivered after the messages ahead of it" : out;
 }
 
 Result<Explanation> Queue::explain(const MessageId& id) const {
@@ -113,6 +114,7 @@ Result<Explanation> Queue::explain(const MessageId& id) const {
   detail::address(*request, *handle_);
   request->id = id;
   handle_->node->call(request, handle_->timeout);
+  if (request->error == errc::message_not_found) return detail::no_such_message(name(), id);
   if (request->error.code != errc::ok) return request->error;
   engine::Explanation& found = request->explanation;
   Explanation out{

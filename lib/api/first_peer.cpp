@@ -73,10 +73,10 @@ Result<void> begin_cluster(port::Store& store, const std::string& address) {
   if (!own) return own.error();
   if (!own->empty()) {
     return Error(errc::invalid_argument,
-                 "cluster: queue " + *own +
-                     " is not of durability sync, and no other peer would have its "
-                     "messages; move them to another queue, and delete it first. If it was "
-                     "deleted just before a crash, open and close the node once alone");
+                 "cannot start a cluster from this directory: queue \"" + *own +
+                     "\" does not have durability sync, so its messages would not be "
+                     "replicated. Move them to another queue and delete it. If it was deleted "
+                     "just before a crash, open and close the node once without a cluster");
   }
   std::vector<port::LogWrite> writes;
   for (const ShardId shard : {catalog_shard, data_shard}) {

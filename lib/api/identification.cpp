@@ -27,8 +27,8 @@ class ByPassword final : public Identification {
 
   Result<port::Login> login(const Handshake&, const port::PeerIdentity& server) const override {
     if (!server.is_private && !insecure_) {
-      return Error(errc::config_insecure, "the password would go to " + server.address +
-                                              " unprotected; use tls://, a key, or set insecure");
+      return Error(errc::config_insecure, "the password would be sent unencrypted to " + server.address +
+                                              "; use tls:// or a key, or set insecure");
     }
     return port::Login{
         .method = LoginMethod::password, .user = user_, .proof = std::string(password_.reveal())};
@@ -69,11 +69,14 @@ port::LoginFacts facts_of(const Handshake& handshake, std::string_view user,
 Result<std::shared_ptr<const Identification>> make_identification(const Credentials& credentials) {
   const bool has_password = !credentials.password.empty();
   const bool has_key = !credentials.key_file.empty();
-  if (has_password && has_key) return Error(errc::invalid_argument, "credentials: a password and a key_file");
+  if (has_password && has_key)
+    return Error(errc::invalid_argument,
+                 "the credentials have both a password and a key_file; use only one of them");
   if (credentials.user.empty() && (has_password || has_key))
-    return Error(errc::invalid_argument, "credentials: user is empty");
+    return Error(errc::invalid_argument, "the credentials have a password or a key_file, but no user");
   if (!credentials.user.empty() && !has_password && !has_key)
-    return Error(errc::invalid_argument, "credentials: a user, and neither a password nor a key_file");
+    return Error(errc::invalid_argument,
+                 "the credentials have a user, but neither a password nor a key_file");
   if (has_password) {
     return std::shared_ptr<const Identification>(
         std::make_shared<ByPassword>(credentials.user, credentials.password, credentials.insecure));

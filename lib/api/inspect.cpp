@@ -75,7 +75,7 @@ Result<std::uint64_t> peer_id_of(const std::string& directory) {
   const auto found = inspect(directory);
   if (!found) return found.error();
   if (found->peer_id == 0)
-    return Error(errc::corrupt, directory + ": its id cannot be read; replace this peer");
+    return Error(errc::corrupt, directory + ": the peer id cannot be read; replace this peer");
   return found->peer_id;
 }
 

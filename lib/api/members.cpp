@@ -34,7 +34,7 @@ Result<void> ask(detail::NodeState& node, const std::shared_ptr<node::MembersReq
     if (Error error = engine::validate_peer_address(request->address); error.code != errc::ok) return error;
   }
   if (request->peer == PeerId(0) && request->verb != MemberVerb::add && request->verb != MemberVerb::remove)
-    return Error(errc::invalid_argument, "a peer's id is not 0");
+    return Error(errc::invalid_argument, "a peer id must not be 0");
   node.call(request, node.call_timeout());
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
@@ -141,7 +141,7 @@ Result<void> QueueService::promote_peer(std::uint64_t peer) {
 }
 
 Result<void> QueueService::remove_peer(std::uint64_t peer) {
-  if (peer == 0) return Error(errc::invalid_argument, "a peer's id is not 0");
+  if (peer == 0) return Error(errc::invalid_argument, "a peer id must not be 0");
   return ask(*state_, about(MemberVerb::remove, peer, {}));
 }
 

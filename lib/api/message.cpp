@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "peerq/engine/wording.hpp"
+
 namespace peerq {
 
 std::string to_string(const MessageId& id) {
@@ -18,7 +20,8 @@ Result<MessageId> parse_message_id(std::string_view text) {
   };
   MessageId id;
   if (text.size() != 32 || !half(0, id.incarnation.value) || !half(16, id.sequence.value)) {
-    return Error(errc::invalid_argument, "a message id has 32 hex digits");
+    return Error(errc::invalid_argument,
+                 engine::in_quotes(text) + " is not a message id, which has 32 hexadecimal digits");
   }
   return id;
 }

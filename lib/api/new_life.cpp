@@ -75,7 +75,7 @@ Result<SharedBytes> NewLife::entry(ShardId shard, std::span<const engine::Comman
   if (!end) return std::move(end).error();
   const std::uint64_t floor = shard == catalog_shard ? next_queue() : next_number(end->greatest_number);
   if (floor > Sequence::number_mask / 2 && shard != catalog_shard)
-    return Error(errc::limit_exceeded, "the numbers of this directory's messages are used up");
+    return Error(errc::limit_exceeded, "this data directory has run out of message sequence numbers");
   const engine::EntryHeader header{.stamps = end->stamps, .proposer = found_->identity->identity.peer};
   std::vector<engine::Command> commands{engine::Command{{}, engine::NewEpoch{floor}}};
   commands.insert(commands.end(), more.begin(), more.end());

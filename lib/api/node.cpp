@@ -7,6 +7,7 @@
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "peerq/engine/validate.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -24,8 +25,7 @@ std::shared_ptr<CatalogRequest> named(Kind kind, std::string_view name) {
 
 Result<void> called(NodeState& state, const std::shared_ptr<CatalogRequest>& request) {
   state.call(request, state.call_timeout());
-  if (request->error.code == errc::queue_not_found && request->error.detail.empty())
-    request->error.detail = request->name;
+  if (request->error == errc::queue_not_found) request->error = engine::no_such_queue(request->name);
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
 
@@ -102,7 +102,7 @@ Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOpt
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
   if (options.max_queues < 1 || options.max_queues > limits::page_max) {
-    return Error(errc::invalid_argument, "max_queues must be 1 to " + std::to_string(limits::page_max));
+    return engine::out_of_range("max_queues", options.max_queues, 1, limits::page_max);
   }
   auto request = named(Kind::list_queues, {});
   request->prefix = options.prefix;
@@ -125,7 +125,7 @@ Result<void> QueueService::update_queue(std::string_view name, const QueueOption
 
 Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  if (!edit) return Error(errc::invalid_argument, "edit_queue needs a function");
+  if (!edit) return Error(errc::invalid_argument, "the function passed to edit_queue is empty");
   const auto& clock = state_->core().clock();
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
@@ -140,7 +140,8 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     if (Error error = check(*state_, name, update->options); error.code != errc::ok) return error;
     if (auto updated = called(*state_, update); update->error.code != errc::in_use) return updated;
   } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept changing queue {}", name));
+  return Error(errc::timeout,
+               fmt::format("queue \"{}\" was not updated because other callers kept changing it", name));
 }
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
@@ -152,7 +153,7 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
   request->queue = *id;
   request->flag = options.force;
   auto deleted = called(*state_, request);
-  if (!deleted && deleted.error() == errc::queue_deleted) return Error(errc::queue_not_found, request->name);
+  if (!deleted && deleted.error() == errc::queue_deleted) return engine::no_such_queue(name);
   return deleted;
 }
 

@@ -11,6 +11,7 @@
 #include "api/consumer_state.hpp"
 #include "api/deadline.hpp"
 #include "node/completion.hpp"
+#include "peerq/engine/wording.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {
@@ -57,10 +58,10 @@ Error NodeState::refused(const node::Request& request) const {
   if (forked()) return errc::forked;
   const auto& origin = request.origin;
   if (origin.session.value == 0 && origin.sequence == 0) return {};
-  if (origin.session.value == 0) return {errc::invalid_argument, "a request number without a session"};
+  if (origin.session.value == 0)
+    return {errc::invalid_argument, "the request has a number but no session; use Session::request"};
   if (origin.sequence >= 1 && origin.sequence <= limits::session_request_max) return {};
-  return {errc::invalid_argument, "the number of a session's request is " + std::to_string(origin.sequence) +
-                                      ", must be 1 to " + std::to_string(limits::session_request_max)};
+  return engine::out_of_range("the request number", origin.sequence, 1, limits::session_request_max);
 }
 
 SessionId NodeState::new_session_id() {
@@ -123,8 +124,9 @@ void NodeState::await_guests(SteadyTime until) {
 Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   if (forked()) return errc::forked;
   if (parts_.executor->runs_caller() || node::completes_here(*parts_.executor)) {
-    return Error(errc::invalid_argument,
-                 "close() from a completion handler of this node would wait for itself");
+    return Error(
+        errc::invalid_argument,
+        "close() cannot be called from a completion handler of the same node: it would wait for itself");
   }
   if (ended_.exchange(true)) return errc::closed;
   const SteadyTime now = core().clock().steady();
@@ -134,13 +136,15 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   auto closed = core().close(until);
   if (!closed && closed.error() == errc::timeout) {
     core().abandon();
-    closed = Error(errc::timeout, "the node is closed; what was under way at the deadline ended as unknown");
+    closed = Error(errc::timeout,
+                   "the node is closed, but some operations were still in "
+                   "progress at the deadline; their outcome is unknown");
   }
   const bool ended = end(std::max(until, core().clock().steady() + abandon_time));
   if (closed && !ended) {
-    return Error(
-        errc::timeout,
-        "the node is closed; its directory is free when a completion handler returns that still runs");
+    return Error(errc::timeout,
+                 "the node is closed, but a completion handler is still "
+                 "running; the directory stays locked until it returns");
   }
   return closed;
 }

@@ -12,6 +12,7 @@
 #include "calendar/system_calendar.hpp"
 #include "node/core.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
@@ -46,20 +47,22 @@ std::string absolute_path(const std::string& path) {
 constexpr std::uint64_t max_disk_bytes_min = 1024 * 1024;
 
 Error check(const NodeOptions& options) {
-  if (options.data_dir.empty()) return {errc::invalid_argument, "data_dir is empty; name a directory"};
+  if (options.data_dir.empty())
+    return {errc::invalid_argument, "data_dir is empty; it must name a directory"};
   if (options.max_disk_bytes != 0 && options.max_disk_bytes < max_disk_bytes_min) {
-    return {errc::invalid_argument, "max_disk_bytes is " + std::to_string(options.max_disk_bytes) +
-                                        ", must be 0 (no limit) or at least " +
-                                        std::to_string(max_disk_bytes_min)};
+    return {errc::invalid_argument, "max_disk_bytes is " + engine::size_text(options.max_disk_bytes) +
+                                        ", but must be 0 (no limit) or at least " +
+                                        engine::size_text(max_disk_bytes_min)};
   }
   if (options.memory_budget < limits::memory_budget_min) {
-    return {errc::invalid_argument, "memory_budget is " + std::to_string(options.memory_budget) +
-                                        ", must be at least " + std::to_string(limits::memory_budget_min)};
+    return {errc::invalid_argument, "memory_budget is " + engine::size_text(options.memory_budget) +
+                                        ", but must be at least " +
+                                        engine::size_text(limits::memory_budget_min)};
   }
   if (options.max_waiting_bytes < limits::max_waiting_bytes_min) {
-    return {errc::invalid_argument, "max_waiting_bytes is " + std::to_string(options.max_waiting_bytes) +
-                                        ", must be at least " +
-                                        std::to_string(limits::max_waiting_bytes_min)};
+    return {errc::invalid_argument, "max_waiting_bytes is " + engine::size_text(options.max_waiting_bytes) +
+                                        ", but must be at least " +
+                                        engine::size_text(limits::max_waiting_bytes_min)};
   }
   return detail::check_timeout(options.call_timeout);
 }
@@ -107,7 +110,9 @@ Result<Node> open_alone(const port::StoreOptions& options, detail::OpenParts par
   if (members->damage.code != errc::ok) return members->damage;
   if (members->is_empty || (!members->peers.empty() && !members->are_one())) {
     return Error(errc::invalid_argument,
-                 options.directory + ": belongs to a peer of a cluster; open it with NodeOptions::cluster");
+                 options.directory +
+                     " belongs to a peer of a cluster and cannot be opened as a single node; "
+                     "connect to the running peer, or open it with NodeOptions::cluster");
   }
   if (auto started = start_threads(parts, *surroundings); !started) return started.error();
   return detail::assemble(std::move(parts));
@@ -116,8 +121,8 @@ Result<Node> open_alone(const port::StoreOptions& options, detail::OpenParts par
 /// What is damaged is neither served nor rebuilt in place: what to do instead.
 Error with_way_out(Error error, const std::string& address) {
   if (error.code != errc::corrupt) return error;
-  error.detail += "; if the cluster has other peers, say \"peerq cluster replace " + address + " " + address +
-                  "\" to one of them, and start this one as a new peer on an empty directory";
+  error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " + address +
+                  "\" against one of them, then start this one as a new peer on an empty directory";
   return error;
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/arguments.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {
 
@@ -28,9 +29,10 @@ Bytes kept(const std::string& name, node::Outgoing& to) {
 Error error_of(const QueueHandle& queue, errc code, const engine::SendItem& item) {
   if (code == errc::queue_full) return full_error(queue);
   if (code != errc::message_too_large) return code;
-  std::string detail = fmt::format("{} bytes", item.counted_bytes);
+  std::string detail = fmt::format("the message has {}, more than the queue's max_message_size",
+                                   engine::size_text(item.counted_bytes));
   if (item.counted_bytes > queue.max_message_size)
-    detail += fmt::format(", max_message_size is {}", queue.max_message_size);
+    detail += " of " + engine::size_text(queue.max_message_size);
   return {code, std::move(detail)};
 }
 
@@ -39,8 +41,9 @@ Error error_of(const QueueHandle& queue, errc code, const engine::SendItem& item
 Error check_message(const QueueHandle& queue, std::string_view body, const SendOptions& options) {
   Error error = check_message(body, options, queue.node->core().clock().wall());
   if (error.code != errc::ok || !queue.fifo || !options.group_id.empty()) return error;
-  return {errc::invalid_argument, fmt::format("group_id is empty; a FIFO queue needs one of 1 to {} bytes",
-                                              limits::group_id_size_max)};
+  return {errc::invalid_argument,
+          fmt::format("queue \"{}\" is a FIFO queue, so each message needs a group_id of 1 to {} bytes",
+                      queue.name, limits::group_id_size_max)};
 }
 
 void reserve(node::Outgoing& to, std::size_t messages) {
@@ -100,9 +103,9 @@ Result<Sent> sent_of(const QueueHandle& queue, const node::Outgoing& sent, std::
 }
 
 Error full_error(const QueueHandle& queue) {
-  std::string detail = queue.name;
-  if (queue.max_messages) detail += fmt::format(", max_messages {}", *queue.max_messages);
-  if (queue.max_bytes) detail += fmt::format(", max_bytes {}", *queue.max_bytes);
+  std::string detail = fmt::format("queue \"{}\" is full", queue.name);
+  if (queue.max_messages) detail += fmt::format("; max_messages is {}", *queue.max_messages);
+  if (queue.max_bytes) detail += "; max_bytes is " + engine::size_text(*queue.max_bytes);
   return {errc::queue_full, std::move(detail)};
 }
 

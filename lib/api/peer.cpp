@@ -11,6 +11,7 @@
 #include "api/first_peer.hpp"
 #include "api/local_transport.hpp"
 #include "calendar/system_calendar.hpp"
+#include "peerq/engine/wording.hpp"
 #include "remote/guest_executor.hpp"
 #include "remote/joining.hpp"
 #include "remote/peer_certificate.hpp"
@@ -106,24 +107,29 @@ Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
 
 Error PeerOpening::check() const {
   const auto& peers = options_.peers;
-  if (options_.address.empty()) return invalid("address is empty");
-  if (peers.empty()) return invalid("peers is empty: who begins the cluster, or is there already?");
+  if (options_.address.empty())
+    return invalid("address is empty; set it to the address at which the other peers reach this one");
+  if (peers.empty()) return invalid("peers is empty; list the initial or existing members");
   auto in_order = sorted(peers);
   const auto twice = std::adjacent_find(in_order.begin(), in_order.end());
-  if (twice != in_order.end()) return invalid("peers names " + *twice + " twice");
+  if (twice != in_order.end()) return invalid("peers lists " + *twice + " twice");
   if (joins()) in_order.push_back(options_.address);
   for (const auto& [address, local] : options_.local_addresses) in_order.push_back(local);
   for (const std::string& address : in_order) {
     if (remote::transport_for(transports_, address) == nullptr)
-      return invalid("no transport for the address " + address);
+      return invalid("no transport supports the scheme of " + engine::in_quotes(address));
     const bool is_open = address.starts_with("tcp://") && options_.key_file.empty() && !options_.insecure;
-    if (is_open) return {errc::config_insecure, "cluster: tcp:// needs a key_file; or use tls://"};
+    if (is_open)
+      return {errc::config_insecure,
+              "cluster: tcp:// needs a key_file to authenticate the peers; set one, or use tls://"};
     if (address.starts_with("tls://") && options_.transports.empty() && options_.tls.authority_file.empty())
-      return invalid("tls:// needs tls.authority_file (--client-ca-file): who signs the peers' certificates");
+      return invalid(
+          "tls:// needs tls.authority_file (--client-ca-file), "
+          "the authority that signs the peers' certificates");
   }
   if (options_.election_timeout < election_timeout_min || options_.election_timeout > election_timeout_max)
-    return invalid("election_timeout is " + std::to_string(options_.election_timeout.count()) +
-                   " ms, must be 250 ms to 1 min");
+    return engine::out_of_range("election_timeout", options_.election_timeout, election_timeout_min,
+                                election_timeout_max);
   return {};
 }
 
@@ -138,8 +144,8 @@ Result<void> PeerOpening::check_certificate(PeerId self) const {
     if (error.code == errc::ok) error = remote::check_certified_host(*shown, options_.address);
     if (error.code == errc::ok) continue;
     return invalid(
-        fmt::format("this directory is peer {}, but {}; it needs one for the host of its address, with the "
-                    "alternative name URI:{}",
+        fmt::format("this directory is peer {}, but {}; it needs a certificate for "
+                    "the host of its address, with the alternative name URI:{}",
                     self.value, error.detail, remote::uri_of(self)));
   }
   return {};
@@ -156,7 +162,8 @@ Result<void> PeerOpening::listen(remote::Server& server) const {
   if (local != options_.local_addresses.end()) places.push_back(local->second);
   for (const std::string& place : places) {
     const auto transport = remote::transport_for(transports_, place);
-    if (transport == nullptr) return invalid("no transport for the address " + place);
+    if (transport == nullptr)
+      return invalid("no transport supports the scheme of " + engine::in_quotes(place));
     if (auto at = server.listen(transport, place); !at) return std::move(at).error();
   }
   return {};
@@ -227,7 +234,7 @@ Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId s
   server->retire();
   auto founding = [&]() -> Result<port::Founding> {
     if (auto listening = listen(*server); !listening) return listening.error();
-    parts.observer->log(LogLevel::info, "waiting for the other peers, to form the cluster");
+    parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
     return remote::find_founding(founding_parts(parts, founders),
                                  deadline_after(parts.clock->steady(), options_.forming_timeout));
   }();
@@ -242,9 +249,8 @@ Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) c
   known->agree(remote::places_of(options_.peers));
   auto authenticator = std::make_shared<remote::PeerAuthenticator>(
       guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
-  parts.observer->log(
-      LogLevel::info,
-      "waiting for the cluster to let this peer in; it has to be added there: " + options_.address);
+  parts.observer->log(LogLevel::info, "waiting to join the cluster; an administrator must add this peer at " +
+                                          options_.address);
   return remote::find_entrance(
       founding_parts(
           parts, std::make_shared<remote::Founders>(std::move(authenticator), port::Founding{.peer = self})),
@@ -278,9 +284,10 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   if (members->peers.empty() || members->peers.front().id != store.identity().peer) return {};
   if (members->are_restored()) {
     return invalid(
-        "this directory was restored from a peer's backup, and cannot go back into its cluster. If that is "
-        "still there, replace the peer by an empty one; if it is lost, `peerq cluster recover` "
-        "(recover_from_lost_majority) begins a new one with this directory");
+        "this directory was restored from a peer's backup and cannot rejoin "
+        "its cluster. If the cluster still exists, replace the peer with an "
+        "empty one. If it is lost, `peerq cluster recover` "
+        "(recover_from_lost_majority) starts a new cluster from this directory");
   }
   if (!members->are_new() && !members->are_one()) return {};
   for (const Error& damage : {members->damage, store.catalog().damage(), store.queues(data_shard).damage()}) {
@@ -289,8 +296,8 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   if (members->are_new()) return begin_empty(store.log());
   if (options_.peers.size() != 1 || joins()) {
     return invalid(
-        "this directory holds the queues of a node that was alone: it can be the first peer of a "
-        "cluster, with its own address alone in peers; add the others then");
+        "this directory holds the queues of a single node, so it can only be the first peer of a "
+        "new cluster; list only its own address in peers, and add the others afterwards");
   }
   return begin_cluster(store, options_.address);
 }
@@ -311,7 +318,8 @@ Result<void> PeerOpening::join(OpenParts& parts) {
   if (entrance_) joined.known->hear(entrance_->peer, entrance_->members);
   for (const auto& member : members->peers) {
     if (member.id == joined.identity.peer && member.address != options_.address)
-      return invalid("this directory is the peer's at " + member.address + ", not at " + options_.address);
+      return invalid("this directory belongs to the peer at " + member.address +
+                     ", but the configured address is " + options_.address);
   }
   // Also when the log has forgotten who began it: founders who hear of no cluster make a second one.
   port::Founding answer{
@@ -364,7 +372,8 @@ std::shared_ptr<node::Service> PeerOpening::stand_before(const std::shared_ptr<n
   auto make_way = [make_client, parts](PeerId home) {
     remote::ClientParts own = parts;
     own.numbers_calls = false;
-    own.missing = "the queue lives on peer " + std::to_string(home.value) + " alone, which does not answer";
+    own.missing =
+        "the queue is stored only on peer " + std::to_string(home.value) + ", which does not answer";
     return make_client(std::move(own));
   };
   joined.router = std::make_shared<remote::Router>(remote::RouterParts{.core = core,

@@ -3,6 +3,7 @@
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -81,12 +82,11 @@ Result<void> Queue::resume_parked_group(std::string_view group_id) const {
 
 Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {
   if (options.max_groups < 1 || options.max_groups > limits::page_max) {
-    return Error(errc::invalid_argument, "max_groups is " + std::to_string(options.max_groups) +
-                                             ", must be 1 to " + std::to_string(limits::page_max));
+    return engine::out_of_range("max_groups", options.max_groups, 1, limits::page_max);
   }
   if (options.after.size() > limits::group_id_size_max) {
     return Error(errc::invalid_argument, "after has " + std::to_string(options.after.size()) +
-                                             " bytes, a group id has at most " +
+                                             " bytes, but a group id has at most " +
                                              std::to_string(limits::group_id_size_max));
   }
   const auto& clock = handle_->node->core().clock();

@@ -7,6 +7,7 @@
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -55,7 +56,7 @@ Result<MessageSummary> summary_of(const port::Codec& codec, const engine::Messag
   if (info.expires.ms != 0) out.expires_at = detail::to_time_point(info.expires);
   if (!with_body) return out;
   auto view = codec.read_message(info.payload.bytes);
-  if (!view) return Error(errc::corrupt, "message " + to_string(info.id));
+  if (!view) return Error(errc::corrupt, "message " + to_string(info.id) + " cannot be decoded");
   out.body = as_text(view->body);
   for (const auto& attribute : view->attributes)
     out.attributes.emplace(attribute.key, as_text(attribute.value));
@@ -95,7 +96,7 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
 
 Error check_page(std::size_t max_messages) {
   if (max_messages >= 1 && max_messages <= limits::page_max) return {};
-  return {errc::invalid_argument, "max_messages must be 1 to " + std::to_string(limits::page_max)};
+  return engine::out_of_range("max_messages", max_messages, 1, limits::page_max);
 }
 
 Result<void> set_paused(const QueueHandle& queue, bool paused) {
@@ -211,6 +212,7 @@ Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options
   request->id = id;
   request->stale_ok = options.stale_ok;
   handle_->node->call(request, handle_->timeout);
+  if (request->error == errc::message_not_found) return detail::no_such_message(name(), id);
   if (request->error.code != errc::ok) return request->error;
   const engine::MessagePage& page = request->page;
   return summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);

@@ -33,7 +33,9 @@ std::shared_ptr<GroupLease> lease_of(const QueueHandle& queue, const engine::Gra
 Result<Delivery> make_delivery(const HandlePointer& queue, const ReceiveRequest& request,
                                engine::Grant&& grant, std::size_t index, GroupLeases& leases) {
   auto view = queue->node->core().codec().read_message(grant.payload.bytes);
-  if (!view) return Error(errc::corrupt, "message " + to_string(grant.id) + ": " + view.error().detail);
+  if (!view)
+    return Error(errc::corrupt,
+                 "message " + to_string(grant.id) + " cannot be decoded: " + view.error().text());
   auto state = std::make_shared<DeliveryState>();
   state->queue = plain(queue);
   state->message = std::move(grant.payload.bytes);
@@ -62,12 +64,15 @@ Result<Delivery> make_delivery(const HandlePointer& queue, const ReceiveRequest&
 Error check_session(const QueueHandle& queue, const ReceiveOptions& options, bool erase) {
   const bool in_session = queue.origin != engine::Origin{};
   if (in_session && options.request != RequestId{}) {
-    return {errc::invalid_argument, "request is given, and the handle has one"};
+    return {errc::invalid_argument,
+            "a session request is set both in the options and by Queue::in; use only one"};
   }
   if (!options.bind_to_session) return {};
-  if (erase) return {errc::invalid_argument, "bind_to_session: receive_and_delete leaves no lease to bind"};
+  if (erase)
+    return {errc::invalid_argument,
+            "bind_to_session cannot be used with receive_and_delete, which takes no lease"};
   if (in_session || options.request != RequestId{}) return {};
-  return {errc::invalid_argument, "bind_to_session needs a request of a session (Queue::in)"};
+  return {errc::invalid_argument, "bind_to_session needs a session request; use Queue::in"};
 }
 
 Result<std::shared_ptr<ReceiveRequest>> make_request(const QueueHandle& queue, const ReceiveOptions& options,

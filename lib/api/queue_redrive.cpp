@@ -20,7 +20,7 @@ Result<engine::QueueConfig> find_config(const QueueHandle& queue, const std::str
 }
 
 Error in_field(const char* field, const Error& error) {
-  return {error.code, std::string(field) + ": " + error.detail};
+  return {error.code, std::string(field) + " " + error.detail};
 }
 
 /// 0 = none is named.
@@ -30,10 +30,12 @@ Result<QueueId> target_of(const QueueHandle& queue, const std::string& name) {
   const auto found = find_config(queue, name);
   if (!found) {
     const bool missing = found.error() == errc::queue_not_found;
-    return missing ? Error(errc::queue_not_found, "target: " + name) : found.error();
+    return missing ? in_field("target", engine::no_such_queue(name)) : found.error();
   }
   if ((found->options.type == QueueType::fifo) != queue.fifo) {
-    return Error(errc::invalid_argument, "target: " + name + " has another type");
+    return Error(errc::invalid_argument, "target queue \"" + name + "\" must be a " +
+                                             (queue.fifo ? "FIFO" : "standard") +
+                                             " queue like the one that is redriven");
   }
   return found->id;
 }
@@ -51,7 +53,8 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   }
   for (const FailureCause cause : options.causes) {
     if (cause == FailureCause::none || cause > FailureCause::overflow) {
-      return Error(errc::invalid_argument, "causes: a message is never dead-lettered for none");
+      return Error(errc::invalid_argument,
+                   "causes contains `none` or an unknown value; leave it empty to redrive all");
     }
     command.causes |= 1U << static_cast<unsigned>(cause);
   }

@@ -8,6 +8,7 @@
 #include "api/deadline.hpp"
 #include "api/outgoing.hpp"
 #include "api/stoppable.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -22,8 +23,7 @@ Error check(const QueueHandle& queue, std::string_view body, const RequestOption
   const Milliseconds timeout = options.timeout.value_or(queue.timeout);
   if (Error error = detail::check_timeout(timeout); error.code != errc::ok) return error;
   if (timeout > limits::request_timeout_max) {
-    return {errc::invalid_argument, fmt::format("timeout is {} ms, must be at most {} ms", timeout.count(),
-                                                limits::request_timeout_max.count())};
+    return engine::out_of_range("timeout", timeout, limits::timeout_min, limits::request_timeout_max);
   }
   return detail::check_message(queue, body, options.message);
 }
@@ -86,7 +86,9 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& requ
   if (row.result.empty()) return out;
   const SharedBytes bytes = SharedBytes::copy(as_bytes(row.result));
   auto view = queue.node->core().codec().read_message(bytes);
-  if (!view) return Error(errc::corrupt, "outcome of " + to_string(request.id) + ": " + view.error().detail);
+  if (!view)
+    return Error(errc::corrupt, "the outcome of message " + to_string(request.id) +
+                                    " cannot be decoded: " + view.error().text());
   out.result = as_text(view->body);
   for (const auto& attribute : view->attributes)
     out.attributes.emplace(attribute.key, as_text(attribute.value));
@@ -96,15 +98,15 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& requ
 /// The message was sent, so a wait that ends early leaves its outcome open (S57).
 Result<RequestOutcome> requested(const QueueHandle& queue, OutcomeRequest& request) {
   const auto open = [&](std::string_view why) {
-    return Error(errc::outcome_unknown, fmt::format("{}; message {} is sent: ask for its outcome again", why,
-                                                    to_string(request.id)));
+    return Error(errc::outcome_unknown,
+                 fmt::format("message {} was sent, but {}", to_string(request.id), why));
   };
   switch (request.error.code) {
-    case errc::timeout: return open("no outcome yet");
-    case errc::cancelled: return open("the call was stopped");
-    case errc::closed: return open("the node was closed");
-    case errc::limit_exceeded: return open(request.error.detail);
-    case errc::message_not_found: return open("its outcome is not kept any longer");
+    case errc::timeout: return open("it has no outcome yet; ask again with Queue::outcome");
+    case errc::cancelled: return open("the call was cancelled before its outcome arrived");
+    case errc::closed: return open("the node was closed before its outcome arrived");
+    case errc::limit_exceeded: return open("its outcome cannot be awaited: " + request.error.text());
+    case errc::message_not_found: return open("its outcome is no longer kept");
     default: return outcome_of(queue, request);
   }
 }

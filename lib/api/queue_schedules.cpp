@@ -14,10 +14,12 @@ using node::ScheduleRequest;
 Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptions& options) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (options.message.delay || options.message.deliver_at) {
-    return {errc::invalid_argument, "message.delay, deliver_at: the schedule says when"};
+    return {errc::invalid_argument,
+            "a schedule's message cannot have a delay or deliver_at: the schedule sets the time"};
   }
   if (!options.message.deduplication_id.empty()) {
-    return {errc::invalid_argument, "message.deduplication_id: every run is a message of its own"};
+    return {errc::invalid_argument,
+            "a schedule's message cannot have a deduplication_id: each run sends a new message"};
   }
   const auto& core = queue.node->core();
   if (Error error = detail::check_message(queue, options.body, options.message); error.code != errc::ok) {

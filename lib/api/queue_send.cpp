@@ -7,6 +7,7 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/outgoing.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -47,8 +48,9 @@ std::vector<Error> check_each(const QueueHandle& queue, std::span<const Message>
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const auto& [body, options] = messages[i];
     if (const auto before = first_refused.find(options.group_id); before != first_refused.end()) {
-      refused[i] = {refused[before->second].code,
-                    fmt::format("message {}: message {} of its group failed", i, before->second)};
+      refused[i] = {
+          refused[before->second].code,
+          fmt::format("message {}: not sent because message {} of its group failed", i, before->second)};
       continue;
     }
     Error error = detail::check_message(queue, body, options);
@@ -73,7 +75,9 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
     good += is_good ? 1 : 0;
   }
   if (bytes > limits::send_bytes_max) {
-    return Error(errc::batch_too_large, fmt::format("{} bytes, at most {}", bytes, limits::send_bytes_max));
+    return Error(errc::batch_too_large,
+                 fmt::format("the batch has {}, but the limit is {}; split it", engine::size_text(bytes),
+                             engine::size_text(limits::send_bytes_max)));
   }
   if (good == 0) return batch;
   batch.request = new_request(queue, good);

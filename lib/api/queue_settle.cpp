@@ -90,8 +90,10 @@ Result<std::shared_ptr<node::SettleRequest>> receipt_request(const QueueHandle& 
   const auto parts = queue.node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   if (parts->queue != queue.id)
-    return Error(errc::invalid_receipt, "it is of another queue, or of a deleted one");
-  if (parts->principal != queue.node->core().principal()) return errc::permission_denied;
+    return Error(errc::invalid_receipt,
+                 "the receipt was issued by another queue, or by a deleted one with the same name");
+  if (parts->principal != queue.node->core().principal())
+    return Error(errc::permission_denied, "the receipt was issued to another user");
   auto request = settle_request(queue, what);
   add_lease(*request, what, parts->lease, parts->epoch, parts->seal);
   return request;
@@ -119,7 +121,8 @@ Result<std::shared_ptr<node::SettleRequest>> batch_request(const QueueHandle& qu
   request->seals.reserve(deliveries.size());
   for (const auto& delivery : deliveries) {
     const auto& state = Access::state(delivery);
-    if (state->queue->id != queue.id) return Error(errc::invalid_receipt, "a delivery is of another queue");
+    if (state->queue->id != queue.id)
+      return Error(errc::invalid_receipt, "the batch contains a delivery from another queue");
     add_lease(*request, what, state->lease, state->epoch, state->seal);
   }
   return request;

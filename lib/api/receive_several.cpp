@@ -14,6 +14,7 @@
 #include "api/arguments.hpp"
 #include "api/receive.hpp"
 #include "api/stoppable.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -38,28 +39,30 @@ struct Part {
 
 Error check(const NodeState& node, std::span<const WeightedQueue> queues, const ReceiveOptions& options) {
   if (queues.empty() || queues.size() > limits::receive_queues_max) {
-    return {errc::invalid_argument,
-            fmt::format("{} queues, must be 1 to {}", queues.size(), limits::receive_queues_max)};
+    return engine::out_of_range("the number of queues", queues.size(), 1, limits::receive_queues_max);
   }
   for (const auto& [queue, weight] : queues) {
     if (weight < 1 || weight > limits::receive_weight_max) {
-      return {errc::invalid_argument, fmt::format("weight of queue {} is {}, must be 1 to {}", queue.name(),
-                                                  weight, limits::receive_weight_max)};
+      return engine::out_of_range("the weight of queue " + engine::in_quotes(queue.name()), weight, 1,
+                                  limits::receive_weight_max);
     }
     if (Access::handle(queue)->origin != engine::Origin{}) {
       return {
           errc::invalid_argument,
-          fmt::format("queue {} is of a session's request; give the request in the options", queue.name())};
+          fmt::format("queue \"{}\" was made by Queue::in; set the session request in the options instead",
+                      queue.name())};
     }
     if (Access::handle(queue)->node.get() != &node)
-      return {errc::invalid_argument, fmt::format("queue {} is of another node", queue.name())};
+      return {errc::invalid_argument,
+              fmt::format("queue \"{}\" was opened by another node or client", queue.name())};
   }
   if (!options.attempt_id.empty()) {
     return {errc::not_supported,
-            "attempt_id: a receive from several queues has none; repeat it under a session's request"};
+            "attempt_id cannot be used with several queues; use a "
+            "session request to make the receive repeatable"};
   }
   if (options.bind_to_session && options.request == RequestId{})
-    return {errc::invalid_argument, "bind_to_session needs a request of a session in the options"};
+    return {errc::invalid_argument, "bind_to_session needs a session request in the options"};
   return detail::check_receive(options);
 }
 
@@ -76,14 +79,15 @@ Result<std::vector<Part>> parts_of(std::span<const WeightedQueue> queues, const 
           part, Part{.shard = handle->shard, .home = handle->home, .queues = {}, .weighted = {}, .plan = {}});
     const auto is_it = [&](const HandlePointer& other) { return other->id == handle->id; };
     if (std::any_of(part->queues.begin(), part->queues.end(), is_it)) {
-      return Error(errc::invalid_argument, fmt::format("queue {} is named twice", handle->name));
+      return Error(errc::invalid_argument, fmt::format("queue \"{}\" is listed twice", handle->name));
     }
     part->weight += weight;
     part->queues.push_back(handle);
     part->weighted.push_back({handle->id, weight});
   }
   if (parts.size() > 1 && options.request != RequestId{}) {
-    return Error(errc::cross_shard, "a session's request from queues of different durability or home");
+    return Error(errc::cross_shard,
+                 "a session request cannot receive from queues that differ in durability or home");
   }
   return parts;
 }

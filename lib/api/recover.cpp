@@ -34,9 +34,10 @@ class LostMajority {
       if (member.id == self && address.empty()) address = member.address;
     }
     if (members->is_empty || members->are_one() || members->are_new())
-      return Error(errc::invalid_argument, directory_.path() + ": holds nothing of a cluster");
+      return Error(errc::invalid_argument,
+                   directory_.path() + " is not the data directory of a cluster peer");
     if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
-      return Error(error.code, "name the address at which this peer is to go on: " + error.detail);
+      return Error(error.code, "the recovered peer needs an address: " + error.detail);
     out.warning = warning(members->are_restored());
     const auto cluster = begin_anew({self, address});
     if (!cluster) return cluster.error();
@@ -50,7 +51,7 @@ class LostMajority {
     const auto facts = directory_.inspect(file_system_);
     if (!facts) return facts.error();
     if (!facts->complete())
-      return Error(errc::data_dir_unsupported, directory_.path() + ": is no data directory");
+      return Error(errc::data_dir_unsupported, directory_.path() + " is not a peerq data directory");
     auto lock = storage::DirectoryLock::take(directory_.path());
     if (!lock) return std::move(lock).error();
     if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
@@ -68,10 +69,10 @@ class LostMajority {
                                 ? "its backup"
                                 : fmt::format("entry {} of term {}", data.last.value, data.last_term.value);
     return fmt::format(
-        "This peer's log of the queues ends with {}. What only the lost peers had is gone: "
-        "messages that were acknowledged, and deletes, so that messages may come again whose work was done. "
-        "What had no majority yet may be there though its sender was not told so. Never start a lost peer's "
-        "directory again.",
+        "This peer's data log ends with {}. Changes that only the lost peers "
+        "had are gone: acknowledged messages may be missing, and deleted "
+        "messages may be delivered again. Messages whose send was never "
+        "acknowledged may be present. Never start a lost peer's directory again.",
         end);
   }
 

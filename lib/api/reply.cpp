@@ -42,7 +42,7 @@ Result<Queue> Session::reply_queue() const {
 
 Result<Replied> Delivery::reply(std::string_view body, const SendOptions& options) const {
   const std::string name = reply_to();
-  if (name.empty()) return Error(errc::invalid_argument, "reply: the message has no reply_to");
+  if (name.empty()) return Error(errc::invalid_argument, "cannot reply: the message has no reply_to");
   const auto& node = state_->queue->node;
   const auto gone = [&](Error error) -> Result<Replied> {
     if (is_gone(error) && node::is_reply_queue(name)) return Replied{.id = {}, .requester_gone = true};

@@ -7,6 +7,7 @@
 #include "api/doorkeeper.hpp"
 #include "api/node_state.hpp"
 #include "os/resource_limits.hpp"
+#include "peerq/engine/wording.hpp"
 #include "remote/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"
@@ -25,7 +26,9 @@ class ServerState {
 
   Result<void> listen(const std::string& address) {
     const auto transport = remote::transport_for(transports_, address);
-    if (transport == nullptr) return Error(errc::invalid_argument, "no transport for the address " + address);
+    if (transport == nullptr)
+      return Error(errc::invalid_argument,
+                   "no transport supports the scheme of " + engine::in_quotes(address));
     auto at = server_->listen(transport, address);
     if (!at) return std::move(at).error();
     addresses_.push_back(std::move(*at));
@@ -47,7 +50,8 @@ class ServerState {
 
 Result<Server> Server::start_over(const Node& node, const std::vector<std::string>& addresses,
                                   const ServerOptions& options) {
-  if (addresses.empty()) return Error(errc::invalid_argument, "no address is given");
+  if (addresses.empty())
+    return Error(errc::invalid_argument, "the server needs at least one address to listen on");
   const auto& state = detail::Access::state(node);
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);

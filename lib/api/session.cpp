@@ -12,6 +12,7 @@
 #include <charconv>
 
 #include "api/node_state.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -66,7 +67,8 @@ Result<Session> QueueService::open_session(const SessionOptions& options) {
 
 Result<Session> QueueService::open_session(SessionId id) {
   Error error = keep_everywhere(*state_, id);
-  if (error == errc::session_expired) error.detail = to_string(id);
+  if (error == errc::session_expired)
+    error.detail = "session " + to_string(id) + " has expired, was closed or never existed";
   if (error.code != errc::ok) return error;
   return detail::Access::session(state_, id);
 }
@@ -98,7 +100,8 @@ Result<SessionId> parse_session_id(std::string_view text) {
   SessionId id;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), id.value, 16);
   if (text.size() != 16 || error != std::errc() || end != text.data() + text.size()) {
-    return Error(errc::invalid_argument, "a session id has 16 hex digits");
+    return Error(errc::invalid_argument,
+                 engine::in_quotes(text) + " is not a session id, which has 16 hexadecimal digits");
   }
   return id;
 }

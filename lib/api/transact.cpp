@@ -5,6 +5,8 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/outgoing.hpp"
+#include "peerq/engine/validate.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -25,10 +27,12 @@ struct BuiltTransaction {
 };
 
 Error check_size(const Transaction& transaction) {
-  if (transaction.size() == 0) return {errc::invalid_argument, "a transaction without deletes and sends"};
+  if (transaction.size() == 0)
+    return {errc::invalid_argument, "the transaction is empty; add a delete or a send"};
   if (transaction.size() > limits::batch_max) {
-    return {errc::batch_too_large, fmt::format("{} deletes and sends in a transaction, at most {}",
-                                               transaction.size(), limits::batch_max)};
+    return {errc::batch_too_large,
+            fmt::format("the transaction has {} deletes and sends, but the limit is {}", transaction.size(),
+                        limits::batch_max)};
   }
   std::size_t bytes = 0;
   for (const auto& erase : Access::erases(transaction)) {
@@ -38,19 +42,24 @@ Error check_size(const Transaction& transaction) {
     bytes += detail::size_of(send.message.body, send.message.options.attributes);
   }
   if (bytes <= limits::send_bytes_max) return {};
-  return {errc::batch_too_large, fmt::format("{} bytes, at most {}", bytes, limits::send_bytes_max)};
+  return {errc::batch_too_large,
+          fmt::format("the transaction has {}, but the limit is {}", engine::size_text(bytes),
+                      engine::size_text(limits::send_bytes_max))};
 }
 
 /// Every queue must be of this node, and all on one shard: an entry belongs to one log.
 Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTransaction& made) {
   if (queue.node.get() != &node) {
-    return {errc::invalid_argument, fmt::format("queue {} is of another node", queue.name)};
+    return {errc::invalid_argument,
+            fmt::format("queue \"{}\" was opened by another node or client", queue.name)};
   }
   if (made.queues.empty()) return {};
   const QueueHandle& first = *made.queues.front();
   if (first.shard == queue.shard && first.home == queue.home) return {};
-  const char* const what = first.shard == queue.shard ? "homes" : "durability";
-  return {errc::cross_shard, fmt::format("queues {} and {} have different {}", first.name, queue.name, what)};
+  const char* const what = first.shard == queue.shard ? "home" : "durability";
+  return {errc::cross_shard,
+          fmt::format("queues \"{}\" and \"{}\" differ in {}, so one transaction cannot use both", first.name,
+                      queue.name, what)};
 }
 
 /// The part of the request for this queue; parts are few.
@@ -119,7 +128,8 @@ Result<BuiltTransaction> make(const NodeState& node, const Transaction& transact
   for (const auto& send : Access::sends(transaction)) {
     if (Access::handle(send.queue)->origin == engine::Origin{}) continue;
     return Error(errc::invalid_argument,
-                 "a queue of a session's request in a transaction; give the request in its options");
+                 "the transaction uses a queue made by Queue::in; set the "
+                 "session request in the transaction's options instead");
   }
   BuiltTransaction made{.request = std::make_shared<TransactRequest>(), .queues = {}};
   if (Error error = add_erases(node, transaction, made); error.code != errc::ok) return error;
@@ -140,6 +150,9 @@ Result<Sents> result_of(const BuiltTransaction& made) {
     next += request.parts[i].erases.size();
     sends += request.parts[i].places.size();
   }
+  // The detail of this error is the name of the queue.
+  if (request.error == errc::queue_deleted && engine::validate_any_name(request.error.detail) == errc::ok)
+    return Error(errc::queue_deleted, fmt::format("queue \"{}\" was deleted", request.error.detail));
   if (request.error.code != errc::ok) return request.error;
   PEERQ_ASSERT(request.reply.items.size() == next + sends);
   Sents out(sends);

@@ -7,6 +7,7 @@
 
 #include "api/node_state.hpp"
 #include "peerq/engine/validate_users.hpp"
+#include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
@@ -103,7 +104,7 @@ Result<void> QueueService::revoke(std::string_view user, std::string_view patter
 
 Result<std::vector<UserDescription>> QueueService::list_users(const ListUsersOptions& options) {
   if (options.max_users < 1 || options.max_users > limits::page_max) {
-    return Error(errc::invalid_argument, "max_users must be 1 to " + std::to_string(limits::page_max));
+    return engine::out_of_range("max_users", options.max_users, 1, limits::page_max);
   }
   auto request = about(UserKind::list_users, {});
   request->after = options.after;

@@ -7,14 +7,16 @@
 #include "node/homes.hpp"
 #include "node/partitions.hpp"
 #include "peerq/engine/validate.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
 namespace {
 
 Error too_large(std::uint64_t size, std::uint64_t limit) {
-  return {errc::message_too_large,
-          std::to_string(size) + " bytes, the queue's max_message_size is " + std::to_string(limit)};
+  return {errc::message_too_large, "the message has " + engine::size_text(size) +
+                                       ", more than the queue's max_message_size of " +
+                                       engine::size_text(limit)};
 }
 
 }  // namespace
@@ -51,7 +53,7 @@ void Core::admit(const std::shared_ptr<Request>& request) {
     return push_pending(shard, request, command_bytes);
   }
   if (shard.queues == nullptr)
-    return finish(request, Error(errc::invalid_argument, "a shard without queues"));
+    return finish(request, Error(errc::invalid_argument, "the request names a shard that holds no queues"));
   if (request->kind == Kind::session) return admit_session(request, shard);
   if (Error error = check_queue(shard, *request); error.code != errc::ok)
     return has_stopped(shard) ? finish(request, shard.stopped) : finish(request, std::move(error));
@@ -108,7 +110,7 @@ void Core::admit_to_node(const std::shared_ptr<Request>& request) {
   }
   if (!permissions_->administrator(request->origin.principal)) {
     return finish(request,
-                  Error(errc::permission_denied, "what the node's disk holds, for administrators only"));
+                  Error(errc::permission_denied, "only an administrator can read the node's disk usage"));
   }
   static_cast<UsageRequest&>(*request).usage = parts_.store->usage();
   finish(request);
@@ -345,12 +347,12 @@ void Core::find_queue(const std::shared_ptr<Request>& request) {
   Shard& shard = this->shard(catalog_shard);
   auto found = parts_.store->catalog().find(catalog.name);
   if (has_stopped(shard)) return finish(request, shard.stopped);
-  if (!found) return finish(request, Error(errc::queue_not_found, catalog.name));
+  if (!found) return finish(request, engine::no_such_queue(catalog.name));
   Shard& home = this->shard(engine::shard_of(found->options.durability));
   const bool configured = is_configured(*found);
   const bool is_here = homes_ == nullptr || !homes_->is_elsewhere(*found);
   if (is_here && has_stopped(home)) return finish(request, home.stopped);
-  if (!configured) return finish(request, Error(errc::queue_not_found, catalog.name));
+  if (!configured) return finish(request, engine::no_such_queue(catalog.name));
   catalog.configs.push_back(std::move(*found));
   finish(request);
 }

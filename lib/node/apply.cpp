@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "node/homes.hpp"
+#include "node/stored_details.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
@@ -19,14 +21,14 @@ Error error_of(const Request& request) {
                          request.kind == Kind::start_redrive || request.kind == Kind::stop_redrive ||
                          request.kind == Kind::put_schedule || request.kind == Kind::remove_schedule;
   if (by_handle && reply.code == errc::queue_not_found) return errc::queue_deleted;
-  return {reply.code, reply.detail};
+  return explain_reply(reply.code, reply.detail);
 }
 
 /// What a receive is told when its messages cannot be handed to it: it took them out, or it leased them,
 /// which ends by itself.
 Error lost_answer(const Request& request, Error error) {
   if (request.kind != Kind::receive || !static_cast<const ReceiveRequest&>(request).erase) return error;
-  return {errc::outcome_unknown, error.text()};
+  return {errc::outcome_unknown, "the messages were deleted, but could not be returned: " + error.text()};
 }
 
 /// Whether an earlier entry has carried a part of it. What it extended then counts from that one's stamp, so
@@ -73,7 +75,8 @@ void Core::apply_entry(Shard& shard, EntryUnderWay& entry) {
       view ? shard.machine->apply(entry.index, entry.term, *view, shard.effects) : Result<void>(view.error());
   if (!applied) {
     // The entry stays in the log and is applied at an open that finds the tables repaired.
-    const Error unknown(errc::outcome_unknown, applied.error().text());
+    const Error unknown(errc::outcome_unknown,
+                        "the operation was logged, but could not be applied: " + applied.error().text());
     for (auto& request : entry.requests) finish(request, unknown);
     return stop_shard(shard, applied.error());
   }
@@ -257,8 +260,7 @@ void Core::wait_in_line(Shard& shard, std::shared_ptr<ReceiveRequest> request) {
   }
   const bool is_new = request->ticket == 0;
   if (is_new && shard.waiters.count() >= limits::waiters_max) {
-    return finish(
-        request, Error(errc::limit_exceeded, "waiters, the limit is " + std::to_string(limits::waiters_max)));
+    return finish(request, engine::limit_reached(limits::waiters_max, "waiting receives"));
   }
   shard.waiters.add(std::move(request));
 }
@@ -378,14 +380,19 @@ void Core::stop_shard(Shard& shard, Error error) {
   shard.stopped = std::move(error);
   shard.machine->stop();
   begin_rebuild(shard);
-  const std::string why = shard.lost_through ? shard.stopped.detail : shard.stopped.text();
+  std::string why = shard.lost_through ? shard.stopped.detail : shard.stopped.text();
+  if (shard.stopped == errc::corrupt && shard.group == nullptr && shard.keep != Keep::memory)
+    why += "; nothing was deleted. Keep the directory, check the disk and restore a backup";
   parts_.observer->log(LogLevel::error, shard.name + " shard stopped: " + why);
   parts_.observer->event(NodeEvent::shard_stopped, shard.name, 1);
   fail_everything(shard, shard.stopped);
 }
 
 void Core::fail_everything(Shard& shard, const Error& error) {
-  const Error unknown(failed_.code != errc::ok ? errc::node_failed : errc::outcome_unknown, error.detail);
+  const Error unknown =
+      is_failed() ? Error(errc::node_failed, error.detail)
+                  : Error(errc::outcome_unknown,
+                          "the operation was interrupted and may have taken effect: " + error.text());
   for (auto& entry : shard.under_way) {
     for (auto& request : entry.requests) finish(request, unknown);
     if (shard.keep != Keep::memory) unapplied_bytes_ -= entry.bytes.size();

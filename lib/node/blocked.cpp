@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "node/core.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
@@ -37,8 +38,8 @@ std::size_t payload_bytes_of(const std::vector<engine::SendItem>& items) {
 }
 
 Error above(const char* limit, std::uint64_t value, std::uint64_t wanted) {
-  return {errc::queue_full, std::string(limit) + " is " + std::to_string(value) + ", less than " +
-                                std::to_string(wanted) + " that have to go at once"};
+  return {errc::queue_full, "the send can never fit: it needs room for " + std::to_string(wanted) +
+                                " at once, but the queue's " + limit + " is " + std::to_string(value)};
 }
 
 bool is_full(const engine::ItemReply& item) { return item.code == errc::queue_full; }
@@ -69,8 +70,7 @@ void Core::admit_to_line(Shard& shard, std::shared_ptr<SendRequest> send) {
   SendLine& line = shard.lines[send->queue];
   if (line.waiting.empty() && fits(shard, line, *send)) return go_ahead(shard, line, std::move(send));
   if (shard.blocked >= limits::waiters_max) {
-    return finish(send, Error(errc::limit_exceeded,
-                              "blocked senders, the limit is " + std::to_string(limits::waiters_max)));
+    return finish(send, engine::limit_reached(limits::waiters_max, "blocked sends"));
   }
   wait_for_room(shard, std::move(send));
 }

@@ -86,7 +86,7 @@ bool Core::resolve_window(Shard& shard, QueueId queue, const std::shared_ptr<Cat
   if (config == nullptr || config->options.windows.empty()) return true;
   auto turns =
       parts_.calendar->turns(config->options.windows, shard.stamper->peek().wall, limits::window_turns);
-  if (!turns) return calendar_failed(config->name, turns.error());
+  if (!turns) return calendar_failed("the delivery windows of queue " + config->name, turns.error());
   auto request = std::make_shared<CalendarRequest>(Kind::set_window);
   request->queue = queue;
   request->shard = shard.id;
@@ -115,7 +115,7 @@ bool Core::resolve_schedule(Shard& shard, const engine::ScheduleKey& key) {
   request->name = key.name;
   request->version = row.version;
   if (const Error error = find_runs(shard, row, *request); error.code != errc::ok) {
-    return calendar_failed(key.name, error);
+    return calendar_failed("schedule " + key.name, error);
   }
   if (!request->times_ms.empty()) push_pending(shard, std::move(request), 1024);
   return true;
@@ -153,7 +153,7 @@ Error Core::find_runs(const Shard& shard, const engine::ScheduleRow& row, Calend
 }
 
 bool Core::calendar_failed(const std::string& name, const Error& error) {
-  parts_.observer->log(LogLevel::error, name + ": " + error.text());
+  parts_.observer->log(LogLevel::error, "cannot compute the next times of " + name + ": " + error.text());
   calendar_at_ = now_ + calendar_breath;
   retry_calendars_at_ = std::min(retry_calendars_at_, now_ + calendar_pause);
   return false;

@@ -70,7 +70,9 @@ void Core::confirmed(const std::shared_ptr<CatalogRequest>& parent) {
 void Core::creator_failed(const std::shared_ptr<CatalogRequest>& parent, const Error& error) {
   if (parent == nullptr) return;
   const bool unknown = error.happened() == Happened::unknown;
-  finish(parent, unknown ? error : Error(errc::outcome_unknown, error.detail));
+  finish(parent, unknown ? error
+                         : Error(errc::outcome_unknown,
+                                 "the change is stored, but has not reached the queue yet: " + error.text()));
 }
 
 /// After recovery: what the catalog decided and a queue's shard does not know yet. The memory shard knows

@@ -9,6 +9,7 @@
 #include "node/homes.hpp"
 #include "node/retries.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
@@ -335,7 +336,8 @@ void Core::write_failed(const Error& error, std::vector<port::LogWrite>&& writes
 /// A write or sync failed: it is not tried again, because the kernel may take the pages for clean now.
 void Core::fail_node(const std::string& file, const Error& error) {
   if (is_failed()) return;  // written once: others read it without the token
-  failed_ = Error(errc::node_failed, file + ": " + error.detail);
+  failed_ = Error(errc::node_failed,
+                  "the node has stopped because it could not write its " + file + ": " + error.detail);
   failed_outside_.store(true, std::memory_order_release);
   give_up_checkpoint();
   parts_.observer->log(LogLevel::error, failed_.text());
@@ -366,7 +368,9 @@ Error Core::check_room(const Shard& shard, std::size_t bytes) {
   const bool is_stuck = retry_write_at_ != SteadyTime::never() || retry_checkpoint_at_ != SteadyTime::never();
   if (!is_stuck) refresh_usage();
   for (auto& other : shards_) other.pressed = true;
-  return has_room(bytes) ? Error() : Error(errc::storage_full, parts_.store->capacity_limit());
+  if (has_room(bytes)) return {};
+  const std::string limit = parts_.store->capacity_limit();
+  return {errc::storage_full, limit.empty() ? limit : "there is no room for more data: " + limit};
 }
 
 /// Whether another send may wait, to be written or for room. Who calls and blocks always may: there are no
@@ -375,8 +379,9 @@ Error Core::check_waiting(const Request& send) const {
   std::uint64_t bytes = own_sends_.bytes() + forwarded_sends_.bytes() + early_.bytes();
   for (const auto& shard : shards_) bytes += shard.pending.bytes() + shard.blocked_bytes;
   if (send.holds_caller || bytes < parts_.max_waiting_bytes) return {};
-  return {errc::limit_exceeded, std::to_string(bytes) + " bytes of messages wait, max_waiting_bytes is " +
-                                    std::to_string(parts_.max_waiting_bytes)};
+  return {errc::limit_exceeded,
+          "sends of " + engine::size_text(bytes) + " are already pending, and max_waiting_bytes is " +
+              engine::size_text(parts_.max_waiting_bytes) + "; let some complete first"};
 }
 
 void Core::set_accepts_sends(bool accepts) {

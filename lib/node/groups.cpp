@@ -84,7 +84,8 @@ void Core::turn_away(const std::shared_ptr<Request>& request) {
   if (request == nullptr || request->stage == Stage::finished) return;
   if (request->cancelled) return finish(request, Error(errc::cancelled));
   if (request->kind == Kind::copier)
-    return finish(request, Error(errc::not_supported, "a backup is made at the peer that serves the queues"));
+    return finish(request,
+                  Error(errc::not_supported, "this peer is not the leader; make the backup on the leader"));
   if (elsewhere_.expired() || request->is_forwarded || is_internal(request->kind) || is_begun(*request))
     return finish(request, Error(errc::no_quorum));
   request->renew();

@@ -186,12 +186,12 @@ bool Core::Health::detect_old_copy(Shard& shard, const port::Standing& report) {
   if (term != shard.group->term() || acknowledged <= shard.group->last()) return false;
   if (shard.transfer.installed) return false;
   rebuild_beyond(shard, last,
-                 "its log ends at entry " + std::to_string(shard.group->last().value) + ", not " +
+                 "the log ends at entry " + std::to_string(shard.group->last().value) + " instead of " +
                      std::to_string(acknowledged.value));
   // An older leader would never get the catalog going again either, and does not say what it lacks.
   Shard& catalog = core_.shard(catalog_shard);
   if (report.term == Term(0) && !catalog.is_stopped() && !catalog.transfer.installed)
-    rebuild_beyond(catalog, catalog.comparison.index, "its log is as old as that of the data shard");
+    rebuild_beyond(catalog, catalog.comparison.index, "the catalog log is as old as the data log");
   return true;
 }
 

@@ -13,7 +13,7 @@ namespace {
 constexpr auto session_patience = std::chrono::seconds(1);
 
 std::string peer_text(std::uint64_t peer) {
-  return peer == 0 ? "all peers" : "peer " + std::to_string(peer) + " alone";
+  return peer == 0 ? "all peers" : "peer " + std::to_string(peer) + " only";
 }
 
 }  // namespace
@@ -89,7 +89,7 @@ void Core::Homes::wait(const std::shared_ptr<Request>& request) {
 void Core::Homes::pass_on(const std::shared_ptr<Request>& request, PeerId home) {
   if (!is_member(home)) {
     return core_.finish(request,
-                        Error(errc::no_quorum, "the queue lives on " + peer_text(home.value) +
+                        Error(errc::no_quorum, "the queue is stored on " + peer_text(home.value) +
                                                    ", which has left the cluster; delete the queue"));
   }
   if (request->is_forwarded || core_.elsewhere_.expired())
@@ -123,13 +123,14 @@ Error Core::Homes::check(const CatalogRequest& request) const {
   const auto known = catalog().find(request.name);
   const std::uint64_t home = known ? known->options.home : request.options.home;
   if (!known && home != 0 && !is_member(PeerId(home)))
-    return {errc::invalid_argument, "home is " + std::to_string(home) + ", which is no peer of this cluster"};
+    return {errc::invalid_argument,
+            "home is " + std::to_string(home) + ", but the cluster has no peer with that id"};
   const std::string& dead_letters = request.options.dead_letter_queue;
   const auto target = dead_letters.empty() ? std::nullopt : catalog().find(dead_letters);
   if (!target || target->options.home == home) return {};
-  return {errc::not_supported, "dead_letter_queue \"" + dead_letters + "\" lives on " +
-                                   peer_text(target->options.home) + ", the queue on " + peer_text(home) +
-                                   "; in a cluster both have the same home"};
+  return {errc::not_supported, "dead_letter_queue \"" + dead_letters + "\" is stored on " +
+                                   peer_text(target->options.home) + ", but the queue on " + peer_text(home) +
+                                   "; in a cluster both must have the same home"};
 }
 
 bool Core::Homes::is_elsewhere(const engine::QueueConfig& queue) const {

@@ -42,7 +42,8 @@ void Core::take_stripped() {
 void Core::leftovers_failed(const Error& error) {
   if (error.code == errc::node_failed) return fail_node("state", error);
   strip_at_ = error.code == errc::storage_full ? now_ + strip_retry : SteadyTime::never();
-  if (error.code != errc::storage_full) parts_.observer->log(LogLevel::warning, error.text());
+  if (error.code != errc::storage_full)
+    parts_.observer->log(LogLevel::warning, "cannot remove obsolete tables: " + error.text());
 }
 
 }  // namespace peerq::node

@@ -106,8 +106,8 @@ Error check_claim(const MembersRequest& request, const port::Consensus& catalog)
   const port::Server* const peer = find(request.there, request.peer);
   if (peer == nullptr || (!is_voter(*peer) && catalog.match(peer->id) == LogIndex(0))) return {};
   return {errc::peer_rejected, "peer " + std::to_string(request.peer.value) +
-                                   " has lost its log, and comes back as a new peer only: replace it, and "
-                                   "begin with an empty directory"};
+                                   " has lost its log and can only rejoin under a new id; "
+                                   "replace it, and start it with an empty directory"};
 }
 
 /// What only who leads knows of another peer.
@@ -132,10 +132,11 @@ void Core::admit_members(const std::shared_ptr<MembersRequest>& request) {
   if (has_stopped(catalog)) return finish(request, catalog.stopped);
   if (!permissions_->administrator(request->origin.principal))
     return finish(request,
-                  Error(errc::permission_denied, "the peers of the cluster, for administrators only"));
+                  Error(errc::permission_denied, "only an administrator can inspect or change the cluster"));
   if (catalog.group == nullptr) {
-    return finish(request, Error(errc::not_supported,
-                                 "this node is alone; opened with NodeOptions::cluster it can have others"));
+    return finish(
+        request, Error(errc::not_supported,
+                       "this node is not part of a cluster; open it with NodeOptions::cluster to add peers"));
   }
   request->there = catalog.group->members();
   request->present.clear();
@@ -170,10 +171,10 @@ Error Core::refusal_of(const MembersRequest& request) {
 Error Core::check_heir(const MembersRequest& request) const {
   const std::string name = "peer " + std::to_string(request.peer.value);
   if (!votes_on_all(shards_, request.peer))
-    return {errc::invalid_argument, name + " does not vote, or not on all yet"};
-  if (is_drained(request.peer)) return {errc::invalid_argument, name + " is drained; end that first"};
+    return {errc::invalid_argument, name + " cannot lead: it is not a voter of every shard"};
+  if (is_drained(request.peer)) return {errc::invalid_argument, name + " cannot lead while it is drained"};
   if (!has_lost_shard(request.peer)) return {};
-  return {errc::invalid_argument, name + " has lost a shard and cannot lead before that is rebuilt"};
+  return {errc::invalid_argument, name + " has lost a shard and cannot lead until the shard is rebuilt"};
 }
 
 /// Whether it said lately that it cannot lead, for the lack of a shard.
@@ -204,19 +205,18 @@ Error Core::check_majority(const MembersRequest& request, const std::vector<port
     if (is_promoted) change = "with " + name;
     if (stops) change = "while " + name + " is replaced at its own address";
     if (drains && server.id == request.peer)
-      change = "while " + name + " and all that are drained are closed";
+      change = "while " + name + " and the other drained peers are stopped";
     ++left;
     if (stops || is_replaced_in_place(server, members_)) continue;
     if (drains && (server.id == request.peer || is_drained(server.id))) continue;
     if (is_heard(server.id) && !has_lost_shard(server.id)) ++able;
   }
   if (change.empty() || able > left / 2) return {};
-  if (left == 0) return {errc::invalid_argument, "the last peer that votes cannot be removed; close it"};
+  if (left == 0) return {errc::invalid_argument, "the last voter of a cluster cannot be removed"};
   return {errc::no_quorum,
-          change + " there would be " + std::to_string(left) + " that vote, of which " +
-              std::to_string(able) +
-              " can be reached and have all shards; first bring back or remove those that are "
-              "away, wait until damaged ones are rebuilt, or add another one"};
+          change + " there would be " + std::to_string(left) + " voters, of which " + std::to_string(able) +
+              " can be reached and have all shards, which is not a majority; first restart or "
+              "remove the unreachable peers, wait for corrupt ones to be rebuilt, or add a peer"};
 }
 
 /// Whether this peer does, as far as it knows.
@@ -295,15 +295,15 @@ void Core::note_unsettled(Shard& shard, const std::vector<port::Server>& wanted,
   for (const port::Server& server : shard.group->members()) {
     const port::Server* const stays = find(wanted, server.id);
     if (stays == nullptr || !is_voter(*stays) || is_heard(server.id)) continue;
-    return report_members("they wait for peer " + std::to_string(server.id.value) + " at " + server.address +
-                          ", which is away: bring it back, or remove or replace it too");
+    return report_members("waiting for peer " + std::to_string(server.id.value) + " at " + server.address +
+                          ", which is unreachable; restart, remove or replace it");
   }
 }
 
 /// Once until it is another one.
 void Core::report_members(const std::string& trouble) {
   if (std::exchange(members_trouble_, trouble) == trouble) return;
-  parts_.observer->log(LogLevel::error, "the members cannot become as they are wanted: " + trouble);
+  parts_.observer->log(LogLevel::error, "the membership change cannot proceed: " + trouble);
 }
 
 bool Core::is_drained(PeerId peer) const {
@@ -396,7 +396,8 @@ void Core::settle_handovers() {
     } else if (request->cancelled) {
       finish(request, Error(errc::cancelled));
     } else if (request->deadline <= now_) {
-      const char* const why = is_heard(request->peer) ? " has not taken over; see its lag" : " is away";
+      const char* const why =
+          is_heard(request->peer) ? " did not become the leader in time; check its lag" : " is unreachable";
       finish(request, Error(errc::timeout, "peer " + std::to_string(request->peer.value) + why));
     } else {
       next_deadline_ = std::min(next_deadline_, request->deadline);
@@ -416,7 +417,7 @@ void Core::describe_cluster(const std::shared_ptr<ClusterRequest>& request) {
     return finish(request, std::move(error));
   if (!permissions_->administrator(request->origin.principal))
     return finish(request,
-                  Error(errc::permission_denied, "the peers of the cluster, for administrators only"));
+                  Error(errc::permission_denied, "only an administrator can inspect or change the cluster"));
   const Shard& data = shard(data_shard);
   if (data.group == nullptr || data.machine == nullptr) return finish(request);
   describe_members(request->view);

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "node/core.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
@@ -13,8 +14,7 @@ void Core::admit_outcome(const std::shared_ptr<Request>& request, Shard& shard) 
   if (outcome->id.incarnation != outcome->queue) return finish(request, Error(errc::message_not_found));
   if (answer_outcome(shard, *outcome)) return finish(request, std::move(outcome->failure));
   if (shard.outcome_waiters.size() >= limits::waiters_max) {
-    return finish(
-        request, Error(errc::limit_exceeded, "waiters, the limit is " + std::to_string(limits::waiters_max)));
+    return finish(request, engine::limit_reached(limits::waiters_max, "calls waiting for an outcome"));
   }
   request->stage = Stage::waiting;
   outcome->place = ++shard.last_place;

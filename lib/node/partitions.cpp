@@ -17,7 +17,8 @@ Error check_partitions(const engine::QueueConfig& queue, std::span<const engine:
     const auto partition = engine::partition_of(items[i], partitions);
     if (!partition || partition == first) continue;
     if (first) {
-      return {errc::cross_shard, fmt::format("messages {} and {} to queue {} are of its partitions {} and {}",
+      return {errc::cross_shard, fmt::format("messages {} and {} to queue \"{}\" belong to partitions {} and "
+                                             "{}, but an atomic operation must stay in one partition",
                                              first_place, i, queue.name, *first, *partition)};
     }
     first = partition;

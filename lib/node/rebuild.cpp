@@ -49,7 +49,7 @@ void Core::give_up_rebuild(Shard& shard, const Error& error) {
   shard.rebuild = Rebuild::none;
   shard.lost_through.reset();
   parts_.observer->log(LogLevel::error,
-                       shard.name + " shard: cannot be rebuilt, replace this peer: " + error.text());
+                       shard.name + " shard: the rebuild failed: " + error.text() + "; replace this peer");
 }
 
 /// Who closes leaves a state that the log names to the next life.
@@ -83,15 +83,14 @@ void Core::take_set_aside() {
     if (place.error().code == errc::closed) return;
     return parts_.observer->log(
         LogLevel::error,
-        "nothing is rebuilt before what is damaged was copied, which is tried again in a minute: " +
-            place.error().text());
+        "cannot copy the corrupt files before the rebuild; retrying in a minute: " + place.error().text());
   }
   if (!place->empty())
-    parts_.observer->log(LogLevel::warning, "what is damaged was copied, for you to look at: " + *place);
+    parts_.observer->log(LogLevel::warning, "the corrupt files were copied for inspection to " + *place);
   for (auto& shard : shards_) {
     if (shard.rebuild != Rebuild::begun) continue;
     shard.rebuild = Rebuild::asking;
-    parts_.observer->log(LogLevel::info, shard.name + " shard: asks the other peers for their state");
+    parts_.observer->log(LogLevel::info, shard.name + " shard: requesting a snapshot from the other peers");
   }
 }
 
@@ -127,7 +126,7 @@ bool Core::come_back(Shard& shard) {
   shard.committed = shard.machine->applied();
   shard.durable = shard.group->last();
   begin_group(shard);
-  parts_.observer->log(LogLevel::info, shard.name + " shard: is rebuilt, and goes on from entry " +
+  parts_.observer->log(LogLevel::info, shard.name + " shard: rebuilt; continuing from entry " +
                                            std::to_string(shard.committed.value));
   parts_.observer->event(NodeEvent::shard_rebuilt, shard.name, 1);
   return true;

@@ -20,7 +20,8 @@ Error told_of_both_tries(const Request& request, Error error) {
   const auto unknown = [&] {
     std::string met(name_of(error.code));
     if (!error.detail.empty()) met.append(" (").append(error.detail).append(")");
-    return Error(errc::outcome_unknown, met + " when the call was made again; the first may have done it");
+    return Error(errc::outcome_unknown,
+                 "the first attempt may have taken effect; its retry failed with " + met);
   };
   switch (error.code) {
     case errc::session_expired:

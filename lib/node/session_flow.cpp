@@ -5,6 +5,7 @@
 
 #include "node/commands.hpp"
 #include "node/core.hpp"
+#include "node/stored_details.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/sessions.hpp"
 
@@ -21,8 +22,9 @@ Error Core::check_repeated(const Request& request) {
   if (request.reply.items.size() == items_of(request) && are_asked_for(request, request.reply.grants))
     return {};
   if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
-  return {errc::invalid_argument, "request " + std::to_string(request.origin.sequence) +
-                                      " of this session was another one; take a new number"};
+  return {errc::invalid_argument,
+          "request " + std::to_string(request.origin.sequence) +
+              " of this session was already used for a different call; use a new number"};
 }
 
 void Core::admit_session(const std::shared_ptr<Request>& request, Shard& shard) {
@@ -33,14 +35,15 @@ void Core::admit_session(const std::shared_ptr<Request>& request, Shard& shard) 
   if (!has_queues) return finish(request);
   // What a session has ends in the tables where that of the next id begins.
   if (wanted.session.value == ~std::uint64_t{0}) {
-    return finish(request, Error(errc::invalid_argument, "no session has the last of all ids"));
+    return finish(request, Error(errc::invalid_argument, "the session id ffffffffffffffff is reserved"));
   }
   if (principal.value != 0 && permissions_->find(principal) == nullptr) {
-    return finish(request, Error(errc::permission_denied, "the user was removed"));
+    return finish(request, Error(errc::permission_denied, "the logged-in user was removed"));
   }
   const auto open = shard.queues->session(wanted.session);
   if (open && open->principal != principal && !PEERQ_PLANTED(foreign_session_accepted)) {
-    return finish(request, engine::foreign_session());
+    const Error foreign = engine::foreign_session();
+    return finish(request, explain_reply(foreign.code, foreign.detail));
   }
   if (wanted.verb == SessionRequest::Verb::close) {
     sessions_.erase(wanted.session);
@@ -86,7 +89,7 @@ void Core::session_applied(const Shard& shard, const std::shared_ptr<SessionRequ
   using Verb = SessionRequest::Verb;
   const errc code = request->reply.code;
   const bool kept = request->verb == Verb::keep && code == errc::outcome_unknown;
-  if (code != errc::ok && !kept) return finish(request, Error(code, request->reply.detail));
+  if (code != errc::ok && !kept) return finish(request, explain_reply(code, request->reply.detail));
   if (request->verb != Verb::close) note_session(shard, request->session, request->origin.principal);
   finish(request);
 }

@@ -48,9 +48,9 @@ std::optional<StateDigest> agreed_digest(const Shard& shard, PeerId self) {
 }
 
 Error differs(const Comparison& comparison) {
-  return {errc::corrupt, "the state here is not that of most peers, as of entry " +
+  return {errc::corrupt, "the state of this peer differs from that of the majority at entry " +
                              std::to_string(comparison.index.value) +
-                             "; keep the directory, and replace this peer"};
+                             "; keep the directory and replace this peer"};
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "node/core.hpp"
 #include "node/partitions.hpp"
+#include "node/stored_details.hpp"
 
 namespace peerq::node {
 
@@ -66,10 +67,10 @@ Error Core::refusal_of(Shard& shard, const TransactRequest& transact, const std:
   for (const auto& part : transact.parts) {
     for (std::size_t i = 0; i < part.erases.size(); ++i) {
       const auto live = shard.queues->lease_state(part.queue, part.erases[i].lease, now);
-      if (!live) return {live.error().code, engine::Transact::name_of_erase(i, part.name)};
+      if (!live) return explain_reply(live.error().code, engine::Transact::name_of_erase(i, part.name));
     }
   }
-  return {errc::queue_full, full + ", others wait for room"};
+  return {errc::queue_full, "queue \"" + full + "\" is full, and earlier sends are waiting for room"};
 }
 
 }  // namespace peerq::node

@@ -108,8 +108,8 @@ void Core::offer_states(Shard& shard) {
     source.index = index;
     source.stream = shard.machine->stream(limits::state_chunk_size);
     source.moved_at = now_;
-    parts_.observer->log(LogLevel::info, shard.name + " shard: peer " + std::to_string(peer.value) +
-                                             " gets the state up to entry " + std::to_string(index.value));
+    parts_.observer->log(LogLevel::info, shard.name + " shard: sending peer " + std::to_string(peer.value) +
+                                             " a snapshot up to entry " + std::to_string(index.value));
     offer_state(shard, peer, source);
   }
 }
@@ -256,7 +256,7 @@ void Core::take_offer(Shard& shard, PeerId from, const port::StateOffer& offer) 
   arrival->stream = offer.stream;
   arrival->receiver = std::move(*receiver);
   arrival->moved_at = now_;
-  parts_.observer->log(LogLevel::info, shard.name + " shard: gets the state up to entry " +
+  parts_.observer->log(LogLevel::info, shard.name + " shard: receiving a snapshot up to entry " +
                                            std::to_string(offer.meta.index.value) + " from peer " +
                                            std::to_string(from.value));
   ask_for_chunks(shard, *arrival);
@@ -349,7 +349,7 @@ void Core::arrival_failed(Shard& shard, const Error& error) {
   shard.transfer.retry_at = now_ + retry_pause;
   if (error.code == errc::node_failed) return fail_node("state", error);
   if (error.code == errc::storage_full) health_->snapshot_found_no_space();
-  parts_.observer->log(LogLevel::warning, shard.name + " shard: the state of another peer: " + error.text());
+  parts_.observer->log(LogLevel::warning, shard.name + " shard: cannot install a snapshot: " + error.text());
 }
 
 /// The log begins anew behind the state, and names it.

@@ -5,6 +5,7 @@
 
 #include "node/core.hpp"
 #include "peerq/base/plant.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
@@ -128,10 +129,13 @@ Error Core::check_catalog_rights(const CatalogRequest& request) {
   if (principal.value == 0) return {};
   if (request.kind == Kind::list_queues) {
     const bool is_known = permissions_->find(principal) != nullptr;
-    return is_known ? Error() : Error(errc::permission_denied, "the user was removed");
+    return is_known ? Error() : Error(errc::permission_denied, "the logged-in user was removed");
   }
   if (request.kind == Kind::find_queue) {
-    return sees(principal, request.name) ? Error() : port::Permissions::denied(Right::look, request.name);
+    if (sees(principal, request.name)) return {};
+    return {errc::permission_denied,
+            "the user has no rights on queue " + engine::in_quotes(request.name) +
+                "; grant the one that is needed, such as \"send\" to send or \"receive\" to receive"};
   }
   if (Error error = check_right(principal, Right::manage, request.name); error.code != errc::ok) return error;
   const std::string& dead_letter = request.options.dead_letter_queue;
@@ -170,7 +174,7 @@ void Core::admit_users(const std::shared_ptr<Request>& request) {
   Shard& shard = this->shard(catalog_shard);
   if (has_stopped(shard)) return finish(request, shard.stopped);
   if (!permissions_->administrator(users.origin.principal)) {
-    return finish(request, Error(errc::permission_denied, "users, for administrators only"));
+    return finish(request, Error(errc::permission_denied, "only an administrator can list or change users"));
   }
   if (users.kind == Kind::list_users) {
     list_users(users);

@@ -73,7 +73,7 @@ class SimLog final : public port::Log {
 
   Result<void> commit(const std::vector<port::LogWrite>& writes) override {
     if (gone()) return dead();
-    if (disk_.full) return Error(errc::storage_full, "the simulated disk");
+    if (disk_.full) return Error(errc::storage_full, "the simulated disk is full");
     PEERQ_ASSERT(!committing_);
     committing_ = true;
     ++disk_.facts.commits;
@@ -175,11 +175,11 @@ class SimStore final : public port::Store {
   /// The middle of a checkpoint.
   Result<void> sync_checkpoint() {
     if (disk_->life != life_) return dead();
-    if (disk_->full) return Error(errc::storage_full, "the simulated disk");
+    if (disk_->full) return Error(errc::storage_full, "the simulated disk is full");
     disk_->pause(port::Lane::checkpoint, disk_->options.checkpoint);
     if (disk_->life != life_) return dead();
     if (const errc why = std::exchange(disk_->failing_checkpoint, errc::ok); why != errc::ok) {
-      return Error(why, "the simulated checkpoint");
+      return Error(why, "the simulated checkpoint failed");
     }
     ++disk_->facts.checkpoints;
     return {};
@@ -216,7 +216,7 @@ SimDisk::~SimDisk() = default;
 
 Result<std::unique_ptr<port::Store>> SimDisk::open(const port::StoreOptions& options,
                                                    port::Entropy& entropy) {
-  if (state_->open) return Error(errc::data_dir_locked, "the simulated disk");
+  if (state_->open) return Error(errc::data_dir_locked, "the simulated disk is already open");
   if (!state_->identity) create(*state_, options, entropy);
   auto store = std::make_unique<SimStore>(state_, options.memory_budget);
   if (auto made = store->make_machines(options.opens_damaged); !made) return std::move(made).error();

@@ -76,7 +76,7 @@ Result<std::unique_ptr<port::Listener>> SimTransport::listen(const std::string& 
                                                              port::Acceptor acceptor) {
   if (host_at(address) != host_)
     return Error(errc::invalid_argument, address + " is not the address of this simulated machine");
-  if (!port_.expired()) return Error(errc::in_use, address);
+  if (!port_.expired()) return Error(errc::in_use, address + " already has a listener");
   auto port = std::make_shared<Port>(Port{options.limits, std::move(acceptor)});
   port_ = port;
   return std::unique_ptr<port::Listener>(std::make_unique<Listening>(address, std::move(port)));

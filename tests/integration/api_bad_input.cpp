@@ -65,7 +65,7 @@ TEST_CASE("queue parameters of order and flow are checked at the bound and one p
   CHECK(create({.deduplication_window = 7 * 24h}).code == errc::ok);
   const Error window = create({.deduplication_window = 7 * 24h + 1ms});
   CHECK(window == errc::invalid_argument);
-  CHECK_THAT(window.text(), ContainsSubstring("deduplication_window") && ContainsSubstring("604800000 ms"));
+  CHECK_THAT(window.text(), ContainsSubstring("deduplication_window") && ContainsSubstring("and 7d"));
   CHECK(create({.deduplication_window = -1ms}) == errc::invalid_argument);
   CHECK(create({.overflow = static_cast<Overflow>(3)}) == errc::invalid_argument);
   CHECK(create({.max_in_flight_per_group = limits::max_in_flight_max}).code == errc::ok);
@@ -277,12 +277,12 @@ TEST_CASE("a message that a queue cannot take is told the limit", "[api][bad-inp
   CHECK_THAT(results[0].error().text(), ContainsSubstring("14 bytes") && ContainsSubstring("10"));
   CHECK(results[1]);
   CHECK(results[3].error() == errc::queue_full);
-  CHECK_THAT(results[3].error().text(), ContainsSubstring("max_messages 1"));
+  CHECK_THAT(results[3].error().text(), ContainsSubstring("max_messages is 1"));
   const Error full = queue.send("x").error();
   CHECK(full == errc::queue_full);
-  CHECK_THAT(full.text(), ContainsSubstring("orders") && ContainsSubstring("max_messages 1"));
+  CHECK_THAT(full.text(), ContainsSubstring("orders") && ContainsSubstring("max_messages is 1"));
   const auto reopened = opened.node.open_queue("orders").value();
-  CHECK_THAT(reopened.send("x").error().text(), ContainsSubstring("max_messages 1"));
+  CHECK_THAT(reopened.send("x").error().text(), ContainsSubstring("max_messages is 1"));
 }
 
 TEST_CASE("forged, cut and foreign receipts are refused, the message untouched (S59)",

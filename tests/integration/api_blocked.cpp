@@ -73,7 +73,7 @@ TEST_CASE("api blocked: the wait ends at the caller's timeout with queue_full (S
   const auto begin = std::chrono::steady_clock::now();
   const Error full = opened.queue.send("x", {.timeout = 1s}).error();
   CHECK(full == errc::queue_full);
-  CHECK_THAT(full.text(), ContainsSubstring("max_messages 2"));
+  CHECK_THAT(full.text(), ContainsSubstring("max_messages is 2"));
   // A server is given a little less, so that the client hears of it in time.
   CHECK(std::chrono::steady_clock::now() - begin >= 850ms);
   CHECK(opened.queue.statistics().value().sent == 2);
@@ -224,7 +224,7 @@ TEST_CASE("api blocked: a transaction waits for nothing and overtakes nobody (S7
   CHECK(waits(large));
   const Error error = opened.node.transact(Transaction().send(queue, "1")).error();
   CHECK(error == errc::queue_full);
-  CHECK_THAT(error.text(), ContainsSubstring("bytes"));
+  CHECK_THAT(error.text(), ContainsSubstring("earlier sends are waiting for room"));
 }
 
 TEST_CASE("api blocked: many senders through a small queue lose and repeat nothing",

@@ -246,7 +246,7 @@ TEST_CASE("api flow: explain says what keeps a message back, in words (S24)", "[
   auto queue = opened.node.create_queue("q", {.max_receives = 1, .max_in_flight = 1}).value();
   const auto id = queue.send("x").value().id;
   CHECK(queue.explain(id).value().holds.empty());
-  CHECK(to_string(queue.explain(id).value()) == "ready: handed out after those before it");
+  CHECK(to_string(queue.explain(id).value()) == "ready: it will be delivered after the messages ahead of it");
   const auto delayed =
       queue.send("x", {.deliver_at = std::chrono::system_clock::time_point(1'900'000'000'123ms)}).value().id;
   CHECK(queue.explain(delayed).value().status == MessageStatus::delayed);
@@ -275,13 +275,13 @@ TEST_CASE("api flow: explain tells who stands before a message in its group (S42
   auto queue = opened.node.create_queue("q", {.type = QueueType::fifo}).value();
   REQUIRE(queue.send("1", {.group_id = "a"}));
   const auto second = queue.send("2", {.group_id = "a"}).value().id;
-  CHECK(to_string(queue.explain(second).value()) == "others of its group 'a' come first");
+  CHECK(to_string(queue.explain(second).value()) == "earlier messages of its group 'a' come first");
   REQUIRE(queue.receive().value().size() == 1);
   const auto held = queue.explain(second).value();
   CHECK_THAT(to_string(held), ContainsSubstring("its group 'a' is leased until 20"));
   CHECK_THAT(to_string(held), ContainsSubstring(" under receipt " + held.holds[0].receipt));
   REQUIRE(queue.release(held.holds[0].receipt));
-  CHECK(to_string(queue.explain(second).value()) == "others of its group 'a' come first");
+  CHECK(to_string(queue.explain(second).value()) == "earlier messages of its group 'a' come first");
 }
 
 TEST_CASE("api flow: statistics say why nothing is handed out (S24, S30)", "[api][ways]") {

@@ -84,7 +84,7 @@ TEST_CASE("S80 an atomic batch over several partitions is cross_shard and says w
   const std::vector<Message> apart{{"1", {}}, {"2", {.group_id = "a"}}, {"3", {.group_id = far}}};
   const Error refused = queue.send(apart, {.atomic = true}).error();
   CHECK(refused == errc::cross_shard);
-  CHECK_THAT(refused.text(), ContainsSubstring("messages 1 and 2 to queue orders are of its partitions " +
+  CHECK_THAT(refused.text(), ContainsSubstring("messages 1 and 2 to queue \"orders\" belong to partitions " +
                                                std::to_string(partition_of_name("a")) + " and " +
                                                std::to_string(partition_of_name(far))));
   const std::vector<Message> by_id{{"1", {.group_id = "a"}}, {"2", {.deduplication_id = far}}};
@@ -119,7 +119,7 @@ TEST_CASE("S80 a transaction over several partitions of a queue is cross_shard",
   };
   const Error refused = opened.node.transact(both(far)).error();
   CHECK(refused == errc::cross_shard);
-  CHECK_THAT(refused.text(), ContainsSubstring("queue orders"));
+  CHECK_THAT(refused.text(), ContainsSubstring("queue \"orders\""));
   CHECK(bills.statistics().value().sent == 0);
   CHECK(opened.node.transact(both("a")));
 }

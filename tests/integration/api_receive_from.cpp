@@ -299,11 +299,11 @@ TEST_CASE("api receive_from: bad input is refused by name, at the bound and one 
   CHECK(error_of({{opened.a, 1'000}}).code == errc::ok);
   const Error heavy = error_of({{opened.b, 1'001}});
   CHECK(heavy == errc::invalid_argument);
-  CHECK_THAT(heavy.text(), ContainsSubstring("queue b") && ContainsSubstring("1000"));
+  CHECK_THAT(heavy.text(), ContainsSubstring("queue \"b\"") && ContainsSubstring("1000"));
   CHECK(error_of({{opened.a, 0}}) == errc::invalid_argument);
   const Error twice = error_of({{opened.a}, {opened.memory}, {opened.a}});
   CHECK(twice == errc::invalid_argument);
-  CHECK_THAT(twice.text(), ContainsSubstring("a is named twice"));
+  CHECK_THAT(twice.text(), ContainsSubstring("\"a\" is listed twice"));
   const Error attempt = error_of({{opened.a}}, {.attempt_id = "x"});
   CHECK(attempt == errc::not_supported);
   CHECK_THAT(attempt.text(), ContainsSubstring("attempt_id"));

@@ -53,10 +53,8 @@ TEST_CASE("api users: users and their rights are there after a restart", "[api][
 TEST_CASE("api users: what is wrong is refused and named", "[api][ways]") {
   Opened opened;
   opened.node.add_user("ann").value();
-  CHECK(opened.node.add_user("ann").error().text() ==
-        "user_exists: ann: there is a user of this name; change it, or choose another name");
-  CHECK(opened.node.update_user("eve", {}).error().text() ==
-        "user_not_found: eve: there is no user of this name; add it first");
+  CHECK(opened.node.add_user("ann").error().text() == "user_exists: user \"ann\" already exists");
+  CHECK(opened.node.update_user("eve", {}).error().text() == "user_not_found: user \"eve\" does not exist");
   CHECK(opened.node.remove_user("eve").error() == errc::user_not_found);
   CHECK(opened.node.add_user("a b").error() == errc::invalid_name);
   CHECK(opened.node.add_user("bob", {.password = std::string(1'025, 'x')}).error() == errc::invalid_argument);

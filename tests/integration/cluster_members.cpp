@@ -151,7 +151,7 @@ TEST_CASE("a node begins no cluster while it has a queue that no other peer woul
   const auto refused = cluster.open(0);
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == errc::invalid_argument);
-  CHECK(refused.error().detail.find("queue cache is not of durability sync") != std::string::npos);
+  CHECK(refused.error().detail.find("\"cache\" does not have durability sync") != std::string::npos);
   {
     Node alone = open_alone();  // it is as it was
     REQUIRE(alone.delete_queue("cache"));
@@ -255,7 +255,7 @@ TEST_CASE("a peer that follows passes on why a change would cost the majority", 
   const auto refused = cluster.node(asked).drain_peer(cluster.id_at(asked, asked));
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == errc::no_quorum);
-  CHECK(refused.error().detail.find("2 that vote, of which 1") != std::string::npos);
+  CHECK(refused.error().detail.find("2 voters, of which 1") != std::string::npos);
 }
 
 TEST_CASE("another peer leads when any of them is asked for that", "[cluster]") {

@@ -372,7 +372,7 @@ cluster() {
   echo "a long password" | "$tool" --user ann --password-file - cluster promote "$PEERQ_SERVER" --wait 10s ||
     fail "a password from a pipe, and --wait"
   expect 2 'there is no peer 99' "$tool" cluster promote 99
-  expect 2 'the last peer that votes' "$tool" cluster remove "shm://$work/socket"
+  expect 2 'the last voter' "$tool" cluster remove "shm://$work/socket"
   expect 0 'sent 1' "$tool" send orders x
   expect 0 'as of entry [0-9]' "$tool" peek orders --stale
   expect 0 '"applied":[0-9]*,"body":"x"' "$tool" --json peek orders --stale

@@ -51,7 +51,7 @@ void CatalogEngine<T>::run(const Command& command, Reply& reply) {
         } else if constexpr (std::is_same_v<Body, NewEpoch>) {
           new_epoch(body);
         } else if constexpr (!std::is_same_v<Body, Tick>) {
-          fail(reply, {errc::invalid_argument, "a command of a shard of queues in the catalog"});
+          fail(reply, {errc::invalid_argument, "a queue command was sent to the catalog shard"});
         }
       },
       command.body);
@@ -66,8 +66,11 @@ void CatalogEngine<T>::create(const CreateQueue& command, Reply& reply) {
   const auto existing = tables_->template find<CatalogQueueRow>(TextKey{std::string(command.name)});
   if (!existing) return create_new(command, reply);
   const QueueOptions& there = existing->config.options;
-  std::string difference = first_difference(there, at_home(there, command.options, command.any_home));
-  if (!difference.empty()) return fail(reply, {errc::queue_exists, std::move(difference)});
+  const std::string difference = first_difference(there, at_home(there, command.options, command.any_home));
+  if (!difference.empty()) {
+    return fail(reply, {errc::queue_exists, "queue " + in_quotes(command.name) +
+                                                " already exists with different options: " + difference});
+  }
   answer(*existing, reply);
 }
 
@@ -77,7 +80,7 @@ void CatalogEngine<T>::create_new(const CreateQueue& command, Reply& reply) {
   if (target.error.code != errc::ok) return fail(reply, target.error);
   const std::uint64_t more = target.missing ? 2 : 1;
   if (counters().queue_count + more > limits::queues_max) {
-    return fail(reply, {errc::limit_exceeded, "at most " + std::to_string(limits::queues_max) + " queues"});
+    return fail(reply, limit_reached(limits::queues_max, "queues"));
   }
   const QueueId dead_letter = settle_dead_letter(target, command.options, reply);
   const CatalogQueueRow row = insert_queue(command.name, command.options, dead_letter);
@@ -99,7 +102,8 @@ void CatalogEngine<T>::update(const UpdateQueue& command, Reply& reply) {
   fixed.partitions = wanted.partitions;
   fixed.deduplication_scope = wanted.deduplication_scope;
   if (const std::string difference = first_difference(now, fixed); !difference.empty()) {
-    return fail(reply, {errc::invalid_argument, "fixed at creation: " + difference});
+    return fail(reply,
+                {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"});
   }
   if (now == wanted) return answer(*row, reply);
   change(std::move(*row), wanted, reply);
@@ -112,7 +116,7 @@ void CatalogEngine<T>::change(CatalogQueueRow row, const QueueOptions& options, 
     const Target target = check_dead_letter(config.name, config.id, options);
     if (target.error.code != errc::ok) return fail(reply, target.error);
     if (target.missing && counters().queue_count + 1 > limits::queues_max) {
-      return fail(reply, {errc::limit_exceeded, "at most " + std::to_string(limits::queues_max) + " queues"});
+      return fail(reply, limit_reached(limits::queues_max, "queues"));
     }
     if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
     config.dead_letter = settle_dead_letter(target, options, reply);
@@ -144,8 +148,9 @@ void CatalogEngine<T>::remove(const DeleteQueue& command, Reply& reply) {
   QueueConfig& config = row->config;
   if (const auto source = first_source(config.id, QueueId{0}); source && !command.force) {
     const auto user = by_id(*source);
-    return fail(reply, {errc::in_use,
-                        "dead-letter queue of \"" + user.value_or(CatalogQueueRow{}).config.name + "\""});
+    return fail(reply, {errc::in_use, "queue " + in_quotes(config.name) + " is the dead-letter queue of " +
+                                          in_quotes(user.value_or(CatalogQueueRow{}).config.name) +
+                                          "; update that queue first, or delete with force"});
   }
   drop_sources(config.id, reply);
   if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
@@ -236,7 +241,7 @@ std::optional<CatalogQueueRow> CatalogEngine<T>::by_id(QueueId queue) const {
   if (!name) return std::nullopt;
   auto row = tables_->template find<CatalogQueueRow>(TextKey{name->name});
   if (!row)
-    throw TablesFailure{Error(errc::corrupt, "the catalog has the id but not the queue " + name->name)};
+    throw TablesFailure{Error(errc::corrupt, "the catalog has an id but no entry for queue " + name->name)};
   return row;
 }
 

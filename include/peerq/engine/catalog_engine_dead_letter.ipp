@@ -19,16 +19,24 @@ typename CatalogEngine<T>::Target CatalogEngine<T>::check_dead_letter(std::strin
     return Target{{code, "dead_letter_queue \"" + wanted + "\" " + std::move(why)}, {}, false};
   };
   if (wanted.empty()) return {};
-  if (wanted == name) return refuse(errc::invalid_argument, "is the queue itself");
+  if (wanted == name) return refuse(errc::invalid_argument, "must not be the queue itself");
   const auto row = tables_->template find<CatalogQueueRow>(TextKey{wanted});
   if (!row) {
     const bool fits = source.value == 0 || hops_above(source, 0) < limits::dead_letter_chain_max;
     if (fits) return {{}, {}, true};
-    return refuse(errc::invalid_argument, "makes a chain of more than 8");
+    return refuse(errc::invalid_argument, "would make a chain of more than 8 dead-letter queues");
   }
   const QueueOptions& target = row->config.options;
-  if (target.type != options.type) return refuse(errc::invalid_argument, "has another type");
-  if (target.durability > options.durability) return refuse(errc::invalid_argument, "has a lower durability");
+  if (target.type != options.type) {
+    return refuse(errc::invalid_argument, "is a " + detail::shown(target.type).show() +
+                                              " queue, but must be " + detail::shown(options.type).show() +
+                                              " like its source");
+  }
+  if (target.durability > options.durability) {
+    return refuse(errc::invalid_argument, "is less durable (" + detail::shown(target.durability).show() +
+                                              ") than its source (" +
+                                              detail::shown(options.durability).show() + ")");
+  }
   if (Error error = check_chain(source, *row); error.code != errc::ok)
     return refuse(error.code, error.detail);
   return {{}, row->config.id, false};
@@ -39,16 +47,17 @@ template <Tables T>
 Error CatalogEngine<T>::check_chain(QueueId source, const CatalogQueueRow& target) const {
   std::size_t hops = 1;
   QueueId next = target.config.dead_letter;
-  if (target.config.id == source) return {errc::invalid_argument, "makes a cycle"};
+  if (target.config.id == source) return {errc::invalid_argument, "would make a cycle of dead-letter queues"};
   while (next.value != 0) {
-    if (next == source) return {errc::invalid_argument, "makes a cycle"};
+    if (next == source) return {errc::invalid_argument, "would make a cycle of dead-letter queues"};
     if (++hops > limits::dead_letter_chain_max) break;
     const auto row = by_id(next);
-    if (!row) throw TablesFailure{Error(errc::corrupt, "the catalog lacks a dead-letter queue")};
+    if (!row) throw TablesFailure{Error(errc::corrupt, "the catalog refers to a missing dead-letter queue")};
     next = row->config.dead_letter;
   }
   if (source.value != 0) hops += hops_above(source, 0);
-  if (hops > limits::dead_letter_chain_max) return {errc::invalid_argument, "makes a chain of more than 8"};
+  if (hops > limits::dead_letter_chain_max)
+    return {errc::invalid_argument, "would make a chain of more than 8 dead-letter queues"};
   return {};
 }
 
@@ -108,7 +117,8 @@ void CatalogEngine<T>::drop_sources(QueueId target, Reply& reply) {
   while (const auto source = first_source(target, QueueId{0})) {
     auto row = by_id(*source);
     if (!row)
-      throw TablesFailure{Error(errc::corrupt, "the catalog lacks the source of a dead-letter queue")};
+      throw TablesFailure{
+          Error(errc::corrupt, "the catalog refers to a missing source of a dead-letter queue")};
     row->config.options.dead_letter_queue.clear();
     row->config.dead_letter = QueueId{0};
     ++row->config.version;

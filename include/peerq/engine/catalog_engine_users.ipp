@@ -17,8 +17,9 @@ void CatalogEngine<T>::put_user(const PutUser& command, Reply& reply) {
   if (Error error = validate(command); error.code != errc::ok) return fail(reply, std::move(error));
   const TextKey key{std::string(command.name)};
   auto row = tables_->template find<UserRow>(key);
-  if (command.create && row) return fail(reply, {errc::user_exists, key.text});
-  if (!command.create && !row) return fail(reply, {errc::user_not_found, key.text});
+  if (command.create && row)
+    return fail(reply, {errc::user_exists, "user " + in_quotes(key.text) + " already exists"});
+  if (!command.create && !row) return fail(reply, no_such_user(key.text));
   if (command.create) {
     row = next_user(reply);
     if (!row) return;
@@ -39,7 +40,7 @@ template <Tables T>
 std::optional<UserRow> CatalogEngine<T>::next_user(Reply& reply) {
   CatalogCountersRow counted = counters();
   if (counted.user_count >= limits::users_max) {
-    fail(reply, {errc::limit_exceeded, "users, the limit is " + std::to_string(limits::users_max)});
+    fail(reply, limit_reached(limits::users_max, "users"));
     return std::nullopt;
   }
   ++counted.user_count;
@@ -71,7 +72,9 @@ template <Tables T>
 void CatalogEngine<T>::grant(const GrantRights& command, Reply& reply) {
   if (Error error = validate_pattern(command.pattern); error.code != errc::ok)
     return fail(reply, std::move(error));
-  if (command.rights.empty()) return fail(reply, {errc::invalid_argument, "no rights are named"});
+  if (command.rights.empty())
+    return fail(reply,
+                {errc::invalid_argument, "no rights are given; choose from send, receive, manage and look"});
   auto user = user_named(command.user, reply);
   if (!user) return;
   const UserRightRow::Key key{user->principal, std::string(command.pattern)};
@@ -94,8 +97,9 @@ void CatalogEngine<T>::revoke(const RevokeRights& command, Reply& reply) {
   const UserRightRow::Key key{user->principal, std::string(command.pattern)};
   const auto had = tables_->template find<UserRightRow>(key);
   if (!had || (had->rights & command.rights).empty()) {
-    return fail(reply, {errc::invalid_argument, "\"" + std::string(command.user) + "\" was not granted " +
-                                                    to_string(command.rights) + " for this very pattern"});
+    return fail(reply, {errc::invalid_argument, "user " + in_quotes(command.user) + " has no grant of [" +
+                                                    to_string(command.rights) + "] for the exact pattern " +
+                                                    in_quotes(command.pattern)});
   }
   const Rights left = had->rights.without(command.rights);
   if (left.empty()) {
@@ -112,13 +116,11 @@ template <Tables T>
 bool CatalogEngine<T>::count_patterns(std::string_view name, UserRow& user, int change, Reply& reply) {
   CatalogCountersRow counted = counters();
   if (change > 0 && user.patterns >= limits::user_patterns_max) {
-    fail(reply, {errc::limit_exceeded,
-                 "patterns of one user, the limit is " + std::to_string(limits::user_patterns_max)});
+    fail(reply, limit_reached(limits::user_patterns_max, "patterns per user"));
     return false;
   }
   if (change > 0 && counted.pattern_count >= limits::patterns_max) {
-    fail(reply, {errc::limit_exceeded,
-                 "patterns of all users, the limit is " + std::to_string(limits::patterns_max)});
+    fail(reply, limit_reached(limits::patterns_max, "patterns for all users"));
     return false;
   }
   counted.pattern_count = counted.pattern_count + static_cast<std::uint64_t>(change);
@@ -131,7 +133,7 @@ bool CatalogEngine<T>::count_patterns(std::string_view name, UserRow& user, int 
 template <Tables T>
 std::optional<UserRow> CatalogEngine<T>::user_named(std::string_view name, Reply& reply) const {
   auto row = tables_->template find<UserRow>(TextKey{std::string(name)});
-  if (!row) fail(reply, {errc::user_not_found, std::string(name.substr(0, limits::queue_name_size_max))});
+  if (!row) fail(reply, no_such_user(name));
   return row;
 }
 

@@ -37,8 +37,8 @@ struct EntryVersions {
 /// **Errors** version_mismatch, when `newest` is the newest that is read here.
 inline Error check_entry_version(std::uint16_t version, std::uint16_t newest = entry_version) {
   if (version != 0 && version <= newest) return {};
-  return {errc::version_mismatch, "an entry of version " + std::to_string(version) +
-                                      ", and this peerq reads up to " + std::to_string(newest) +
+  return {errc::version_mismatch, "a log entry has format version " + std::to_string(version) +
+                                      ", but this peerq reads only up to " + std::to_string(newest) +
                                       "; upgrade it"};
 }
 
@@ -181,7 +181,7 @@ struct Transact {
   };
   std::span<const Part> parts;
 
-  /// How errors name a delete, by its place in its part.
+  /// How errors name a delete, by its position in its part. Sessions store this text: do not change it.
   static std::string name_of_erase(std::size_t place, std::string_view queue) {
     return "delete " + std::to_string(place) + " of queue " + std::string(queue);
   }

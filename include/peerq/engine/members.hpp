@@ -13,6 +13,7 @@
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/command.hpp"
 #include "peerq/engine/query.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -23,7 +24,9 @@ inline Error validate_peer_address(std::string_view address) {
       address.size() <= limits::peer_address_size_max && address.find("://") > 0 &&
       address.find("://") < address.size() - std::min<std::size_t>(address.size(), 3) &&
       std::all_of(address.begin(), address.end(), [](char c) { return c > ' ' && c <= '~'; });
-  return is_good ? Error() : Error(errc::invalid_argument, "a peer's address is like tls://host:port");
+  if (is_good) return {};
+  return {errc::invalid_argument,
+          in_quotes(address) + " is not a valid peer address; use a form such as tls://host:port"};
 }
 
 namespace detail {
@@ -45,7 +48,7 @@ class MemberChange {
       case MemberVerb::lead: return change([](MemberRow&) {});
       case MemberVerb::begin: return {};
     }
-    return invalid("an unknown change of members");
+    return invalid("unknown kind of membership change");
   }
 
  private:
@@ -72,14 +75,13 @@ class MemberChange {
   template <class Change>
   Error change(Change change) {
     MemberInfo* const member = with(command_.peer);
-    if (member == nullptr) return invalid("there is no peer " + text_of(command_.peer));
+    if (member == nullptr) return invalid("the cluster has no peer " + text_of(command_.peer));
     change(member->row);
     return {};
   }
 
   Error insert(MemberRow row) {
-    if (members_.size() >= limits::peers_max)
-      return {errc::limit_exceeded, "peers, the limit is " + std::to_string(limits::peers_max)};
+    if (members_.size() >= limits::peers_max) return limit_reached(limits::peers_max, "peers");
     members_.push_back({std::string(command_.address), row});
     return {};
   }
@@ -90,19 +92,21 @@ class MemberChange {
     const MemberInfo* const there = at(command_.address);
     if (there == nullptr) return insert({.peer = {}, .votes = command_.votes, .replaces = {}});
     if (there->row.votes == command_.votes && there->row.replaces == PeerId(0)) return {};
-    return invalid("there is a peer at " + there->address + "; promote, replace or remove it");
+    return invalid("the cluster already has a peer at " + there->address + "; promote, replace or remove it");
   }
 
   Error claim() {
     MemberInfo* const member = at(command_.address);
     if (member == nullptr)
-      return {errc::peer_rejected, "nobody was added at " + std::string(command_.address)};
+      return {errc::peer_rejected,
+              "no peer was added to the cluster at " + std::string(command_.address) + "; add it first"};
     if (member->row.peer == command_.peer && command_.peer != PeerId(0)) return {};
     const bool was_there =
         command_.peer == PeerId(0) || with(command_.peer) != nullptr || in_place_of(command_.peer) != nullptr;
     if (member->row.peer != PeerId(0) || was_there) {
-      return {errc::peer_rejected, "peer " + text_of(member->row.peer) + " is at " + member->address +
-                                       "; one that was lost comes back as a new peer only: replace it"};
+      return {errc::peer_rejected,
+              "peer " + text_of(member->row.peer) + " is already registered at " + member->address +
+                  "; a peer that lost its data can only rejoin under a new id, so replace it"};
     }
     const PeerId replaced = member->row.replaces;
     member->row.peer = command_.peer;
@@ -119,14 +123,14 @@ class MemberChange {
     MemberInfo* const old = with(command_.peer);
     const bool is_done = there != nullptr && (old == nullptr || there->row.replaces == command_.peer);
     if (is_done && command_.peer != PeerId(0)) return {};
-    if (old == nullptr) return invalid("there is no peer " + text_of(command_.peer));
+    if (old == nullptr) return invalid("the cluster has no peer " + text_of(command_.peer));
     if (const MemberInfo* const awaited = in_place_of(command_.peer)) {
-      return invalid("a new peer is awaited at " + awaited->address + " in place of peer " +
-                     text_of(command_.peer) + "; remove that address first");
+      return invalid("peer " + text_of(command_.peer) + " is already being replaced by a new peer at " +
+                     awaited->address + "; remove that address first");
     }
     const MemberRow row{.peer = {}, .votes = old->row.votes, .replaces = command_.peer};
     if (there == old) return old->row = row, Error();
-    if (there != nullptr) return invalid("there is a peer at " + there->address);
+    if (there != nullptr) return invalid("the cluster already has a peer at " + there->address);
     return insert(row);
   }
 
@@ -136,7 +140,7 @@ class MemberChange {
     const MemberInfo* member = by_address ? at(command_.address) : with(command_.peer);
     if (member == nullptr && !by_address) member = in_place_of(command_.peer);
     if (member == nullptr) {
-      return invalid("there is no peer " +
+      return invalid("the cluster has no peer " +
                      (by_address ? "at " + std::string(command_.address) : text_of(command_.peer)));
     }
     const PeerId gone = member->row.peer;

@@ -177,7 +177,7 @@ QueueContext& QueueEngine<T>::touch(QueueContext& queue) {
 template <Tables T>
 QueueContext& QueueEngine<T>::need_context(QueueId queue) {
   QueueContext* found = lookup(queue);
-  if (found == nullptr) damaged("a row names a queue that is not there", {queue, {}});
+  if (found == nullptr) damaged("a row refers to a missing queue", {queue, {}});
   return touch(*found);
 }
 
@@ -195,15 +195,16 @@ QueueContext* QueueEngine<T>::use(QueueId queue, Reply& reply) {
 template <Tables T>
 MessageRow QueueEngine<T>::need_message(const MessageKey& key) const {
   auto row = tables_->template find<MessageRow>(key);
-  if (!row) damaged("a row names a message that is not there", key);
+  if (!row) damaged("a row refers to a missing message", key);
   return std::move(*row);
 }
 
 /// Data that cannot be there: the shard stops (S55).
 template <Tables T>
 void QueueEngine<T>::damaged(const char* what, const MessageKey& key) {
-  throw TablesFailure{Error(errc::corrupt, std::string(what) + " (queue " + std::to_string(key.queue.value) +
-                                               ", sequence " + std::to_string(key.sequence.value) + ")")};
+  throw TablesFailure{Error(errc::corrupt, "the stored state is inconsistent: " + std::string(what) +
+                                               " (queue " + std::to_string(key.queue.value) + ", sequence " +
+                                               std::to_string(key.sequence.value) + ")")};
 }
 
 template <Tables T>

@@ -62,7 +62,7 @@ bool QueueEngine<T>::sweep_one_far(std::uint64_t last) {
   const MessageKey key{found->key.queue, found->key.sequence};
   const MessageRow row = need_message(key);
   const WallTime at = found->key.kind == WallDue::delay ? row.due : row.expires;
-  if (FarDueRow::bucket_of(at) != found->key.bucket) damaged("a far timer does not fit its message", key);
+  if (FarDueRow::bucket_of(at) != found->key.bucket) damaged("a far timer does not match its message", key);
   tables_->template erase<FarDueRow>(found->key);
   insert_wall_due({at, key.queue, key.sequence, found->key.kind});
   return true;
@@ -85,7 +85,7 @@ bool QueueEngine<T>::sweep_one_lease() {
   QueueContext& queue = need_context(key.queue);
   MessageRow row = need_message(key);
   if (row.state != MessageState::in_flight || row.deadline != found->key.at) {
-    damaged("a lease deadline does not fit its message", key);
+    damaged("a lease deadline does not match its message", key);
   }
   if (exists(queue, key.sequence)) {
     bring_up_to_date(queue, key, row);
@@ -118,7 +118,7 @@ bool QueueEngine<T>::sweep_one_wall() {
     case WallDue::retention: break;
   }
   if (queue.row.retention_timer != due->at)
-    damaged("a retention timer does not fit its queue", {due->queue, {}});
+    damaged("a retention timer does not match its queue", {due->queue, {}});
   fire_retention(queue, due->at);
   return true;
 }
@@ -130,7 +130,7 @@ void QueueEngine<T>::sweep_message(QueueContext& queue, const WallDueRow::Key& d
   const bool fits = due.kind == WallDue::delay
                         ? row.state == MessageState::delayed && row.due == due.at
                         : row.state != MessageState::in_flight && row.expires == due.at;
-  if (!fits) damaged("a due time does not fit its message", key);
+  if (!fits) damaged("a due time does not match its message", key);
   if (!exists(queue, key.sequence)) return reclaim_message(queue, key, row);
   if (due.kind == WallDue::delay || !rests(queue)) {
     bring_up_to(due.at, queue, key, row);
@@ -146,7 +146,7 @@ void QueueEngine<T>::sweep_message(QueueContext& queue, const WallDueRow::Key& d
 template <Tables T>
 void QueueEngine<T>::free_group(QueueContext& queue, const WallDueRow::Key& due) {
   GroupContext* group = find_group(queue, due.sequence.value);
-  if (group == nullptr) damaged("a retry delay names a group that is not there", {queue.id, due.sequence});
+  if (group == nullptr) damaged("a retry delay refers to a missing group", {queue.id, due.sequence});
   if (group->row.held_until != due.at) return;  // a purge let it go, and took the row with it
   hold_group_until(queue, due.sequence.value, group->row, WallTime{});
   place_group(queue, due.sequence.value, group->row);
@@ -253,7 +253,7 @@ void QueueEngine<T>::expire_one_aged(QueueContext& queue, const AgedRow::Key& ag
   const MessageKey key{queue.id, aged.sequence};
   MessageRow row = need_message(key);
   const bool aging = row.state == MessageState::ready || row.state == MessageState::parked;
-  if (!aging || row.retention_base() != aged.base) damaged("an age does not fit its message", key);
+  if (!aging || row.retention_base() != aged.base) damaged("an age does not match its message", key);
   if (!exists(queue, key.sequence)) return reclaim_message(queue, key, row);
   take_out(queue, key, row);
   expire(queue, key, row, Cause::retention);

@@ -46,7 +46,7 @@ template <Tables T>
 void QueueEngine<T>::explain_group(const QueueContext& queue, const MessageKey& key, const MessageRow& row,
                                    Stamps now, Explanation& out) const {
   auto group = tables_->template find<GroupRow>({queue.id, row.group});
-  if (!group) damaged("a message names a group that is not there", key);
+  if (!group) damaged("a message refers to a missing group", key);
   out.group_id = group->name;
   const QueueOptions& options = queue.config.options;
   const auto hold = [&out](HoldKind kind, WallTime until = {}) { out.holds.push_back({kind, until}); };
@@ -136,7 +136,7 @@ template <Tables T>
 GroupInfo QueueEngine<T>::group_info(const QueueContext& queue, const std::string& name) const {
   const auto named = tables_->template find<GroupNameRow>({queue.id, name});
   const auto row = named ? tables_->template find<GroupRow>({queue.id, named->group}) : std::nullopt;
-  if (!row) damaged("a name without its group", {queue.id, {}});
+  if (!row) damaged("a group name refers to a missing group", {queue.id, {}});
   GroupInfo info{.group_id = name, .paused = row->paused};
   if (row->purges != queue.row.purges) return info;
   info.live = row->live;

@@ -35,7 +35,7 @@ std::uint64_t QueueEngine<T>::open_group(QueueContext& queue, std::string_view n
 template <Tables T>
 bool QueueEngine<T>::forget_purged(QueueContext& queue, std::uint64_t number) {
   GroupContext* group = find_group(queue, number);
-  if (group == nullptr) damaged("a group's name without the group", {queue.id, Sequence{number}});
+  if (group == nullptr) damaged("a group name refers to a missing group", {queue.id, Sequence{number}});
   GroupRow& row = group->row;
   const bool empty = row.live == 0 && !row.paused && !row.parked;
   if (!group->renewed || !empty || !is_full(queue.config.options.group_rate, row.bucket)) return false;
@@ -68,7 +68,7 @@ GroupContext* QueueEngine<T>::find_group(QueueContext& queue, std::uint64_t numb
 template <Tables T>
 GroupContext& QueueEngine<T>::need_group(QueueContext& queue, std::uint64_t number) {
   GroupContext* group = find_group(queue, number);
-  if (group == nullptr) damaged("a message names a group that is not there", {queue.id, Sequence{number}});
+  if (group == nullptr) damaged("a message refers to a missing group", {queue.id, Sequence{number}});
   return *group;
 }
 
@@ -78,7 +78,7 @@ std::string QueueEngine<T>::group_name(QueueId id, std::uint64_t number) const {
     if (const GroupContext* group = queue->groups.peek(number)) return group->row.name;
   }
   const auto row = tables_->template find<GroupRow>({id, number});
-  if (!row) damaged("a message names a group that is not there", {id, Sequence{number}});
+  if (!row) damaged("a message refers to a missing group", {id, Sequence{number}});
   return row->name;
 }
 
@@ -113,7 +113,7 @@ std::uint16_t QueueEngine<T>::ranks_of(QueueContext& queue, std::uint64_t number
   if (!is_open(queue, row)) return 0;
   if (!queue.is_fifo()) return row.levels;
   const auto first = head_of_group(queue, number, row.levels);
-  if (!first) damaged("a group has no message that is ready", {queue.id, Sequence{number}});
+  if (!first) damaged("a ready group has no ready message", {queue.id, Sequence{number}});
   return static_cast<std::uint16_t>(1U << first->row.priority);
 }
 

@@ -67,7 +67,7 @@ bool QueueEngine<T>::sweep_one_outcome() {
 template <Tables T>
 Result<OutcomeRow> QueueEngine<T>::outcome(MessageId id) const {
   auto found = tables_->template find<OutcomeRow>({id});
-  if (!found) return Error(errc::message_not_found, "nobody waits for an outcome of this message any more");
+  if (!found) return Error(errc::message_not_found, "the outcome of this message is no longer kept");
   return std::move(*found);
 }
 

@@ -135,7 +135,7 @@ void QueueEngine<T>::place_droppable(QueueContext& queue, std::uint64_t number, 
   row.droppable = wanted;
   for (unsigned left = row.levels; left != 0; left &= left - 1) {
     const auto first = first_of_group(queue, number, static_cast<std::uint8_t>(std::countr_zero(left)));
-    if (!first) damaged("a group has no message that is ready", {queue.id, Sequence{number}});
+    if (!first) damaged("a ready group has no ready message", {queue.id, Sequence{number}});
     const DroppableRow::Key key{queue.id, first->row.priority, first->key.sequence};
     if (wanted) {
       insert_droppable(queue, key);

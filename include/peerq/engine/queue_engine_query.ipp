@@ -244,8 +244,7 @@ Result<MessagePage> QueueEngine<T>::page(const PageRequest& request, Stamps now)
   const QueueContext* queue = look(request.queue);
   if (Error error = absent(queue); error.code != errc::ok) return error;
   if (request.max_messages == 0 || request.max_messages > limits::page_max) {
-    return Error(errc::invalid_argument,
-                 "a page holds 1 to " + std::to_string(limits::page_max) + " messages");
+    return out_of_range("max_messages", request.max_messages, 1, limits::page_max);
   }
   Reading reading{&request, now};
   reading.page.applied = applied_;

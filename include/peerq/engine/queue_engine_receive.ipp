@@ -261,7 +261,7 @@ std::optional<Found<MessageRow>> QueueEngine<T>::next_in_group(QueueContext& que
   while (handout.budget > 0 && (group.ranks >> level & 1U) != 0) {
     const auto first =
         queue.is_fifo() ? head_of_group(queue, number, group.levels) : first_of_group(queue, number, level);
-    if (!first) damaged("a group has no message that is ready", {queue.id, Sequence{number}});
+    if (!first) damaged("a ready group has no ready message", {queue.id, Sequence{number}});
     const MessageKey key{queue.id, first->key.sequence};
     Found<MessageRow> found{key, need_message(key)};
     if (is_fit(queue, found, handout)) return found;
@@ -390,7 +390,7 @@ bool QueueEngine<T>::repeat_receive(QueueContext& queue, const Receive& command,
   const auto newest = tables_->template find<AttemptIdRow>(id);
   if (!newest) return false;
   const auto attempt = tables_->template find<AttemptRow>({queue.id, newest->token});
-  if (!attempt) damaged("an attempt id names an attempt that is not there", {queue.id, {}});
+  if (!attempt) damaged("an attempt id refers to a missing attempt", {queue.id, {}});
   for (const Sequence sequence : attempt->leased) {
     const MessageKey key{queue.id, sequence};
     const auto row = current(queue, key);

@@ -94,7 +94,10 @@ ScheduleRow QueueEngine<T>::schedule_row(const PutSchedule& command) {
 
 template <Tables T>
 Error QueueEngine<T>::check_schedule(const QueueContext& queue, const PutSchedule& command) const {
-  if (Error error = validate_name(command.name); error.code != errc::ok) return error;
+  // Sessions store these details, so they keep their bytes.
+  if (command.name.starts_with("_sys.")) return {errc::invalid_name, "\"_sys.\" is reserved"};
+  if (validate_any_name(command.name).code != errc::ok)
+    return {errc::invalid_name, in_quotes(command.name, limits::queue_name_size_max)};
   const std::size_t longest = std::max(command.specification.size(), command.zone.size());
   if (command.specification.empty() || longest > limits::schedule_text_size_max) {
     return {errc::invalid_argument,
@@ -196,7 +199,7 @@ bool QueueEngine<T>::sweep_one_schedule() {
   QueueContext& queue = need_context(key.queue);
   auto row = tables_->template find<ScheduleRow>(key);
   if (!row || row->runs.empty() || row->runs.front() != found->key.at) {
-    damaged("a run does not fit its schedule", {key.queue, {}});
+    damaged("a run does not match its schedule", {key.queue, {}});
   }
   if (!take_run_budget(*row, 0)) {
     more_due_ = true;

@@ -63,7 +63,10 @@ StoredReply QueueEngine<T>::stored_of(const Command& command, const Reply& reply
 /// What was handed out is given again as far as its lease lives (S21).
 template <Tables T>
 void QueueEngine<T>::repeat(const StoredReply& stored, Reply& reply) const {
-  if (stored.erased) return fail(reply, errc::outcome_unknown, "the messages were handed out and removed");
+  if (stored.erased)
+    return fail(reply, errc::outcome_unknown,
+                "an earlier call with this request number received and "
+                "deleted the messages, so they cannot be returned again");
   reply.code = stored.code;
   reply.detail = stored.detail;
   reply.count = stored.count;

@@ -360,7 +360,7 @@ template <Tables T>
 void QueueEngine<T>::forget_lease(QueueContext& queue, Sequence sequence, std::uint64_t token) {
   const AttemptRow::Key key{queue.id, token};
   auto attempt = tables_->template find<AttemptRow>(key);
-  if (!attempt) damaged("a lease names an attempt that is not there", {queue.id, sequence});
+  if (!attempt) damaged("a lease refers to a missing attempt", {queue.id, sequence});
   std::erase(attempt->leased, sequence);
   if (!attempt->leased.empty()) return tables_->template update<AttemptRow>(key, *attempt);
   tables_->template erase<AttemptRow>(key);

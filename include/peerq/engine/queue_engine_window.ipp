@@ -66,7 +66,7 @@ template <Tables T>
 void QueueEngine<T>::turn_window(QueueContext& queue, const WallDueRow::Key& due) {
   auto window = tables_->template find<WindowRow>(QueueKey{queue.id});
   if (!window || window->turns.empty() || window->turns.front() != due.at) {
-    damaged("a turn does not fit its window", {queue.id, {}});
+    damaged("a turn does not match its window", {queue.id, {}});
   }
   tables_->template erase<WallDueRow>(due);
   window->open = !window->open;

@@ -73,7 +73,8 @@ struct ItemReply {
 /// The answer to the command of the same position in the entry.
 struct Reply {
   errc code = errc::ok;
-  /// Names the field, limit or queue at fault; empty when the code says all.
+  /// Names the field, limit or queue at fault, or is empty. A session stores the details of `QueueEngine`, so
+  /// their wording must not change; lib/node/stored_details.cpp rewords them for users.
   std::string detail;
   std::vector<ItemReply> items;
   std::vector<Grant> grants;

@@ -12,6 +12,7 @@
 #include "peerq/engine/lower_bound.hpp"
 #include "peerq/engine/reply_layout.hpp"
 #include "peerq/engine/session_rows.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -38,7 +39,11 @@ class Sessions {
       if (decode_row(as_bytes(kept->reply), stored)) return Course::repeated;
       return refuse(reply, errc::outcome_unknown);
     }
-    if (origin.sequence <= row->forgotten) return refuse(reply, errc::outcome_unknown);
+    if (origin.sequence <= row->forgotten) {
+      return refuse(reply, Error(errc::outcome_unknown,
+                                 "the session no longer has the result of this "
+                                 "request number, which may have been used before"));
+    }
     return Course::run;
   }
 
@@ -56,7 +61,7 @@ class Sessions {
   /// permission_denied.
   Error open(const OpenSession& command, PrincipalId principal, LeaseTime now) {
     const SessionId session = command.session;
-    if (session.value == 0) return {errc::invalid_argument, "a session without an id"};
+    if (session.value == 0) return {errc::invalid_argument, "the session id must not be 0"};
     if (Error error = check_idle(command.idle_ms); error.code != errc::ok) return error;
     if (auto row = tables_->template find<SessionRow>({session})) {
       if (!belongs(*row, principal)) return foreign_session();
@@ -66,7 +71,7 @@ class Sessions {
     }
     SessionCountRow count = counted();
     if (count.open >= limits::sessions_max) {
-      return {errc::limit_exceeded, "sessions, the limit is " + std::to_string(limits::sessions_max)};
+      return limit_reached(limits::sessions_max, "open sessions");
     }
     ++count.open;
     save(count);
@@ -148,8 +153,7 @@ class Sessions {
     constexpr auto least = limits::session_idle_min.count();
     constexpr auto most = limits::session_idle_max.count();
     if (idle_ms >= least && idle_ms <= most) return {};
-    return {errc::invalid_argument, "a session's idle is " + std::to_string(idle_ms) + " ms, must be " +
-                                        std::to_string(least) + " to " + std::to_string(most) + " ms"};
+    return out_of_range("a session's idle", Milliseconds(idle_ms), Milliseconds(least), Milliseconds(most));
   }
   static Course refuse(Reply& reply, Error error) {
     reply.code = error.code;

@@ -13,6 +13,7 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/queue_options.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -32,7 +33,7 @@ ShownValue shown(const Value& value) {
   if constexpr (requires { value.has_value(); }) {
     return value ? shown(*value) : ShownValue{-1, "none"};
   } else if constexpr (requires { value.count(); }) {
-    return {value.count(), std::to_string(value.count()) + " ms"};
+    return {value.count(), duration_text(value)};
   } else if constexpr (std::is_same_v<Value, bool>) {
     return {value, value ? "true" : "false"};
   } else if constexpr (std::is_convertible_v<Value, std::string_view>) {
@@ -44,9 +45,12 @@ ShownValue shown(const Value& value) {
     for (const auto& element : value) text.append(text.empty() ? "" : ",").append(shown(element).show());
     return {0, text.empty() ? "none" : text};
   } else if constexpr (requires { value.zone; }) {
-    const auto minutes = [](auto time) { return std::to_string(time.count()); };
-    return {0, value.zone + " " + minutes(value.from) + "-" + minutes(value.to) + " min, days " +
-                   std::to_string(value.days)};
+    const auto clock = [](std::chrono::minutes time) {
+      return std::to_string(time.count() / 60) + (time.count() % 60 < 10 ? ":0" : ":") +
+             std::to_string(time.count() % 60);
+    };
+    return {0, clock(value.from) + "-" + clock(value.to) + " " + value.zone + " (day mask " +
+                   std::to_string(value.days) + ")"};
   } else {
     return {static_cast<std::int64_t>(value), {}};
   }
@@ -126,8 +130,7 @@ class OptionsCheck {
  public:
   void range(std::string_view name, const ShownValue& value, const ShownValue& min, const ShownValue& max) {
     if (error_.code != errc::ok || (value.number >= min.number && value.number <= max.number)) return;
-    error_ = {errc::invalid_argument, std::string(name) + " is " + value.show() + ", not between " +
-                                          min.show() + " and " + max.show()};
+    error_ = out_of_range(name, value.show(), min.show(), max.show());
   }
   void require(bool holds, errc code, std::string_view what) {
     if (error_.code == errc::ok && !holds) error_ = {code, std::string(what)};
@@ -139,39 +142,48 @@ class OptionsCheck {
 };
 
 inline ShownValue shown_number(std::uint64_t value) {
-  return shown(static_cast<std::int64_t>(std::min<std::uint64_t>(value, INT64_MAX)));
+  return {static_cast<std::int64_t>(std::min<std::uint64_t>(value, INT64_MAX)), std::to_string(value)};
+}
+
+inline ShownValue shown_size(std::uint64_t bytes) { return {shown_number(bytes).number, size_text(bytes)}; }
+
+/// A limit that is the value of another option.
+inline ShownValue shown_option(std::string_view name, const ShownValue& value) {
+  return {value.number, std::string(name) + " (" + value.show() + ")"};
 }
 
 inline void check_kind(const QueueOptions& options, OptionsCheck& check) {
-  check.require(options.type <= QueueType::fifo, errc::invalid_argument, "type is unknown; standard or fifo");
+  check.require(options.type <= QueueType::fifo, errc::invalid_argument, "type must be standard or fifo");
   check.require(options.durability <= Durability::memory, errc::invalid_argument,
-                "durability is unknown; sync, interval or memory");
+                "durability must be sync, interval or memory");
   check.range("sync_interval", shown(options.sync_interval), shown(limits::sync_interval_min),
               shown(limits::sync_interval_max));
   check.require(options.home == 0 || options.durability != Durability::sync, errc::invalid_argument,
-                "home is for queues of the durability interval or memory; others are on all peers");
+                "home requires durability interval or memory; a sync queue is stored on all peers");
   check.range("partitions", shown(options.partitions), shown(1), shown_number(limits::partitions_max));
 }
 
 inline void check_sizes(const QueueOptions& options, OptionsCheck& check) {
-  check.range("max_message_size", shown_number(options.max_message_size), shown_number(1),
-              shown_number(limits::max_message_size_max));
+  check.range("max_message_size", shown_size(options.max_message_size), shown_size(1),
+              shown_size(limits::max_message_size_max));
   if (options.max_messages) {
     check.range("max_messages", shown_number(*options.max_messages), shown_number(0),
                 shown_number(limits::max_messages_max));
   }
   if (options.max_bytes) {
-    check.range("max_bytes", shown_number(*options.max_bytes), shown_number(options.max_message_size),
-                shown_number(limits::max_bytes_max));
+    check.range("max_bytes", shown_size(*options.max_bytes),
+                shown_option("max_message_size", shown_size(options.max_message_size)),
+                shown_size(limits::max_bytes_max));
   }
   check.require(options.overflow <= Overflow::block, errc::invalid_argument,
-                "overflow is unknown; reject, drop_oldest or block");
+                "overflow must be reject, drop_oldest or block");
 }
 
 inline void check_times(const QueueOptions& options, OptionsCheck& check) {
   check.range("visibility_timeout", shown(options.visibility_timeout), shown(limits::visibility_timeout_min),
               shown(limits::visibility_timeout_max));
-  check.range("max_lease_time", shown(options.max_lease_time), shown(options.visibility_timeout),
+  check.range("max_lease_time", shown(options.max_lease_time),
+              shown_option("visibility_timeout", shown(options.visibility_timeout)),
               shown(limits::max_lease_time_max));
   check.range("delay", shown(options.delay), shown(Milliseconds(0)), shown(limits::delay_max));
   if (options.time_to_live) {
@@ -188,7 +200,7 @@ inline void check_failures(const QueueOptions& options, OptionsCheck& check) {
   check.range("max_receives", shown_number(options.max_receives), shown_number(0),
               shown_number(limits::max_receives_max));
   check.require(options.poison <= Poison::park_group, errc::invalid_argument,
-                "poison is unknown; block or park_group");
+                "poison must be block or park_group");
   check.range("retry.base", shown(options.retry.base), shown(Milliseconds(0)), shown(limits::retry_base_max));
   check.range("retry.cap", shown(options.retry.cap), shown(Milliseconds(0)), shown(limits::retry_cap_max));
   check.range("retry.factor_thousandths", shown(options.retry.factor_thousandths), shown(1'000),
@@ -198,7 +210,7 @@ inline void check_failures(const QueueOptions& options, OptionsCheck& check) {
 
 inline void check_priorities(const QueueOptions& options, OptionsCheck& check) {
   check.require(options.priority_mode <= PriorityMode::weighted, errc::invalid_argument,
-                "priority_mode is unknown; strict or weighted");
+                "priority_mode must be strict or weighted");
   for (std::size_t level = 0; level < options.weights.size(); ++level) {
     check.range("weights[" + std::to_string(level) + "]", shown(options.weights[level]),
                 shown(limits::weight_min), shown(limits::weight_max));
@@ -228,53 +240,58 @@ inline void check_deduplication(const QueueOptions& options, OptionsCheck& check
   check.range("deduplication_window", shown(options.deduplication_window), shown(Milliseconds(0)),
               shown(limits::deduplication_window_max));
   check.require(options.deduplication_scope <= DeduplicationScope::group, errc::invalid_argument,
-                "deduplication_scope is unknown; queue or group");
+                "deduplication_scope must be queue or group");
 }
 
 /// Whether the zone is known is the proposer's to say.
 inline void check_windows(const QueueOptions& options, OptionsCheck& check) {
-  check.range("number of windows", shown_number(options.windows.size()), shown_number(0),
+  check.range("the number of windows", shown_number(options.windows.size()), shown_number(0),
               shown_number(limits::windows_max));
   for (const DeliveryWindow& window : options.windows) {
-    check.range("size of a window's zone", shown_number(window.zone.size()), shown_number(1),
+    check.range("the length of a window's zone", shown_number(window.zone.size()), shown_number(1),
                 shown_number(limits::zone_size_max));
-    check.range("a window's from, in minutes", shown(window.from.count()), shown(0), shown(24 * 60 - 1));
-    check.range("a window's to, in minutes", shown(window.to.count()), shown(0), shown(24 * 60));
-    check.range("a window's days", shown(window.days), shown(1), shown(0x7f));
+    check.range("a window's from (minutes after midnight)", shown(window.from.count()), shown(0),
+                shown(24 * 60 - 1));
+    check.range("a window's to (minutes after midnight)", shown(window.to.count()), shown(0), shown(24 * 60));
+    check.range("a window's days (a bit mask)", shown(window.days), shown(1), shown(0x7f));
   }
 }
 
 inline void check_tags(const QueueOptions& options, OptionsCheck& check) {
-  check.range("number of tags", shown_number(options.tags.size()), shown_number(0),
+  check.range("the number of tags", shown_number(options.tags.size()), shown_number(0),
               shown_number(limits::tags_max));
   for (const auto& [key, value] : options.tags) {
-    check.range("size of a tag's key", shown_number(key.size()), shown_number(0),
+    check.range("the length of a tag's key", shown_number(key.size()), shown_number(0),
                 shown_number(limits::tag_key_size_max));
-    check.range("size of a tag's value", shown_number(value.size()), shown_number(0),
+    check.range("the length of a tag's value", shown_number(value.size()), shown_number(0),
                 shown_number(limits::tag_value_size_max));
   }
 }
 
 }  // namespace detail
 
-/// S5, with the names that the node itself gives. **Errors** invalid_name, which says what a name must be.
+inline Error invalid_name(std::string_view name, const std::string& reason) {
+  return {errc::invalid_name, in_quotes(name) + " is not a valid name: " + reason};
+}
+
+/// Checks a name, which may be one that the node itself assigns (S5). **Errors** invalid_name.
 inline Error validate_any_name(std::string_view name) {
   const auto allowed = [](char c) {
     return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
            c == '.' || c == '-';
   };
-  const bool good = !name.empty() && name.size() <= limits::queue_name_size_max && name.front() != '.' &&
-                    std::all_of(name.begin(), name.end(), allowed);
-  if (good) return {};
-  std::string shown;
-  for (const char c : name.substr(0, limits::queue_name_size_max))
-    shown.push_back(c >= ' ' && c <= '~' ? c : '?');
-  return {errc::invalid_name, "\"" + shown + "\""};
+  if (!std::all_of(name.begin(), name.end(), allowed))
+    return invalid_name(name, "use only the characters A-Z, a-z, 0-9, '_', '.' and '-'");
+  if (name.empty() || name.size() > limits::queue_name_size_max) {
+    return invalid_name(name, "it has " + std::to_string(name.size()) + " characters, but must have 1 to " +
+                                  std::to_string(limits::queue_name_size_max));
+  }
+  return name.front() == '.' ? invalid_name(name, "it must not start with a dot") : Error();
 }
 
-/// S5: a name that users give.
+/// Checks a name that a user chose (S5). **Errors** invalid_name.
 inline Error validate_name(std::string_view name) {
-  if (name.starts_with("_sys.")) return {errc::invalid_name, "\"_sys.\" is reserved"};
+  if (name.starts_with("_sys.")) return invalid_name(name, "the prefix \"_sys.\" is reserved");
   return validate_any_name(name);
 }
 

@@ -36,16 +36,16 @@ inline Error validate_pattern(std::string_view pattern) {
   if (open) name.remove_suffix(1);
   if (open && name.empty()) return {};
   if (validate_name(name).code == errc::ok) return {};
-  std::string shown;
-  for (const char c : pattern.substr(0, limits::queue_name_size_max + 1))
-    shown.push_back(c >= ' ' && c <= '~' ? c : '?');
-  return {errc::invalid_argument, "pattern \"" + shown + "\"; a queue's name, or how names begin and a *"};
+  return {errc::invalid_argument,
+          "pattern " + in_quotes(pattern) +
+              " is not valid; use a queue name, a prefix followed by * (such as orders.*), or * alone"};
 }
 
 /// The text that Argon2id makes: `$argon2id$v=19$m=<KiB>,t=<passes>,p=1$<salt>$<hash>`. To check a password
 /// costs what it says, so that is bounded. **Errors** invalid_argument, without the text.
 inline Error validate_password_hash(std::string_view text) {
-  Error wrong(errc::invalid_argument, "password: not a hash of Argon2id within the limits");
+  Error wrong(errc::invalid_argument,
+              "the password hash is not in Argon2id format, or its cost exceeds the limits");
   const bool printable =
       text.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/$=,") ==
       std::string_view::npos;
@@ -67,8 +67,7 @@ inline Error validate(const PutUser& put) {
     if (Error error = validate_password_hash(*put.password); error.code != errc::ok) return error;
   }
   if (!put.keys || put.keys->size() <= limits::user_keys_max) return {};
-  return {errc::invalid_argument,
-          std::to_string(put.keys->size()) + " keys, the limit is " + std::to_string(limits::user_keys_max)};
+  return out_of_range("the number of a user's keys", put.keys->size(), 0, limits::user_keys_max);
 }
 
 }  // namespace v1

@@ -26,7 +26,8 @@ TEST_CASE("S57 every error says whether the operation happened, by name and in w
     INFO(name_of(code));
     const Error error(code, "detail");
     CHECK(error.happened() == (unknown.contains(code) ? Happened::unknown : Happened::no));
-    CHECK(error.text() == std::string(name_of(code)) + ": detail: " + std::string(text_of(code)));
+    CHECK(error.text() == std::string(name_of(code)) + ": detail");
+    CHECK(Error(code).text() == std::string(name_of(code)) + ": " + std::string(text_of(code)));
     CHECK(text_of(code).size() > 10);
     CHECK(error.error_code().category() == category());
   }

@@ -125,7 +125,8 @@ TEST_CASE("S6 other parameters are queue_exists and the first difference is name
   options.max_receives = 3;
   const Reply reply = catalog.create("q", options);
   CHECK(reply.code == errc::queue_exists);
-  CHECK(reply.detail == "visibility_timeout is 30000 ms, not 1000 ms");
+  CHECK(reply.detail ==
+        "queue \"q\" already exists with different options: visibility_timeout is 30s, not 1s");
   CHECK(reply.to_configure.empty());
 }
 
@@ -194,15 +195,15 @@ TEST_CASE(
   options.durability = Durability::memory;
   const Reply fixed = catalog.apply(UpdateQueue{"q", QueueId{0}, options});
   CHECK(fixed.code == errc::invalid_argument);
-  CHECK(fixed.detail == "fixed at creation: durability is sync, not memory");
+  CHECK(fixed.detail == "durability is sync, not memory, and cannot be changed after the queue is created");
   options.durability = Durability::sync;
   options.partitions = 2;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "fixed at creation: partitions is 1, not 2");
+        "partitions is 1, not 2, and cannot be changed after the queue is created");
   options.partitions = 1;
   options.deduplication_scope = DeduplicationScope::group;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "fixed at creation: deduplication_scope is queue, not group");
+        "deduplication_scope is queue, not group, and cannot be changed after the queue is created");
   options.deduplication_scope = DeduplicationScope::queue;
   options.visibility_timeout = 0ms;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).code == errc::invalid_argument);
@@ -220,8 +221,9 @@ TEST_CASE("S82 a queue keeps its home, whoever asks for it without naming one") 
   CHECK(catalog.apply(CreateQueue{"q", options, true}).config->options.home == 7);
   const Reply other = catalog.create("q", options);
   CHECK(other.code == errc::queue_exists);
-  CHECK(other.detail == "home is 7, not 8");
-  CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail == "fixed at creation: home is 7, not 8");
+  CHECK(other.detail == "queue \"q\" already exists with different options: home is 7, not 8");
+  CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
+        "home is 7, not 8, and cannot be changed after the queue is created");
   options.home = 0;
   CHECK(catalog.create("q", options).code == errc::ok);
   options.max_receives = 3;
@@ -300,7 +302,7 @@ TEST_CASE("S11 a queue is never its own dead-letter queue, and cycles are refuse
   CHECK(catalog.create_into("a", "b").code == errc::ok);
   const Reply reply = catalog.point("c", "a");
   CHECK(reply.code == errc::invalid_argument);
-  CHECK(reply.detail == "dead_letter_queue \"a\" makes a cycle");
+  CHECK(reply.detail == "dead_letter_queue \"a\" would make a cycle of dead-letter queues");
   CHECK(catalog.point("b", "a").code == errc::invalid_argument);
   CHECK(catalog.point("c", "c").code == errc::invalid_argument);
 }
@@ -328,7 +330,8 @@ TEST_CASE("S11 deleting a dead-letter queue is in_use unless forced; then its so
   catalog.confirm(catalog.create_into("b", "dead"));
   const Reply refused = catalog.remove("dead");
   CHECK(refused.code == errc::in_use);
-  CHECK(refused.detail == "dead-letter queue of \"a\"");
+  CHECK(refused.detail.ends_with(
+      "is the dead-letter queue of \"a\"; update that queue first, or delete with force"));
   const Reply forced = catalog.remove("dead", true);
   CHECK(forced.code == errc::ok);
   REQUIRE(forced.to_configure.size() == 3);
@@ -363,7 +366,7 @@ TEST_CASE("S83 100,000 queues are taken, one more is limit_exceeded and names th
   CHECK(code(CreateQueue{"last", {}}).code == errc::ok);
   const Reply reply = code(CreateQueue{"beyond", {}});
   CHECK(reply.code == errc::limit_exceeded);
-  CHECK(reply.detail == "at most 100000 queues");
+  CHECK(reply.detail == "the limit of 100000 queues is reached");
   CHECK(code(UpdateQueue{"first", QueueId{0}, both}).code == errc::limit_exceeded);
 }
 

@@ -209,7 +209,7 @@ TEST_CASE("S83 65,536 sessions are taken, one more is limit_exceeded and names t
   CHECK(shard.open(SessionId(2)).code == errc::ok);
   const Reply refused = shard.open(SessionId(3));
   CHECK(refused.code == errc::limit_exceeded);
-  CHECK(refused.detail == "sessions, the limit is 65536");
+  CHECK(refused.detail == "the limit of 65536 open sessions is reached");
   CHECK_FALSE(shard.engine().session(SessionId(3)));
   CHECK(shard.open(SessionId(1)).code == errc::ok);  // it is open already
   shard.apply(CloseSession{SessionId(1)});

@@ -75,14 +75,14 @@ TEST_CASE("users: what is not there and what is there already is said by name") 
   catalog.add("ann");
   const Reply again = catalog.apply(PutUser{.name = "ann", .create = true});
   CHECK(again.code == errc::user_exists);
-  CHECK(again.detail == "ann");
+  CHECK(again.detail == "user \"ann\" already exists");
   CHECK(catalog.effects.users.empty());
   for (const CommandBody& body : {CommandBody(PutUser{.name = "eve"}), CommandBody(RemoveUser{"eve"}),
                                   CommandBody(GrantRights{"eve", "*", Right::send}),
                                   CommandBody(RevokeRights{"eve", "*", Right::send})}) {
     const Reply reply = catalog.apply(body);
     CHECK(reply.code == errc::user_not_found);
-    CHECK(reply.detail == "eve");
+    CHECK(reply.detail == "user \"eve\" does not exist");
   }
 }
 
@@ -155,7 +155,7 @@ TEST_CASE("users: what is revoked is what was granted for that pattern, or an er
   catalog.apply(GrantRights{"ann", "ord*", Right::send | Right::look});
   const Reply other = catalog.apply(RevokeRights{"ann", "orders", Right::send});
   CHECK(other.code == errc::invalid_argument);
-  CHECK(other.detail == "\"ann\" was not granted send for this very pattern");
+  CHECK(other.detail.starts_with("user \"ann\" has no grant of [send] for the exact pattern"));
   CHECK(catalog.code(RevokeRights{"ann", "ord*", Right::manage}) == errc::invalid_argument);
   CHECK(catalog.effects.users.empty());
   CHECK(catalog.code(RevokeRights{"ann", "ord*", Right::send | Right::manage}) == errc::ok);
@@ -199,15 +199,16 @@ TEST_CASE("S83 users and patterns have limits, which are named") {
   };
   counters.user_count = limits::users_max - 1;
   CHECK(reply(PutUser{.name = "last", .create = true}).code == errc::ok);
-  CHECK(reply(PutUser{.name = "beyond", .create = true}).detail == "users, the limit is 10000");
+  CHECK(reply(PutUser{.name = "beyond", .create = true}).detail == "the limit of 10000 users is reached");
   user.patterns = limits::user_patterns_max - 1;
   CHECK(reply(GrantRights{"ann", "last", Right::send}).code == errc::ok);
   CHECK(reply(GrantRights{"ann", "last", Right::look}).code == errc::ok);
-  CHECK(reply(GrantRights{"ann", "beyond", Right::send}).detail == "patterns of one user, the limit is 1000");
+  CHECK(reply(GrantRights{"ann", "beyond", Right::send}).detail ==
+        "the limit of 1000 patterns per user is reached");
   user.patterns = 1;
   counters.pattern_count = limits::patterns_max;
   CHECK(reply(GrantRights{"ann", "beyond", Right::send}).detail ==
-        "patterns of all users, the limit is 100000");
+        "the limit of 100000 patterns for all users is reached");
 }
 
 // The snapshot of it all.

@@ -31,7 +31,7 @@ TEST_CASE("S5 names match the pattern, at most 80 characters, no leading dot, no
   }
   CHECK(validate_name(std::string_view("a\0b", 3)) == errc::invalid_name);
   CHECK(validate_name(std::string(81, 'a')) == errc::invalid_name);
-  CHECK(validate_name("a\nb").detail == "\"a?b\"");
+  CHECK(validate_name("a\nb").detail.starts_with("\"a?b\" is not a valid name"));
 }
 
 TEST_CASE("the defaults are valid") { CHECK(validate(QueueOptions{}) == errc::ok); }
@@ -148,7 +148,7 @@ TEST_CASE("every parameter is taken at its bounds and refused one past them, wit
     }
   }
   CHECK(changed([](auto& o) { o.retention = 999ms; }).detail ==
-        "retention is 999 ms, not between 1000 ms and 315360000000 ms");
+        "retention is 999ms, but must be between 1s and 3650d");
 }
 
 TEST_CASE("S80 a queue has 1 to 64 partitions; others are refused by name") {
@@ -157,7 +157,7 @@ TEST_CASE("S80 a queue has 1 to 64 partitions; others are refused by name") {
   for (const std::uint32_t bad : {0, 65}) {
     const Error error = changed([&](auto& o) { o.partitions = bad; });
     CHECK(error == errc::invalid_argument);
-    CHECK(error.detail == "partitions is " + std::to_string(bad) + ", not between 1 and 64");
+    CHECK(error.detail == "partitions is " + std::to_string(bad) + ", but must be between 1 and 64");
   }
 }
 
@@ -170,15 +170,15 @@ TEST_CASE("S82 only queues that are not on all peers have a home") {
 TEST_CASE("a parameter of a kind that does not exist is refused, and the kinds are named") {
   CHECK(changed([](auto& o) { o.overflow = Overflow::block; }).code == errc::ok);
   CHECK(changed([](auto& o) { o.overflow = static_cast<Overflow>(3); }).detail ==
-        "overflow is unknown; reject, drop_oldest or block");
+        "overflow must be reject, drop_oldest or block");
   CHECK(changed([](auto& o) { o.deduplication_scope = static_cast<DeduplicationScope>(2); }).detail ==
-        "deduplication_scope is unknown; queue or group");
+        "deduplication_scope must be queue or group");
 }
 
 TEST_CASE("the name of a dead-letter queue is checked like any other") {
   const Error error = changed([](auto& o) { o.dead_letter_queue = ".x"; });
   CHECK(error == errc::invalid_name);
-  CHECK(error.detail == "dead_letter_queue \".x\"");
+  CHECK(error.detail == "dead_letter_queue \".x\" is not a valid name: it must not start with a dot");
 }
 
 TEST_CASE("S6 the first difference is named in the order of the table; tags do not count") {
@@ -188,7 +188,7 @@ TEST_CASE("S6 the first difference is named in the order of the table; tags do n
   b.tags["x"] = "y";
   CHECK(first_difference(a, b).empty());
   b.windows.resize(1);
-  CHECK(first_difference(a, b) == "windows is none, not UTC 0-0 min, days 127");
+  CHECK(first_difference(a, b) == "windows is none, not 0:00-0:00 UTC (day mask 127)");
   b.content_based_deduplication = true;
   CHECK(first_difference(a, b) == "content_based_deduplication is false, not true");
   b.deduplication_scope = DeduplicationScope::group;
@@ -198,9 +198,9 @@ TEST_CASE("S6 the first difference is named in the order of the table; tags do n
   b.dead_letter_queue = "d";
   CHECK(first_difference(a, b) == "dead_letter_queue is none, not \"d\"");
   b.retention = 1s;
-  CHECK(first_difference(a, b) == "retention is none, not 1000 ms");
+  CHECK(first_difference(a, b) == "retention is none, not 1s");
   b.visibility_timeout = 1s;
-  CHECK(first_difference(a, b) == "visibility_timeout is 30000 ms, not 1000 ms");
+  CHECK(first_difference(a, b) == "visibility_timeout is 30s, not 1s");
   b.partitions = 2;
   CHECK(first_difference(a, b) == "partitions is 1, not 2");
   b.durability = Durability::memory;

@@ -76,7 +76,7 @@ TEST_CASE("I12: a peer whose state is not that of the others stops, and says so"
   CHECK(stage.stopped((stage.leader + 2) % 3) == 0);
   const auto errors = stage.cluster.observer(other).lines(LogLevel::error);
   CHECK(std::any_of(errors.begin(), errors.end(), [](const std::string& line) {
-    return line.find("not that of most peers") != std::string::npos;
+    return line.find("differs from that of the majority") != std::string::npos;
   }));
   CHECK(stage.cluster.serves(stage.leader));
 }

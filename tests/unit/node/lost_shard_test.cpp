@@ -195,7 +195,7 @@ TEST_CASE("nobody is removed whose vote is needed while another peer has lost a 
   const auto refused = node.remove_peer(healthy + 1);
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == errc::no_quorum);
-  CHECK(refused.error().detail.find("2 that vote, of which 1") != std::string::npos);
+  CHECK(refused.error().detail.find("2 voters, of which 1") != std::string::npos);
 
   SECTION("once that one is rebuilt it can go") {
     cluster.set_links({});

@@ -221,7 +221,7 @@ TEST_CASE("a change of members that waits for a peer that is away says so") {
   CHECK_FALSE(members.status().is_settled());
   const auto lines = members.cluster.observer(leader).lines(LogLevel::error);
   REQUIRE(lines.size() == 1);
-  CHECK(lines[0].find("wait for peer " + std::to_string(away + 1)) != std::string::npos);
+  CHECK(lines[0].find("waiting for peer " + std::to_string(away + 1)) != std::string::npos);
   REQUIRE(members.cluster.start(away));
   CHECK(members.settles(4));
 }
@@ -283,7 +283,7 @@ TEST_CASE("a removal that would cost the majority is refused, and says why") {
   const auto refused = members.leading().remove_peer(alive + 1);
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == errc::no_quorum);
-  CHECK(refused.error().detail.find("2 that vote, of which 1") != std::string::npos);
+  CHECK(refused.error().detail.find("2 voters, of which 1") != std::string::npos);
   CHECK(members.leading().remove_peer(dead + 1));
   CHECK(members.settles(2));
 }
@@ -342,7 +342,7 @@ TEST_CASE("a learner that is away gets no vote, although it lacks nothing") {
     const auto refused = members.leading().promote_peer(2);
     REQUIRE_FALSE(refused);
     CHECK(refused.error() == errc::no_quorum);
-    CHECK(refused.error().detail.starts_with("with peer 2 there would be 2 that vote, of which 1"));
+    CHECK(refused.error().detail.starts_with("with peer 2 there would be 2 voters, of which 1"));
   }
   SECTION("since a moment: it is waited for") {
     members.cluster.scheduler().run_for(500ms);
@@ -364,7 +364,7 @@ TEST_CASE("a newcomer that dies while it catches up is named, and holds up no ot
   CHECK(members.of(4).votes);
   const auto lines = members.cluster.observer(members.cluster.leader().value()).lines(LogLevel::error);
   REQUIRE(lines.size() == 1);
-  CHECK(lines[0].find("wait for peer 4") != std::string::npos);
+  CHECK(lines[0].find("waiting for peer 4") != std::string::npos);
   REQUIRE(members.leading().remove_peer(4));
   CHECK(members.settles(4));
 }
@@ -378,8 +378,7 @@ TEST_CASE("a peer is not replaced at its own address when the others are no majo
   const auto refused = members.leading().replace_peer(alive + 1, SimCluster::address(alive));
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == errc::no_quorum);
-  CHECK(refused.error().detail.find("own address there would be 3 that vote, of which 1") !=
-        std::string::npos);
+  CHECK(refused.error().detail.find("own address there would be 3 voters, of which 1") != std::string::npos);
   CHECK(members.leading().replace_peer(dead + 1, SimCluster::address(dead)));
 }
 
@@ -469,7 +468,7 @@ TEST_CASE("a drain is refused when closing that peer would cost the majority") {
   const auto refused = members.leading().drain_peer(second + 1);
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == errc::no_quorum);
-  CHECK(refused.error().detail.find("3 that vote, of which 1") != std::string::npos);
+  CHECK(refused.error().detail.find("3 voters, of which 1") != std::string::npos);
   CHECK(members.leading().drain_peer(first + 1));
 }
 
@@ -487,7 +486,7 @@ TEST_CASE("who is away or drained is not made to lead, and the reason is told") 
   Members members(3, 3);
   const std::size_t heir = (members.cluster.leader().value() + 1) % 3;
   members.cluster.scheduler().run_for(1s);
-  std::string reason = "is away";
+  std::string reason = "is unreachable";
   SECTION("away") { members.cluster.kill(heir); }
   SECTION("drained") {
     REQUIRE(members.leading().drain_peer(heir + 1));

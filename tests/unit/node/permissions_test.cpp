@@ -225,7 +225,7 @@ TEST_CASE("permissions: what may not be seen is not found and not listed, whatev
   };
   using Names = std::vector<std::string>;
   CHECK(listed().empty());
-  CHECK(office.ask(about(Kind::find_queue, "z")).detail == "look \"z\"");
+  CHECK(office.ask(about(Kind::find_queue, "z")).detail.starts_with("the user has no rights on queue \"z\""));
   CHECK(office.ask(about(Kind::find_queue, "not.there")) == errc::permission_denied);
   office.node.grant("ann", "z", Right::send).value();
   CHECK(listed() == Names{"z"});
@@ -301,7 +301,7 @@ TEST_CASE("permissions: who was removed may do nothing, not even open a session"
   CHECK(as_former(std::make_shared<node::CatalogRequest>(Kind::list_queues)) == errc::permission_denied);
   auto open = std::make_shared<node::SessionRequest>();
   open->session = SessionId(77);
-  CHECK(as_former(open).detail == "the user was removed");
+  CHECK(as_former(open).detail == "the logged-in user was removed");
 }
 
 TEST_CASE("permissions: a session is its opener's on every shard, and so is its reply queue (S18, S77)") {

@@ -53,6 +53,6 @@ TEST_CASE("S53 a cluster writes what its oldest peer reads, and goes on when the
   CHECK(cluster.observer(2).times(NodeEvent::shard_stopped) >= 1);
   const auto errors = cluster.observer(2).lines(LogLevel::error);
   CHECK(std::any_of(errors.begin(), errors.end(), [](const std::string& line) {
-    return line.find("an entry of version 3, and this peerq reads up to 2") != std::string::npos;
+    return line.find("format version 3, but this peerq reads only up to 2") != std::string::npos;
   }));
 }

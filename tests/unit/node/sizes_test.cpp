@@ -38,7 +38,7 @@ TEST_CASE("S13 a schedule whose message its queue does not take is refused befor
   ScheduleOptions schedule{.specification = "every 1h", .body = std::string(1'001, 'x')};
   const Error refused = queue.put_schedule("s", schedule).error();
   CHECK(refused == errc::message_too_large);
-  CHECK(refused.detail == "1001 bytes, the queue's max_message_size is 1000");
+  CHECK(refused.detail == "the message has 1001 bytes, more than the queue's max_message_size of 1000 bytes");
   CHECK(sim.observer()->counter("log.bytes") == before);
   schedule.body.pop_back();
   CHECK(queue.put_schedule("s", schedule));

@@ -44,7 +44,7 @@ TEST_CASE("senders that wait for room hold so many bytes, more is refused and na
   sim.run_for(1s);
   CHECK(flood.ended[errc::limit_exceeded] >= 13);
   CHECK(flood.ended[errc::limit_exceeded] <= 14);
-  CHECK(flood.refusal.find("max_waiting_bytes is 4194304") != std::string::npos);
+  CHECK(flood.refusal.find("max_waiting_bytes is 4 MiB") != std::string::npos);
   // Who blocks has sent no more than this one, and waits as ever.
   CHECK(queue.send("y", {.timeout = 1s}).error() == errc::queue_full);
   for (std::size_t taken = 0; taken < 10; ++taken)

@@ -227,7 +227,7 @@ TEST_CASE("passed on: a second try that is not looked at says nothing of the fir
   scene.simulation.run_for(5s);
   CHECK(send->error.code == errc::outcome_unknown);
   INFO(send->error.detail);
-  CHECK(send->error.detail.starts_with(reason));
+  CHECK(send->error.detail.find(reason) != std::string::npos);
 }
 
 TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unless it is about a session") {
