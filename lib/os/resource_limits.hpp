@@ -54,7 +54,7 @@ inline std::string limits_note(std::initializer_list<decltype(RLIMIT_AS)> resour
 inline std::string error_text(int code) {
   std::string text = std::generic_category().message(code);
   switch (code) {
-    case EMFILE: return text + limits_note({RLIMIT_NOFILE});
+    case EMFILE: return text + limits_note({RLIMIT_NOFILE}) + "; raise the limit";
     case ENFILE: return text + " (sysctl fs.file-max)";
     case ENOMEM: return text + limits_note({RLIMIT_AS, RLIMIT_DATA});
     case EFBIG: return text + limits_note({RLIMIT_FSIZE});

@@ -38,22 +38,23 @@ std::string BackupFacts::text() const {
 
 Result<BackupFacts> BackupFacts::read(const std::string& directory) {
   if (path_exists(directory + "/" + copying_file)) {
-    return not_a_backup(directory, "the backup was cut short: it holds only a part");
+    return not_a_backup(directory, "the backup was interrupted and is incomplete; use another one");
   }
   const std::string path = directory + "/" + backup_file;
   const auto contents = read_short_file(path, text_size_max);
   if (!contents) return contents.error();
   const std::string& text = *contents;
   if (!text.starts_with(backup_heading)) {
-    if (path_exists(path)) return Error(errc::corrupt, path + ": is not what a backup wrote");
-    return not_a_backup(directory, "is no backup: it has no file BACKUP");
+    if (path_exists(path)) return Error(errc::corrupt, path + ": not a valid backup manifest");
+    return wrong_directory_error(directory, "not a backup: it has no BACKUP file");
   }
   std::istringstream in(text.substr(backup_heading.size()));
   std::uint32_t version = 0;
   in >> version;
   if (version > backup_version) {
-    return not_a_backup(directory, fmt::format("is a backup of version {}, this library knows {}; upgrade it",
-                                               version, backup_version));
+    return not_a_backup(directory,
+                        fmt::format("the backup has version {}, but this peerq reads up to {}; upgrade peerq",
+                                    version, backup_version));
   }
   BackupFacts facts;
   std::string word;
@@ -64,15 +65,17 @@ Result<BackupFacts> BackupFacts::read(const std::string& directory) {
   // Everything is compared at once, the sum too.
   if (!in || facts.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
   if (facts.format <= directory_format_newest) return facts;
-  return not_a_backup(directory, fmt::format("has format {}, this version knows {}; upgrade the library",
-                                             facts.format, directory_format_newest));
+  return not_a_backup(directory,
+                      fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq",
+                                  facts.format, directory_format_newest));
 }
 
 Result<CopyTarget> CopyTarget::make(const std::string& path) {
   std::error_code failed;
   const bool there = path_exists(path);
   if (there && (!std::filesystem::is_directory(path, failed) || !std::filesystem::is_empty(path, failed))) {
-    return Error(errc::invalid_argument, path + ": is not empty; name a directory that is, or a new one");
+    return Error(errc::invalid_argument,
+                 path + ": already exists and is not an empty directory; choose a new or empty one");
   }
   const DataDirectory directory(path);
   if (auto made = directory.make(); !made) return std::move(made).error();

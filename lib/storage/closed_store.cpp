@@ -19,7 +19,7 @@ Result<ClosedStore> open_closed_store(ClosedStoreOptions options, DiskSpace& spa
   if (!found) return std::move(found).error();
   if (found->damages.count() != 0)
     return Error(errc::corrupt, options.name + ": " + found->damages.first().front().what);
-  if (!found->identity) return Error(errc::corrupt, options.name + ": it does not know whose it is");
+  if (!found->identity) return Error(errc::corrupt, options.name + ": the directory's identity is missing");
   auto log = LmdbLog::open({.folder = DataDirectory(options.directory).log_folder(),
                             .map_size = found->log_bytes + map_size_more,
                             .tables_max = 16,

@@ -155,8 +155,8 @@ Result<void> copy_back(const std::string& from, const std::string& to, const Cop
   const auto file = PageFile::open(from);
   if (!file) return file.error();
   if (file->size() != expected.bytes) {
-    return Error(errc::corrupt,
-                 fmt::format("{}: has {} bytes, the backup wrote {}", from, file->size(), expected.bytes));
+    return Error(errc::corrupt, fmt::format("{}: the file has {} bytes, but the backup recorded {}", from,
+                                            file->size(), expected.bytes));
   }
   auto writer = BlockWriter::create(to);
   if (!writer) return std::move(writer).error();
@@ -170,7 +170,7 @@ Result<void> copy_back(const std::string& from, const std::string& to, const Cop
   const auto copied = writer->finish(pace);
   if (!copied) return copied.error();
   if (*copied == expected) return {};
-  return Error(errc::corrupt, from + ": does not match the checksum that the backup wrote");
+  return Error(errc::corrupt, from + ": does not match the checksum recorded in the backup");
 }
 
 }  // namespace peerq::storage

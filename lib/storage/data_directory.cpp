@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "storage/backup_directory.hpp"
 #include "storage/files.hpp"
 #include "storage/lmdb_environment.hpp"
@@ -51,25 +52,28 @@ Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) con
   while (!path_exists(nearest) && nearest != "/" && nearest != ".") nearest = parent_of(nearest);
   struct stat found {};
   if (stat(nearest.c_str(), &found) != 0) return file_error(errno, nearest, "cannot be read");
-  if (!S_ISDIR(found.st_mode)) return unsupported(nearest, "is a file; name a directory, or remove it");
+  if (!S_ISDIR(found.st_mode)) return unsupported(nearest, "is a file, not a directory; choose another path");
   auto facts = file_system.facts(nearest);
   if (!facts) return std::move(facts).error();
   if (facts->network) {
     const char* name = network_file_system(facts->type);
-    return unsupported(path_,
-                       fmt::format("is on a network file system ({}), which cannot keep LMDB's promises; "
-                                   "choose a directory on a local disk",
-                                   name != nullptr ? name : "unknown"));
+    return unsupported(
+        path_, fmt::format("is on a network file system ({}), where locks and syncs are not reliable; "
+                           "choose a directory on a local disk",
+                           name != nullptr ? name : "unknown"));
   }
   if (facts->read_only) return unsupported(path_, "is on a read-only file system; mount it writable");
   if (access(nearest.c_str(), (nearest == path_ ? R_OK : 0) | W_OK | X_OK) != 0) {
-    return unsupported(nearest, "may not be written by this user; change its owner or mode");
+    const std::string cause = os::error_text(errno);
+    const std::string place = nearest == path_ ? "the directory" : "its parent directory " + nearest;
+    return unsupported(
+        path_, fmt::format("uid {} cannot use {}: {}; change its owner or mode", getuid(), place, cause));
   }
   if (path_exists(path_ + "/" + copying_file)) {
-    return unsupported(path_, "is the rest of a backup or restore that was cut short; remove it");
+    return unsupported(path_, "holds an unfinished backup or restore; if none is running, remove it");
   }
   if (path_exists(path_ + "/" + backup_file)) {
-    return unsupported(path_, "is a backup; restore it into a directory of its own");
+    return unsupported(path_, "is a backup, not a data directory; restore it into a new directory");
   }
   const auto found_format = format();
   if (!found_format) return found_format.error();
@@ -78,13 +82,15 @@ Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) con
   out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
   if (out.format > directory_format_newest) {
-    return unsupported(path_, fmt::format("has format {}, this version knows {}; upgrade the library",
-                                          out.format, directory_format_newest));
+    return unsupported(
+        path_, fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq", out.format,
+                           directory_format_newest));
   }
   if (!out.complete() && out.free_bytes < new_directory_bytes_min) {
-    return Error(errc::storage_full,
-                 fmt::format("{}: a new directory needs {} KiB, {} KiB are free; make room", path_,
-                             new_directory_bytes_min / 1024, out.free_bytes / 1024));
+    return Error(
+        errc::storage_full,
+        fmt::format("{}: a new data directory needs {} KiB, but only {} KiB are free; free disk space", path_,
+                    new_directory_bytes_min / 1024, out.free_bytes / 1024));
   }
   return out;
 }

@@ -47,7 +47,7 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
                       .meta_pages = write_meta_pages(*meta, page),
                       .hold = std::make_shared<LmdbTransaction>(std::move(*reader))};
   }
-  return Error(errc::corrupt, file->path() + ": its meta pages are not what LMDB says");
+  return Error(errc::corrupt, file->path() + ": the meta pages do not match LMDB's last commit");
 }
 
 class DirectoryCopier final : public port::StoreCopier {
@@ -148,11 +148,10 @@ class DirectoryCopier final : public port::StoreCopier {
       const auto kept = state_->freed_since(commit);
       if (!kept) return kept.error();
       if (*kept <= room / room_part) return {};
-      return Error(
-          errc::storage_full,
-          fmt::format("{}: the backup was given up: for it {} MiB of old pages were kept, of {} MiB that "
-                      "were free; let it run faster, or make room",
-                      state_->folder(), *kept >> 20, room >> 20));
+      return Error(errc::storage_full,
+                   fmt::format("{}: the backup was aborted because it kept {} MiB of old pages from being "
+                               "reused, with {} MiB free; raise its rate limit or free disk space",
+                               state_->folder(), *kept >> 20, room >> 20));
     };
   }
 

@@ -26,10 +26,14 @@ constexpr auto orphaned_lock_poll = std::chrono::milliseconds(5);
 bool has_exited(int process) noexcept { return process > 0 && kill(process, 0) != 0 && errno == ESRCH; }
 
 Error locked_error(const std::string& directory, int holder) {
-  std::string detail =
-      fmt::format("{} is held by process {}", directory, holder == 0 ? "(unknown)" : std::to_string(holder));
+  if (holder == getpid()) {
+    return {errc::data_dir_locked,
+            fmt::format("{} is already open in this process ({}); close that node first", directory, holder)};
+  }
+  std::string detail = holder == 0 ? directory + " is locked by another process"
+                                   : fmt::format("{} is locked by process {}", directory, holder);
   if (has_exited(holder)) detail += " of another PID namespace, or by a child that outlived that process";
-  return {errc::data_dir_locked, std::move(detail)};
+  return {errc::data_dir_locked, detail + "; stop that process or use another directory"};
 }
 
 }  // namespace

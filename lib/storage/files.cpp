@@ -27,6 +27,17 @@ Error read_error(int code, const std::string& path) {
           fmt::format("{}: {}", path, os::error_text(code))};
 }
 
+Error wrong_directory_error(const std::string& directory, std::string_view why) {
+  if (access((directory + "/.").c_str(), X_OK) != 0) return file_error(errno, directory, "cannot be opened");
+  return {errc::data_dir_unsupported, fmt::format("{}: {}", directory, why)};
+}
+
+Error no_space_error(const std::string& folder) {
+  return {errc::storage_full, folder +
+                                  ": the disk is full or a size limit is reached; free disk "
+                                  "space, delete messages or raise max_disk_bytes"};
+}
+
 Result<void> sync_path(const std::string& path) {
   const Descriptor file(os::open_file(path, O_RDONLY));
   if (file.number() < 0 || fsync(file.number()) != 0) return file_error(errno, path, "cannot be synced");

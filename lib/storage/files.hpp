@@ -34,6 +34,11 @@ Error file_error(int code, const std::string& path, std::string_view what);
 
 /// For a data file that cannot be opened or mapped: limit_exceeded for a resource limit, else node_failed.
 Error read_error(int code, const std::string& path);
+/// The error for a directory in which an expected file was not found: `why`, unless the directory itself is
+/// missing or inaccessible.
+Error wrong_directory_error(const std::string& directory, std::string_view why);
+/// The error for a write that was not attempted because it would not fit.
+Error no_space_error(const std::string& folder);
 
 /// A file's or a folder's contents are on the disk on return.
 Result<void> sync_path(const std::string& path);

@@ -127,7 +127,7 @@ class LogInspection {
     CommitRecord record;
     for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
     if (record.finish(file_->meta().transaction, contents_) == file_->commit_record()) return;
-    file_->damaged(file_->meta().main.root, "is not what the last commit left");
+    file_->damaged(file_->meta().main.root, "the tables do not match the checksum of the last commit");
   }
 
   std::optional<ShardId> shard_in(const PageRow& row) const {

@@ -91,8 +91,7 @@ class SumComparison {
   /// That rows of a damaged page are missing is no news.
   void report(std::uint64_t page) {
     if (file_->pages_damaged() != pages_damaged_) return;
-    file_->damaged(page, fmt::format("shard {}: rows are missing, or older than the last that were written",
-                                     shard_.value));
+    file_->damaged(page, fmt::format("shard {}: rows are missing or out of date", shard_.value));
   }
 
   InspectedFile* file_;
@@ -335,7 +334,7 @@ class StateInspection {
     CommitRecord record;
     for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
     if (record.finish(file_->meta().transaction, contents_.seals) == file_->commit_record()) return;
-    file_->damaged(file_->meta().main.root, "is not what the last commit left");
+    file_->damaged(file_->meta().main.root, "the tables do not match the checksum of the last commit");
   }
 
   InspectedFile* file_;

@@ -127,8 +127,9 @@ class Attempt {
     const InspectedShard& found = out_.shard[misfit->value];
     out_.damages.add(
         {state_file, 0,
-         fmt::format("shard {}: is at {}, but the log holds {} to {}: the two do not belong together",
-                     misfit->value, found.state.applied.value, found.log.first.value, found.log.last.value)});
+         fmt::format(
+             "shard {}: the state is at entry {}, but the log holds {} to {}: the two do not belong together",
+             misfit->value, found.state.applied.value, found.log.first.value, found.log.last.value)});
   }
 
   const std::string* directory_;
@@ -151,7 +152,7 @@ std::optional<ShardId> find_misfit(const InspectedStore& store) {
 
 Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreOptions options) {
   if (!path_exists(directory + "/" + log_file) && !path_exists(directory + "/" + state_file)) {
-    return Error(errc::data_dir_unsupported, directory + ": is no data directory, and no backup of one");
+    return wrong_directory_error(directory, "not a data directory or a backup");
   }
   const auto until = std::chrono::steady_clock::now() + patience;
   for (;;) {
@@ -161,7 +162,7 @@ Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreO
     if (std::chrono::steady_clock::now() >= until) {
       return Error(
           errc::data_dir_locked,
-          fmt::format("{}: a node writes to it all the time; make a backup, and inspect that", directory));
+          fmt::format("{}: a running node keeps changing it; make a backup and inspect that", directory));
     }
     std::this_thread::sleep_for(pause);
   }

@@ -197,7 +197,7 @@ Result<void> LmdbEnvironment::commit_opening(LmdbTransaction transaction, const 
   const int code = mdb_get(reader->get(), main_table, &key, &value);
   const bool same = code == 0 && as_text(bytes_of(value)) == expected;
   if (same || PEERQ_PLANTED(checksum_skipped)) return {};
-  return Error(errc::corrupt, folder_ + "/data.mdb: is not what the last commit left");
+  return Error(errc::corrupt, folder_ + "/data.mdb: the tables do not match the checksum of the last commit");
 }
 
 CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t contents, Error& error) {

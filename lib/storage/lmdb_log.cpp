@@ -8,6 +8,7 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/layout.hpp"
+#include "storage/files.hpp"
 #include "storage/free_pages.hpp"
 
 namespace peerq::storage {
@@ -231,9 +232,11 @@ std::uint64_t LmdbLog::size_of(const std::vector<port::LogWrite>& writes) const 
 
 Result<void> LmdbLog::commit_with(const std::vector<port::LogWrite>& writes,
                                   const DirectoryIdentity* identity) {
-  if (failed_) return Error(errc::node_failed, environment_->folder() + ": an earlier write failed");
+  if (failed_)
+    return Error(errc::node_failed,
+                 environment_->folder() + ": an earlier write failed; check the disk and restart");
   if (!space_->prepare(DataFile::log, size_of(writes))) {
-    return Error(errc::storage_full, environment_->folder());
+    return no_space_error(environment_->folder());
   }
   auto transaction = environment_->begin_write();
   if (!transaction) return std::move(transaction).error();

@@ -3,6 +3,7 @@
 // table of 5 GiB that is 10 MiB in a row, which the next commits read and write again, and large rows would
 // all be read first. Row by row takes a second for 500 MiB. **Source** docs/decisions.md, D59.
 
+#include "storage/files.hpp"
 #include "storage/lmdb_state.hpp"
 #include "storage/lmdb_state_writer.hpp"
 #include "storage/state_table_names.hpp"
@@ -26,7 +27,8 @@ Result<void> LmdbState::find_spares() {
     const ShardId shard(number);
     const TableSet set = set_in_use(shard);
     if (!tables_->exists(shard, set)) {
-      return Error(errc::corrupt, environment_->folder() + "/data.mdb: lacks the tables that the log names");
+      return Error(errc::corrupt,
+                   environment_->folder() + "/data.mdb: the tables that the log refers to are missing");
     }
     has_spare_[number] = tables_->has_rows(*transaction, shard, other_set(set));
   }
@@ -35,7 +37,7 @@ Result<void> LmdbState::find_spares() {
 
 Result<void> LmdbState::write_spare(ShardId shard, const RowSource& rows) {
   const std::uint64_t size = rows.write_size();
-  if (space_->send_room(size) == 0) return Error(errc::storage_full, environment_->folder());
+  if (space_->send_room(size) == 0) return no_space_error(environment_->folder());
   const TableSet set = other_set(set_in_use(shard));
   if (!tables_->exists(shard, set)) {
     if (announce_second_) {

@@ -50,7 +50,9 @@ Result<void> LmdbState::write(ShardId shard, const RowSource& rows) {
 
 Result<void> LmdbState::change(ShardId shard, TableSet set,
                                const std::function<Result<void>(LmdbStateWriter&)>& fill) {
-  if (failed_) return Error(errc::node_failed, environment_->folder() + ": an earlier write failed");
+  if (failed_)
+    return Error(errc::node_failed,
+                 environment_->folder() + ": an earlier write failed; check the disk and restart");
   environment_->check_readers();
   auto transaction = environment_->begin_write();
   if (!transaction) return std::move(transaction).error();

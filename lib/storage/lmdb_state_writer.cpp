@@ -30,7 +30,7 @@ bool may_share_page(const MDB_val& a, const MDB_val& b, std::uint64_t page_size)
 Error LmdbStateWriter::failure(int code) const { return lmdb_error(code, table_text(shard_, table_)); }
 
 Error LmdbStateWriter::missing() const {
-  return {errc::corrupt, table_text(shard_, table_) + ": a row that must be there is missing"};
+  return {errc::corrupt, table_text(shard_, table_) + ": an expected row is missing"};
 }
 
 Result<void> LmdbStateWriter::use(engine::TableId table) {
@@ -57,7 +57,7 @@ Result<void> LmdbStateWriter::check_large(const MDB_val& key, const MDB_val& val
   const std::uint64_t pages = (page_header_size - 1 + value.mv_size) / page_size_ + 1;
   // A page written in this very transaction is marked dirty.
   if ((page.flags() & page_is_overflow) != 0 && page.overflow_pages() == pages) return {};
-  return Error(errc::corrupt, table_text(shard_, table_) + ": another page is in the place of a large row");
+  return Error(errc::corrupt, table_text(shard_, table_) + ": a large row points to a wrong page");
 }
 
 Result<void> LmdbStateWriter::erase_here(const MDB_val& key, const MDB_val& value) {
@@ -140,7 +140,7 @@ Result<void> LmdbStateWriter::store(Bytes key, Bytes value, unsigned flags) {
   MDB_val lmdb_data = lmdb_value(value);
   const int code = mdb_cursor_put(cursor_.get(), &lmdb_key, &lmdb_data, flags);
   if (code == MDB_KEYEXIST) {
-    return Error(errc::corrupt, table_text(shard_, table_) + ": a row is where none may be");
+    return Error(errc::corrupt, table_text(shard_, table_) + ": a row to be inserted already exists");
   }
   if (code != 0) return failure(code);
   return {};

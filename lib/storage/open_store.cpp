@@ -203,7 +203,7 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
   if (!*found) return create(options, entropy);
   if ((*found)->format > directory_format_newest) {
     return Error(errc::data_dir_unsupported,
-                 fmt::format("{}: has format {}, this version knows {}; upgrade the library",
+                 fmt::format("{}: the data has format {}, but this peerq reads up to {}; upgrade peerq",
                              directory_.path(), (*found)->format, directory_format_newest));
   }
   identity_ = (*found)->identity;
@@ -238,11 +238,14 @@ Result<std::string> DirectoryStore::set_aside(port::Look look) {
   }
   if (place.empty())
     return Error(errc::limit_exceeded,
-                 fmt::format("{} has {} copies of damaged files: look at the disk, then move them away",
+                 fmt::format("{} already holds {} copies of damaged files (damaged-N), which is "
+                             "the limit; check the disk, then move them elsewhere",
                              directory_.path(), damaged_copies_max));
   const std::uint64_t needed = 2 * directory_.data_bytes();
   if (free_bytes_of(state_->environment()->descriptor()) < needed)
-    return Error(errc::storage_full, fmt::format("{}: {} MiB are needed", place, needed >> 20));
+    return Error(
+        errc::storage_full,
+        fmt::format("{}: a copy of the damaged files needs {} MiB; free disk space", place, needed >> 20));
   const auto copied = copier()->copy(place, {.bytes_per_second = limits::state_bytes_per_second,
                                              .check = false,
                                              .as_it_is = true,

@@ -38,7 +38,7 @@ Result<void> await_node(const DataDirectory& directory) {
   while (!is_kept(directory.log_folder()) || !is_kept(directory.state_folder())) {
     if (std::chrono::steady_clock::now() >= until) {
       return Error(errc::data_dir_locked,
-                   directory.path() + ": is locked, but no node runs on it; try again");
+                   directory.path() + ": is locked by a process that is not running a node on it; try again");
     }
     std::this_thread::sleep_for(start_poll);
   }
@@ -63,11 +63,11 @@ Result<std::shared_ptr<port::StoreCopier>> make_outside_copier(const std::string
   const auto found = directory.format();
   if (!found) return found.error();
   const std::uint32_t format = *found;
+  if (format == 0) return wrong_directory_error(path, "not a data directory: it has no valid FORMAT file");
   if (format < directory_format || format > directory_format_newest) {
-    return Error(errc::data_dir_unsupported, format == 0
-                                                 ? path + ": is no data directory"
-                                                 : fmt::format("{}: has format {}, this version writes {}",
-                                                               path, format, directory_format));
+    return Error(errc::data_dir_unsupported,
+                 fmt::format("{}: the data has format {}, but this peerq backs up formats {} to {}", path,
+                             format, directory_format, directory_format_newest));
   }
   auto lock = DirectoryLock::take(path);
   if (!lock) {

@@ -26,9 +26,11 @@ Result<void> PageFile::read(std::uint64_t offset, std::span<std::byte> out) cons
     const ssize_t got = ::pread(file_.number(), out.data(), out.size(), static_cast<off_t>(offset));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) {
-      return Error(errc::node_failed, fmt::format("{}: at byte {}: {}", path_, offset, std::strerror(errno)));
+      return Error(errc::node_failed,
+                   fmt::format("{}: cannot be read at byte {}: {}", path_, offset, std::strerror(errno)));
     }
-    if (got == 0) return Error(errc::corrupt, fmt::format("{}: ends at byte {}", path_, offset));
+    if (got == 0)
+      return Error(errc::corrupt, fmt::format("{}: the file is truncated at byte {}", path_, offset));
     out = out.subspan(static_cast<std::size_t>(got));
     offset += static_cast<std::uint64_t>(got);
   }

@@ -72,7 +72,7 @@ PageGuard::~PageGuard() {
 /// Maps what the file has now; beyond its end nothing may be touched.
 Result<void> PageGuard::map_file() {
   struct stat facts {};
-  if (fstat(descriptor_, &facts) != 0) return Error(errc::node_failed, path_);
+  if (fstat(descriptor_, &facts) != 0) return read_error(errno, path_);
   file_size_ = static_cast<std::uint64_t>(facts.st_size);
   if (file_size_ <= mapped_) return {};
   const std::size_t size = file_size_ <= planned_map_
@@ -103,7 +103,7 @@ Result<std::uint64_t> PageGuard::overflow_length(const PageView& leaf, std::size
     return damaged(leaf.number(), "a row lies outside the file");
   const PageView large(base_ + first * page_size_, page_size_);
   if (!large.starts_overflow(first, leaf.large_count(at), last_page_))
-    return damaged(first, "another page is in its place");
+    return damaged(first, "has the header of a different page");
   return std::uint64_t{large.overflow_pages()};
 }
 
@@ -113,13 +113,14 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
     return damaged(number, "lies outside the file");
   if (checked_[number]) return {};
   const PageView page(base_ + number * page_size_, page_size_);
-  if (page.number() != number) return damaged(number, "another page is in its place");
-  if (page.flags() != (leaf ? page_is_leaf : page_is_branch)) return damaged(number, "is of another kind");
+  if (page.number() != number) return damaged(number, "has the header of a different page");
+  if (page.flags() != (leaf ? page_is_leaf : page_is_branch))
+    return damaged(number, "has the wrong page type");
   if (!page.sound(last_page_, false)) return damaged(number, "its contents are damaged");
   const std::size_t first = leaf ? 0 : 1;
   const bool fits = (!low || key_order(*low, page.key(first)) <= 0) &&
                     (!high || key_order(page.key(page.count() - 1), *high) < 0);
-  if (!fits) return damaged(number, "holds keys that belong elsewhere");
+  if (!fits) return damaged(number, "holds keys that are out of order");
   for (std::size_t at = 0; leaf && at < page.count(); ++at) {
     if (page.node_flags(at) != node_is_large) continue;
     const auto length = overflow_length(page, at);
@@ -200,15 +201,15 @@ class PageGuard::Walk {
                     std::optional<Bytes> high, Visit& visit) {
     if (auto taken = take(number, 1); !taken) return taken;
     const PageView view(guard_->base_ + number * guard_->page_size_, guard_->page_size_);
-    if (view.number() != number) return guard_->damaged(number, "another page is in its place");
+    if (view.number() != number) return guard_->damaged(number, "has the header of a different page");
     if (view.flags() != (levels == 1 ? page_is_leaf : page_is_branch)) {
-      return guard_->damaged(number, "is of another kind");
+      return guard_->damaged(number, "has the wrong page type");
     }
     if (!view.sound(guard_->last_page_, numbers_)) return guard_->damaged(number, "its contents are damaged");
     const std::size_t first = levels == 1 ? 0 : 1;
     const bool fits = (!low || key_order(*low, view.key(first), numbers_) <= 0) &&
                       (!high || key_order(view.key(view.count() - 1), *high, numbers_) < 0);
-    if (!fits) return guard_->damaged(number, "holds keys that belong elsewhere");
+    if (!fits) return guard_->damaged(number, "holds keys that are out of order");
     ++(levels == 1 ? found_.leaf_pages : found_.branch_pages);
     for (std::size_t at = 0; at < view.count(); ++at) {
       const auto from = at == 0 ? low : std::optional(view.key(at));
@@ -223,7 +224,7 @@ class PageGuard::Walk {
   template <class Visit>
   Result<void> row(const PageView& view, std::size_t at, Visit& visit) {
     const bool ascends = !last_ || key_order(*last_, view.key(at), numbers_) < 0;
-    if (!ascends) return guard_->damaged(view.number(), "holds keys that belong elsewhere");
+    if (!ascends) return guard_->damaged(view.number(), "holds keys that are out of order");
     last_ = view.key(at);
     ++found_.rows;
     if (view.node_flags(at) == node_is_large) {
@@ -301,7 +302,7 @@ Result<PageTrees> PageGuard::read_trees(const PageTree& main) {
       Walk(*this, used, false).tree(main, [&](const PageView& view, std::size_t at) -> Result<void> {
         if (view.node_flags(at) != node_is_table) return {};
         const auto tree = view.data_size(at) == 48 ? read_page_tree(view.data(at)) : std::nullopt;
-        if (!tree) return damaged(view.number(), "a table's facts are damaged");
+        if (!tree) return damaged(view.number(), "a table descriptor is damaged");
         out.emplace(as_text(view.key(at)), *tree);
         return {};
       });
@@ -340,7 +341,7 @@ Result<PageTrees> PageGuard::trees(std::uint64_t transaction) {
   if (auto mapped = map_file(); !mapped) return std::move(mapped).error();
   auto meta = newest_meta();
   if (!meta) return std::move(meta).error();
-  if (meta->transaction != transaction) return damaged(0, "is not what was committed");
+  if (meta->transaction != transaction) return damaged(0, "does not match the last commit");
   return read_trees(meta->main);
 }
 

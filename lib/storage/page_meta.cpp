@@ -42,9 +42,9 @@ Result<PageMeta> read_meta(const std::string& path, Bytes start, std::uint64_t n
   const PageView view(page, page_size);
   const bool ours = view.number() == number && view.flags() == page_is_meta &&
                     page_number_at<std::uint32_t>(meta) == meta_magic;
-  if (!ours) return damaged_page(path, number, "is no meta page of LMDB");
+  if (!ours) return damaged_page(path, number, "not an LMDB meta page");
   if (page_number_at<std::uint32_t>(meta + 4) != meta_version) {
-    return Error(errc::version_mismatch, fmt::format("{}: another format of LMDB", path));
+    return Error(errc::version_mismatch, fmt::format("{}: written in an unsupported LMDB file format", path));
   }
   const auto free = read_tree(meta + 24, free_tree_flags);
   const auto main = read_tree(meta + 72, 0);

@@ -21,8 +21,7 @@ Bytes least_key(Bytes prefix) noexcept {
 
 [[noreturn]] void damaged(ShardId shard, engine::TableId table) {
   throw engine::TablesFailure{
-      Error(errc::corrupt,
-            table_text(shard, table) + ": rows are missing, or older than the last that were written")};
+      Error(errc::corrupt, table_text(shard, table) + ": rows are missing or out of date")};
 }
 
 }  // namespace

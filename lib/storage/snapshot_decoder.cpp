@@ -31,22 +31,23 @@ Result<void> SnapshotDecoder::put(Bytes chunk, ReceivedRows& out) {
 }
 
 Result<void> SnapshotDecoder::check(const ChunkHeader& header) {
-  if (shard_row_) return bad_snapshot("a chunk comes after its end");
+  if (shard_row_) return bad_snapshot("a chunk follows the last one");
   if (header.number == 0) expected_.applied = header.applied;
   expected_.number = next_number_++;
   expected_.last = header.last;
-  if (header != expected_) return bad_snapshot("a chunk is of another shard or stream, or not the next one");
+  if (header != expected_)
+    return bad_snapshot("a chunk is out of sequence or belongs to another shard or snapshot");
   return {};
 }
 
 Result<void> SnapshotDecoder::put_row(ChunkRow row, ReceivedRows& out) {
-  if (shard_row_) return bad_snapshot("a row comes after its end");
+  if (shard_row_) return bad_snapshot("a row follows the last one");
   if (row.table == engine::TableId::payloads || awaited_payload_) return put_payload(std::move(row), out);
   if (row.table == engine::TableId::shard) return put_shard_row(std::move(row), out);
   const auto formats = streamed_tables();
   const auto format = std::find_if(formats.begin(), formats.end(),
                                    [&](const TableFormat& one) { return one.table == row.table; });
-  if (format == formats.end()) return bad_snapshot("a row is of no known table");
+  if (format == formats.end()) return bad_snapshot("a row belongs to an unknown table");
   if (!format->check(as_bytes(row.key), as_bytes(row.row), awaited_payload_))
     return bad_snapshot("a row is malformed");
   const bool is_new_table = seen_.insert(row.table).second;

@@ -31,7 +31,7 @@ Result<void> StagedState::take(Bytes chunk) {
 Result<port::SnapshotMeta> StagedState::finish() {
   if (failed_.code != errc::ok) return failed_;
   const auto& now = decoder_.complete();
-  if (!now) return Error(errc::corrupt, "a streamed state ends early");
+  if (!now) return Error(errc::corrupt, "received snapshot: it ends early");
   return port::SnapshotMeta{.index = now->applied,
                             .term = now->applied_term,
                             .configuration_index = now->configuration_index,

@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t sum_size = 8;
 constexpr std::uint64_t sum_seed = 0x7065'6572'7163'686b;  // "peerqchk"
 
-Error damaged() { return Error(errc::corrupt, "a chunk of a state is damaged"); }
+Error damaged() { return Error(errc::corrupt, "received snapshot: a chunk is damaged"); }
 
 }  // namespace
 
@@ -43,7 +43,8 @@ Result<ChunkReader> ChunkReader::open(Bytes chunk) {
   format_reader.field(header.format);
   // Before the checksum: another format may have another one.
   if (format_reader.ok() && header.format > ChunkHeader::format_now)
-    return Error(errc::version_mismatch, "a state comes in chunks of a newer format; upgrade the library");
+    return Error(errc::version_mismatch,
+                 "received snapshot: its format is newer than this peerq reads; upgrade this peer");
 
   std::string head;
   engine::RowWriter head_writer(head);

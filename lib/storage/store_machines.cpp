@@ -52,16 +52,15 @@ Result<void> StoreMachines::check_bounds(ShardId shard, const port::StateMachine
   auto log = parts_.log->state(shard);
   if (!log) return std::move(log).error();
   if (next(applied) >= log->first && applied <= log->last) return {};
-  return Error(
-      errc::corrupt,
-      fmt::format(
-          "{}: shard {}: state/ is at {}, but log/ holds {} to {}; the two do not belong together: put "
-          "back the pair that does",
-          parts_.place, shard.value, applied.value, log->first.value, log->last.value));
+  return Error(errc::corrupt,
+               fmt::format("{}: shard {}: state/ is at entry {}, but log/ holds {} to {}; the two "
+                           "do not belong together; restore both from the same backup",
+                           parts_.place, shard.value, applied.value, log->first.value, log->last.value));
 }
 
 Result<std::unique_ptr<port::StateReceiver>> StoreMachines::receive(ShardId shard) {
-  if (shard.value >= durable_shards) return Error(errc::not_supported, "a shard in memory takes no state");
+  if (shard.value >= durable_shards)
+    return Error(errc::not_supported, "an in-memory shard cannot install a snapshot");
   const bool is_free = claims_[shard.value].expired() && !parts_.state->has_spare(shard);
   if (!is_free) return std::unique_ptr<port::StateReceiver>();
   StagedState::Options options{.shard = shard, .generation = generations_[shard.value] + 1};
@@ -79,7 +78,8 @@ Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& s
   if (!log) return std::move(log).error();
   const bool is_named = log->snapshot.generation == state.generation && log->snapshot.index == state.index &&
                         state.generation == generations_[shard.value] + 1;
-  if (!is_named) return Error(errc::invalid_argument, "the log does not name this state");
+  if (!is_named)
+    return Error(errc::invalid_argument, "cannot install a snapshot that is not recorded in the log");
   parts_.state->swap_sets(shard);
   auto taken = parts_.state->refresh();
   if (taken) taken = make(shard, false);

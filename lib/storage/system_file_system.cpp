@@ -79,7 +79,8 @@ Result<port::FileSystemFacts> SystemFileSystem::facts(const std::string& path) {
   struct statfs system {};
   struct statvfs portable {};
   if (statfs(path.c_str(), &system) != 0 || statvfs(path.c_str(), &portable) != 0) {
-    return Error(errc::data_dir_unsupported, fmt::format("{}: {}", path, std::strerror(errno)));
+    return Error(errc::data_dir_unsupported,
+                 fmt::format("{}: cannot query the file system: {}", path, std::strerror(errno)));
   }
   port::FileSystemFacts facts;
   facts.type = static_cast<std::uint32_t>(system.f_type);
@@ -91,14 +92,20 @@ Result<port::FileSystemFacts> SystemFileSystem::facts(const std::string& path) {
 
 Result<std::uint64_t> SystemFileSystem::free_bytes(int descriptor) {
   struct statvfs portable {};
-  if (fstatvfs(descriptor, &portable) != 0) return Error(errc::data_dir_unsupported, std::strerror(errno));
+  if (fstatvfs(descriptor, &portable) != 0) {
+    return Error(errc::data_dir_unsupported,
+                 fmt::format("cannot query the free disk space: {}", std::strerror(errno)));
+  }
   return free_of(portable);
 }
 
 Result<std::uint64_t> SystemFileSystem::allocated_bytes(int descriptor) {
   constexpr std::uint64_t unit = 512;  // whatever the size of a block is: stat(2)
   struct stat facts {};
-  if (fstat(descriptor, &facts) != 0) return Error(errc::data_dir_unsupported, std::strerror(errno));
+  if (fstat(descriptor, &facts) != 0) {
+    return Error(errc::data_dir_unsupported,
+                 fmt::format("cannot query the size of a data file: {}", std::strerror(errno)));
+  }
   return unit * static_cast<std::uint64_t>(facts.st_blocks);
 }
 

@@ -15,13 +15,13 @@ TableReader::TableReader(const PageFile& file, const PageMeta& meta, const PageT
 const char* TableReader::fault_of(const Level& level, std::uint64_t number) const {
   const PageView page = view(level);
   const bool leaf = depth_ == tree_.depth;
-  if (page.number() != number) return "another page is in its place";
-  if (page.flags() != (leaf ? page_is_leaf : page_is_branch)) return "is of another kind";
+  if (page.number() != number) return "has the header of a different page";
+  if (page.flags() != (leaf ? page_is_leaf : page_is_branch)) return "has the wrong page type";
   if (!page.sound(meta_.last_page, numbers_)) return "its contents are damaged";
   const std::size_t first = leaf ? 0 : 1;
   const bool fits = (!level.low || key_order(*level.low, page.key(first), numbers_) <= 0) &&
                     (!level.high || key_order(page.key(page.count() - 1), *level.high, numbers_) < 0);
-  return fits ? nullptr : "holds keys that belong elsewhere";
+  return fits ? nullptr : "holds keys that are out of order";
 }
 
 /// Reads the page as the next level; false when it is damaged.
@@ -103,7 +103,7 @@ bool TableReader::read_large(const PageView& page, std::size_t at) {
   if (!file_->read(offset, large_)) return report("cannot be read");
   if (!PageView(large_.data(), meta_.page_size)
            .starts_overflow(number, page.large_count(at), meta_.last_page))
-    return report("another page is in its place");
+    return report("has the header of a different page");
   if (size > meta_.page_size) {
     if (offset + size > file_->size()) return report("cannot be read");
     large_.resize(size);
@@ -165,7 +165,7 @@ NamedTables read_tables(const PageFile& file, const PageMeta& meta, const Damage
     if (tree) {
       out.trees.emplace(as_text(row->key), *tree);
     } else {
-      damaged(row->page, "a table's facts are damaged");
+      damaged(row->page, "a table descriptor is damaged");
     }
   }
   return out;

@@ -208,7 +208,7 @@ TEST_CASE("a disk without room for a new directory is refused and nothing is wri
   driver.use(files);
   const Error error = refusal(driver);
   CHECK(error.code == errc::storage_full);
-  CHECK_THAT(error.detail, ContainsSubstring("make room"));
+  CHECK_THAT(error.detail, ContainsSubstring("free disk space"));
   CHECK_FALSE(fs::exists(scratch / "data"));
 }
 
