@@ -178,7 +178,8 @@ bool take_outcome(Request& request, port::Answer& answer) {
 void name_deleted(node::TransactRequest& request) {
   const std::uint64_t part = request.reply.count;
   if (request.error.code != errc::queue_deleted || !request.error.detail.empty()) return;
-  if (part < request.parts.size()) request.error.detail = request.parts[part].name;
+  if (part >= request.parts.size()) return;
+  request.error.detail = "queue \"" + request.parts[part].name + "\" was deleted";
 }
 
 }  // namespace
@@ -223,7 +224,7 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   request.stamped_lease = answer.stamped_lease;
   if (request.kind == Kind::transact) name_deleted(static_cast<node::TransactRequest&>(request));
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;
-  request.error = Error(errc::frame_invalid, "the server's answer does not fit the call");
+  request.error = Error(errc::frame_invalid, "the server's response does not match the request");
 }
 
 std::vector<std::shared_ptr<node::SettleRequest>> releases_of(std::span<const engine::Grant> grants,

@@ -63,7 +63,8 @@ void Client::submit(std::shared_ptr<Request> request) {
     const std::lock_guard lock(mutex_);
     if (Error refused = admit(request, done); refused.code != errc::ok) {
       // It may come from here, where its answer was lost.
-      if (request->may_have_happened) refused = {errc::outcome_unknown, refused.text()};
+      if (request->may_have_happened)
+        refused = {errc::outcome_unknown, refused.text() + "; an earlier attempt may have taken effect"};
       request->error = std::move(refused);
       done.push_back(std::move(request));
     }
@@ -93,8 +94,9 @@ Error Client::admit(const std::shared_ptr<Request>& request, Done& done) {
 Error Client::check_waiting(const Request& request) const {
   if (waiting_bytes_ < parts_.max_waiting_bytes || waiting_bytes_of(request) == 0) return {};
   return {errc::limit_exceeded, std::to_string(waiting_bytes_) +
-                                    " bytes of messages wait for the server, the limit is " +
-                                    std::to_string(parts_.max_waiting_bytes)};
+                                    " bytes of messages are waiting for the server, and the limit is " +
+                                    std::to_string(parts_.max_waiting_bytes) +
+                                    "; wait for earlier calls to finish"};
 }
 
 /// Under the lock.
@@ -162,7 +164,8 @@ Error Client::error_of(const Open& open, Error unsent) {
   const bool may_be_made = open.sent || open.sent_before;
   if (!may_be_made || !node::may_change(*open.request)) return unsent;
   return {errc::outcome_unknown,
-          std::string(name_of(unsent.code)).append(" before the server's answer came")};
+          std::string(name_of(unsent.code))
+              .append(" before the server answered; the operation may have taken effect")};
 }
 
 /// Whether a call without an answer is made at the next connection. Its caller still wants it; and messages
@@ -382,7 +385,7 @@ void Client::shut() {
 
 /// Told by its checksum when it is read here: the server's disk, its memory or the way between is at fault.
 void Client::report_damage(ShardId, Error damage) {
-  observer().log(LogLevel::error, "a message came damaged from the server: " + damage.text());
+  observer().log(LogLevel::error, "received a damaged message from the server: " + damage.text());
 }
 
 }  // namespace peerq::remote

@@ -76,9 +76,10 @@ bool Client::is_expected(std::uint64_t link, const port::Greeting& greeting) {
   lock.unlock();
   // No refusal: a cluster that was restored or recovered has a new id, and the clients of the old one (S58).
   if (before != ClusterId() && before != greeting.cluster) {
-    observer().log(LogLevel::warning, place +
-                                          " belongs to another cluster than the last server did: unless "
-                                          "that was restored or recovered, check the addresses");
+    observer().log(LogLevel::warning,
+                   place +
+                       " belongs to a different cluster than the previous server; check the "
+                       "addresses, unless the cluster was restored or recovered");
   }
   return true;
 }

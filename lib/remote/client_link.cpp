@@ -13,7 +13,7 @@ namespace {
 /// Says where it happened, unless the transport did.
 Error naming(const std::string& address, Error why) {
   if (why.detail.find(address) != std::string::npos) return why;
-  return {why.code, why.detail.empty() ? address : address + ": " + why.detail};
+  return {why.code, address + ": " + (why.detail.empty() ? std::string(text_of(why.code)) : why.detail)};
 }
 
 using port::LoginMethod;
@@ -92,7 +92,7 @@ class Client::Link final : public port::ConnectionHandler {
     const auto connection = client == nullptr ? nullptr : client->connection_of(number_);
     if (connection == nullptr) return;
     if (!client->is_expected(number_, greeting))
-      return fail(Error(errc::peer_rejected, "another server answers there"));
+      return fail(Error(errc::peer_rejected, "a different server than expected answered at this address"));
     auto login = identification_->login(handshake_, connection->peer());
     if (!login) return fail(std::move(login).error());
     asked_ = clock_->steady();
@@ -121,7 +121,7 @@ class Client::Link final : public port::ConnectionHandler {
   /// What only a client says.
   template <class Other>
   void take(Other&) {
-    fail(Error(errc::frame_invalid, "the other side is no server"));
+    fail(Error(errc::frame_invalid, "the other side sent a frame that a peerq server never sends"));
   }
 
   const std::weak_ptr<Client> client_;
@@ -138,10 +138,10 @@ class Client::Link final : public port::ConnectionHandler {
 Result<void> Client::connect(SteadyTime deadline) {
   for (const std::string& address : parts_.addresses) {
     if (transport_for(parts_.transports, address) == nullptr) {
-      return Error(errc::invalid_argument, "no transport for the address " + address);
+      return Error(errc::invalid_argument, no_transport_text(address));
     }
   }
-  if (parts_.addresses.empty()) return Error(errc::invalid_argument, "no address is given");
+  if (parts_.addresses.empty()) return Error(errc::invalid_argument, "no server address was given");
   {
     const std::lock_guard lock(mutex_);
     dial();
@@ -150,7 +150,7 @@ Result<void> Client::connect(SteadyTime deadline) {
     executor().wait(tried_, 0, deadline);
   const std::lock_guard lock(mutex_);
   if (stage_ == Stage::ready) return {};
-  return last_error_.code == errc::ok ? Error(errc::timeout, "no server has answered") : last_error_;
+  return last_error_.code == errc::ok ? Error(errc::timeout, "no server answered in time") : last_error_;
 }
 
 /// Under the lock: a dial never calls back before it returned.
@@ -251,6 +251,7 @@ void Client::ended(std::uint64_t link, Error why) {
     const bool was_ready = stage_ == Stage::ready;
     stage_ = Stage::waiting;
     // A peer whose cluster is not there yet lets nobody in.
+    if (why.code == errc::closed && why.detail.empty()) why.detail = "the server closed the connection";
     if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
     last_error_ = naming(place_, std::move(why));
     if (was_ready) {

@@ -55,7 +55,7 @@ void Client::look() {
     arm(next_look());
   }
   if (before != nullptr) before->cancel();
-  if (silent != 0) ended(silent, Error(errc::timeout, "the server does not answer"));
+  if (silent != 0) ended(silent, Error(errc::timeout, "the server is not responding"));
   for (const auto& connection : actions.cancel) connection->cancel();
   for (const std::uint64_t link : actions.ping)
     send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns)});
@@ -150,7 +150,9 @@ SteadyTime Client::ends_at(const Open& open) const {
 /// Under the lock. Of a call whose time is over.
 Error Client::unanswered(const Open& open) const {
   if (parts_.passes_on) return open.sent ? Error(errc::timeout) : Error(errc::no_quorum, parts_.missing);
-  return stage_ == Stage::ready ? Error(errc::timeout) : Error(errc::unreachable, last_error_.text());
+  if (stage_ == Stage::ready) return {errc::timeout, "the server did not answer in time"};
+  if (last_error_.code == errc::ok) return {errc::unreachable, "no server answered in time"};
+  return last_error_.code == errc::unreachable ? last_error_ : Error(errc::unreachable, last_error_.text());
 }
 
 }  // namespace peerq::remote

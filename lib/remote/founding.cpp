@@ -26,7 +26,7 @@ constexpr auto lone_founder_pause = std::chrono::seconds(2);
 /// What the others said in one round.
 struct FounderAnswers {
   FounderAnswers(std::size_t asked, std::size_t founders)
-      : open(asked), said(founders, Error(errc::timeout)) {}
+      : open(asked), said(founders, Error(errc::timeout, "no response")) {}
 
   std::mutex mutex;
   std::size_t open;
@@ -95,7 +95,7 @@ class FounderQuestion final : public port::ConnectionHandler {
     return error;
   }
   Error take(port::Founding& founding) {
-    if (!is_welcome_) return {errc::frame_invalid, "an answer before the welcome"};
+    if (!is_welcome_) return {errc::frame_invalid, "received a response before the login was accepted"};
     if (Error error = check_certified_id(connection()->peer(), founding.peer); error.code != errc::ok)
       return error;
     answer(std::move(founding));
@@ -105,7 +105,7 @@ class FounderQuestion final : public port::ConnectionHandler {
   Error take(port::Refusal& refusal) { return std::move(refusal.error); }
   template <class Other>
   Error take(Other&) {
-    return {errc::frame_invalid, "a frame that does not belong here"};
+    return {errc::frame_invalid, "received a frame of an unexpected type"};
   }
 
   /// The first counts.
@@ -131,10 +131,9 @@ class FounderQuestion final : public port::ConnectionHandler {
 };
 
 constexpr std::string_view stranger_to_founders =
-    "it turns this one away: another list of peers, another key, or a cluster that this one does not belong "
-    "to";
+    "rejected this peer: it has a different list of peers or a different key, or belongs to another cluster";
 constexpr std::string_view stranger_to_peers =
-    "it turns this one away: nobody was added at this address there, or it has another key";
+    "rejected this peer: its address has not been added to the cluster, or the keys differ";
 
 std::string named(const port::Server& founder, const Error& error, std::string_view stranger) {
   const bool is_stranger = error.code == errc::peer_rejected && error.detail.empty();
@@ -176,7 +175,9 @@ class Search {
     }
     if (!missing_.empty()) return std::nullopt;
     if (!are_distinct(members))
-      return Error(errc::invalid_argument, "two founders have the same id: one directory is a copy");
+      return Error(errc::invalid_argument,
+                   "two initial members have the same peer id because one data directory is a "
+                   "copy of the other; start one of them with an empty directory");
     if (&own(founders_) == &founders_.front()) return founded(std::move(members));
     missing_ = founders_.front().address + " (has not formed the cluster yet)";
     return std::nullopt;
@@ -187,7 +188,8 @@ class Search {
     auto said = ask();
     for (std::size_t i = 0; i < founders_.size(); ++i) {
       if (said[i] && said[i]->identity) return std::move(said[i]);
-      const Error why = said[i] ? Error(errc::frame_invalid, "it says nothing") : said[i].error();
+      const Error why =
+          said[i] ? Error(errc::frame_invalid, "its response does not identify a cluster") : said[i].error();
       missing_.append(missing_.empty() ? "" : "; ").append(named(founders_[i], why, stranger_to_peers));
     }
     return std::nullopt;
@@ -227,9 +229,9 @@ class Search {
     const auto& members = theirs.members;
     if (std::find(members.begin(), members.end(), wanted) != members.end()) return theirs;
     return Error(errc::peer_rejected,
-                 fmt::format("{} belongs to a cluster that was formed without this directory; one that was "
-                             "lost comes back as a new peer only: replace it there, and leave this address "
-                             "out of peers",
+                 fmt::format("{} belongs to a cluster that was formed without this directory; a peer that "
+                             "lost its data must join as a new one: run `peerq cluster replace` on the "
+                             "cluster, and remove this peer's own address from its list of peers",
                              from.address));
   }
 
@@ -266,9 +268,10 @@ Error listen_for_former_peers(const FoundingParts& parts) {
   pause_until(parts, parts.clock->steady() + lone_founder_pause);
   if (!parts.founders->is_sought()) return {};
   return {errc::peer_rejected,
-          "peers of a cluster call at this address, so no second one is begun here. If this directory was "
-          "lost: replace the peer there, and name the others in peers instead of this address; else stop "
-          "those peers, or give all founders the same list"};
+          "refusing to start a new cluster: members of an existing one are connecting to this "
+          "address. If this peer lost its data, run `peerq cluster replace` on that cluster "
+          "and list the other members in peers instead of this address. Otherwise stop those "
+          "members, or give all initial members the same list of peers"};
 }
 
 }  // namespace
@@ -287,7 +290,7 @@ Result<port::Founding> find_entrance(const FoundingParts& parts, SteadyTime dead
   Search search(parts);
   auto found = repeat(parts, deadline, [&] { return search.knock(); });
   if (found || found.error().code != errc::timeout) return found;
-  return Error(errc::timeout, "no peer of the cluster lets this one in: " + search.missing());
+  return Error(errc::timeout, "cannot join the cluster: " + search.missing());
 }
 
 }  // namespace peerq::remote

@@ -21,7 +21,10 @@ struct Handshake {
 inline Error check_version(const port::Greeting& greeting) {
   if (greeting.version >= port::protocol_version_min && greeting.version <= port::protocol_version_max)
     return {};
-  return {errc::version_mismatch, "it speaks version " + std::to_string(greeting.version)};
+  return {errc::version_mismatch,
+          "the server speaks protocol version " + std::to_string(greeting.version) +
+              ", but this peerq supports " + std::to_string(port::protocol_version_min) + " to " +
+              std::to_string(port::protocol_version_max) + "; upgrade the older side"};
 }
 
 /// **Thread** any.

@@ -48,12 +48,13 @@ bool OpenCalls::Load::exceeds(std::size_t part) const noexcept {
 Error OpenCalls::add(Pointer request, bool waits) {
   if (waits && waiting_ >= waiting_max) {
     return {errc::limit_exceeded,
-            "calls of one connection that wait, the limit is " + std::to_string(waiting_max)};
+            "too many waiting calls on one connection; the limit is " + std::to_string(waiting_max)};
   }
   const std::uint64_t number = request->call_number;
   const std::size_t bytes = request->source.size();
   const Open call{.request = std::move(request), .bytes = bytes, .waits = waits};
-  if (!calls_.emplace(number, call).second) return {errc::frame_invalid, "two calls of one number"};
+  if (!calls_.emplace(number, call).second)
+    return {errc::frame_invalid, "two pending calls have the same number"};
   if (call.request->kind == node::Kind::receive) {
     auto& receive = static_cast<node::ReceiveRequest&>(*call.request);
     const std::uint64_t left = receive_bytes_most - std::min(receive_bytes_, receive_bytes_most);

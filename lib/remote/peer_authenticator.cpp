@@ -35,9 +35,10 @@ class AsPeer final : public Identification {
 Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const port::PeerIdentity& other,
                                              PeerId wanted) const {
   const port::Greeting& greeting = handshake.greeting;
-  if (greeting.cluster != rules_.cluster) return rejected("another cluster answers there");
+  if (greeting.cluster != rules_.cluster)
+    return rejected("the server at this address belongs to another cluster");
   if (wanted == PeerId() ? !known_->has(greeting.peer) : greeting.peer != wanted)
-    return rejected(named(greeting.peer) + " answers there");
+    return rejected("the server at this address is " + named(greeting.peer) + ", not the expected peer");
   if (Error error = check_way(other, greeting.peer); error.code != errc::ok) return error;
   port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
   if (needs_key(other)) login.proof = sign(facts(handshake, other, rules_.self), port::PeerSide::dialling);
@@ -53,8 +54,8 @@ Error PeerAuthenticator::check(const Handshake& handshake, const port::PeerIdent
 Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const port::PeerIdentity& other,
                                            const port::Login& login) const {
   const auto peer = known_->find(login.peer);
-  if (!peer || login.peer == rules_.self)
-    return rejected("it says to be " + named(login.peer) + ", who is no other member");
+  if (!peer) return rejected(named(login.peer) + " is not a member of this cluster");
+  if (login.peer == rules_.self) return rejected(named(login.peer) + " has the same id as this peer");
   if (Error error = check_way(other, login.peer); error.code != errc::ok) return error;
   // Who dials has its transport check the host.
   if (Error error = check_certified_host(other, peer->address); error.code != errc::ok) return error;
@@ -89,12 +90,15 @@ port::PeerFacts PeerAuthenticator::facts(const Handshake& handshake, const port:
 Error PeerAuthenticator::check_way(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
   if (other.uid) {
-    return *other.uid == rules_.uid ? Error() : rejected("it runs as user " + std::to_string(*other.uid));
+    if (*other.uid == rules_.uid) return {};
+    return rejected("the other peer runs as uid " + std::to_string(*other.uid) +
+                    ", but peers on shm:// must all run as uid " + std::to_string(rules_.uid));
   }
   if (other.is_private)
     return check_certified_id(other, rules_.ids_are_places ? std::nullopt : std::optional(claimed));
   if (rules_.key != nullptr || rules_.insecure) return {};
-  return rejected("peers need the cluster's key where others can read and write; or tls://, or insecure");
+  return rejected(
+      "peers on an unencrypted connection need the cluster's key; set key_file, use tls://, or set insecure");
 }
 
 /// With a key it is asked for, but for what is in this process.
@@ -110,8 +114,9 @@ Error PeerAuthenticator::check_signature(const port::PeerFacts& facts, port::Pee
                                          const std::string& proof) const {
   const PublicKey& key = rules_.key->public_key();
   if (rules_.credentials->is_signed(port::peer_text(facts, side), proof, {&key, 1})) return {};
-  return rejected(proof.empty() ? "it shows no signature of the cluster's key"
-                                : "its signature is not of the cluster's key");
+  return rejected(proof.empty()
+                      ? "the other peer has no cluster key; give all peers the same key_file"
+                      : "the other peer has a different cluster key; give all peers the same key_file");
 }
 
 std::shared_ptr<const Identification> make_peer_identification(

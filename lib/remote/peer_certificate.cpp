@@ -47,19 +47,20 @@ Error check_certified_id(const port::PeerIdentity& shown, std::optional<PeerId> 
   std::vector<std::string> named;
   std::copy_if(shown.certificate_uris.begin(), shown.certificate_uris.end(), std::back_inserter(named),
                [](const std::string& uri) { return uri.starts_with(peer_uri_prefix); });
-  if (named.empty()) return {errc::peer_rejected, "it shows no certificate that names a peer"};
+  if (named.empty())
+    return {errc::peer_rejected, "no certificate with a peer id (URI:urn:peerq:peer:ID) was presented"};
   // One key for several peers would be a majority in one hand.
-  if (named.size() > 1) return {errc::peer_rejected, "its certificate names more than one peer"};
+  if (named.size() > 1) return {errc::peer_rejected, "the certificate names more than one peer"};
   if (!peer || named.front() == uri_of(*peer)) return {};
   return {errc::peer_rejected,
-          fmt::format("its certificate names {}, not peer {}", named.front(), peer->value)};
+          fmt::format("the certificate names {}, not peer {}", named.front(), peer->value)};
 }
 
 Error check_certified_host(const port::PeerIdentity& shown, std::string_view address) {
   if (!goes_by_certificate(shown) || names_host(shown, host_of(address))) return {};
-  return {errc::peer_rejected, fmt::format("it says to be at {}, and its certificate is {}", address,
-                                           shown.certificate_name.empty() ? "not for that host"
-                                                                          : "for " + shown.certificate_name)};
+  const std::string owner = shown.certificate_name.empty() ? "" : " for " + shown.certificate_name;
+  return {errc::peer_rejected,
+          fmt::format("the certificate{} does not match the peer's address {}", owner, address)};
 }
 
 }  // namespace peerq::remote

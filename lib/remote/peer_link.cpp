@@ -110,7 +110,7 @@ class PeerLink::Talk final : public port::ConnectionHandler {
   Error take(PeerLink&, port::Connection&, port::Pong&) { return {}; }
   template <class Other>
   Error take(PeerLink&, port::Connection&, Other&) {
-    return {errc::frame_invalid, "a frame that does not belong here"};
+    return {errc::frame_invalid, "received a frame of an unexpected type"};
   }
 
   const std::weak_ptr<PeerLink> link_;
@@ -181,7 +181,7 @@ SteadyTime PeerLink::look() {
   }
   if (ping != 0) say(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});
   if (silent == 0) return next;
-  ended(silent, Error(errc::timeout, "it does not answer"));
+  ended(silent, Error(errc::timeout, "the peer is not responding"));
   return SteadyTime::never();  // the alarm is set
 }
 

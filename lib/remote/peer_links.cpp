@@ -22,11 +22,12 @@ void PeerLinks::connect(const port::Membership& members, const std::vector<port:
 Error PeerLinks::check(const std::string& address) const {
   const std::lock_guard lock(mutex_);
   const auto transport = transport_for(parts_.transports, address);
-  if (transport == nullptr) return {errc::invalid_argument, "no transport for the address " + address};
+  if (transport == nullptr) return {errc::invalid_argument, no_transport_text(address)};
   if (auto usable = transport->check_peer_address(address); !usable) return std::move(usable).error();
   const PeerRules& rules = parts_.link.authenticator->rules();
   if (scheme_of(address) != "tcp" || rules.key != nullptr || rules.insecure) return {};
-  return {errc::invalid_argument, address + ": for tcp:// all peers need the cluster's key_file first"};
+  return {errc::invalid_argument,
+          address + ": peers on tcp:// need the cluster's key; set key_file on every peer first"};
 }
 
 void PeerLinks::expect(const std::vector<std::string>& addresses) {
@@ -96,8 +97,8 @@ PeerLinks::Links PeerLinks::renewed() {
 std::shared_ptr<PeerLink> PeerLinks::link_to(const port::Server& peer) {
   auto transport = transport_for(parts_.transports, peer.address);
   if (transport == nullptr) {
-    parts_.link.observer->log(LogLevel::error, "peer " + std::to_string(peer.id.value) +
-                                                   ": no transport for the address " + peer.address);
+    parts_.link.observer->log(
+        LogLevel::error, "peer " + std::to_string(peer.id.value) + ": " + no_transport_text(peer.address));
   }
   return std::make_shared<PeerLink>(parts_.link, peer, std::move(transport),
                                     [weak = weak_from_this()](SteadyTime at) {

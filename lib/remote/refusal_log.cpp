@@ -54,7 +54,8 @@ void RefusalLog::look() {
     left_out = std::exchange(left_out_, 0);
   }
   if (left_out != 0)
-    service_->observer().log(LogLevel::warning, fmt::format("{} more clients were turned away", left_out));
+    service_->observer().log(LogLevel::warning,
+                             fmt::format("{} more clients were rejected or disconnected", left_out));
 }
 
 }  // namespace peerq::remote

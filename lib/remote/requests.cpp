@@ -1,5 +1,7 @@
 #include "remote/requests.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -20,8 +22,12 @@ Error invalid(std::string detail) { return {errc::invalid_argument, std::move(de
 Error check_count(std::size_t count, std::string_view what) {
   if (count >= 1 && count <= limits::batch_max) return {};
   return {count == 0 ? errc::invalid_argument : errc::batch_too_large,
-          std::to_string(count) + " " + std::string(what) + ", must be 1 to " +
+          "the batch has " + std::to_string(count) + " " + std::string(what) + "; it must have 1 to " +
               std::to_string(limits::batch_max)};
+}
+
+Error out_of_range(const char* field, auto value, int least, auto most) {
+  return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, least, most));
 }
 
 /// Body and attributes. What else a message needs is little: bytes beyond that count as well, or what it does
@@ -38,8 +44,8 @@ std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& 
 /// How long somebody waits for the outcome: a client does not say until when, as its calendar is its own.
 Error check_wait(WallTime outcome_until) {
   if (outcome_until.ms <= 0 && outcome_until.ms >= -limits::request_timeout_max.count()) return {};
-  return invalid("a request's timeout is at most " + std::to_string(limits::request_timeout_max.count()) +
-                 " ms");
+  return invalid("the timeout of a request must be at most " +
+                 std::to_string(limits::request_timeout_max.count()) + " ms");
 }
 
 /// Makes a request of each command that a client may give.
@@ -57,7 +63,7 @@ class RequestMaker {
 
  private:
   Error refused() {
-    return error_.code == errc::ok ? invalid("a command that is not a client's to give") : std::move(error_);
+    return error_.code == errc::ok ? invalid("clients may not send this command") : std::move(error_);
   }
 
   void require(Error error) {
@@ -96,7 +102,9 @@ class RequestMaker {
     request->bind_to_session = command.bind_to_session;
     request->attempt_id = owned(as_text(command.attempt_id));
     require(take_bounds(command, *request));
-    if (command.attempt_id.size() > limits::attempt_id_size_max) require(invalid("attempt_id is too long"));
+    if (command.attempt_id.size() > limits::attempt_id_size_max)
+      require(out_of_range("the length of attempt_id", command.attempt_id.size(), 0,
+                           limits::attempt_id_size_max));
     return request;
   }
 
@@ -114,7 +122,7 @@ class RequestMaker {
     request->bind_to_session = command.bind_to_session;
     require(take_bounds(command, *request));
     if (command.queues.empty() || command.queues.size() > limits::receive_queues_max)
-      require(invalid("a receive is from 1 to " + std::to_string(limits::receive_queues_max) + " queues"));
+      require(out_of_range("the number of queues", command.queues.size(), 1, limits::receive_queues_max));
     if (!command.queues.empty()) request->queue = command.queues.front().queue;
     return request;
   }
@@ -126,10 +134,13 @@ class RequestMaker {
     to.visibility_ms = command.visibility_ms;
     to.wait_until =
         now_ + Milliseconds(std::clamp<std::int64_t>(call_.wait_ms, 0, limits::expiry_max.count()));
-    if (to.max_messages < 1 || to.max_messages > limits::receive_messages_max) return invalid("max_messages");
-    if (to.max_bytes < 1 || to.max_bytes > limits::receive_bytes_max) return invalid("max_bytes");
+    if (to.max_messages < 1 || to.max_messages > limits::receive_messages_max)
+      return out_of_range("max_messages", to.max_messages, 1, limits::receive_messages_max);
+    if (to.max_bytes < 1 || to.max_bytes > limits::receive_bytes_max)
+      return out_of_range("max_bytes", to.max_bytes, 1, limits::receive_bytes_max);
     if (to.visibility_ms < 0 || to.visibility_ms > limits::visibility_timeout_max.count())
-      return invalid("visibility_timeout");
+      return out_of_range("visibility_timeout in ms", to.visibility_ms, 0,
+                          limits::visibility_timeout_max.count());
     return {};
   }
 
@@ -217,7 +228,7 @@ class RequestMaker {
     request->verb = command.verb;
     request->group_id = as_text(command.group_id);
     if (command.group_id.empty() || command.group_id.size() > limits::group_id_size_max)
-      require(invalid("group_id has 1 to " + std::to_string(limits::group_id_size_max) + " bytes"));
+      require(out_of_range("the length of group_id", command.group_id.size(), 1, limits::group_id_size_max));
     return request;
   }
 
@@ -273,7 +284,7 @@ class RequestMaker {
     auto request = std::make_shared<node::SessionRequest>();
     request->session = id;
     request->verb = verb;
-    if (id.value == 0) require(invalid("a session's id is not 0"));
+    if (id.value == 0) require(invalid("a session id must not be 0"));
     return request;
   }
 
@@ -443,7 +454,8 @@ void put_details(node::QueryRequest& request, const CallContext& context, port::
 
 Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& frame, SteadyTime now,
                                   const CallContext& context) {
-  if (call.shard.value >= shard_count) return invalid("there is no such shard");
+  if (call.shard.value >= shard_count)
+    return invalid(fmt::format("shard {} does not exist", call.shard.value));
   Result<RequestPointer> made = errc::invalid_argument;
   if (const auto* ask = std::get_if<port::Ask>(&call.body)) {
     made = request_of(*ask);
@@ -455,7 +467,7 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   if (!made) return made;
   Request& request = **made;
   if (call.shard == catalog_shard && !node::is_for_node(request.kind))
-    return invalid("a shard without queues");
+    return invalid("a queue operation was sent to the catalog shard");
   request.source = frame;
   request.shard = call.shard;
   if (request.kind == Kind::update_queue) request.guard.expected_version = call.expected_version;

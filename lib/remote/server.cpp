@@ -124,7 +124,8 @@ void Server::consider_sending_away() {
   const bool is_outsider = parts_.service->is_outsider();
   if (is_outsider_.exchange(is_outsider) == is_outsider || !is_outsider) return;
   parts_.service->observer().log(
-      LogLevel::warning, "no peer of the cluster takes this one for a member: its clients are sent away");
+      LogLevel::warning,
+      "the other peers no longer count this peer as a member of the cluster; disconnecting its clients");
   send_clients_away();
 }
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -19,6 +20,12 @@ inline std::shared_ptr<port::Transport> transport_for(
   const auto has_scheme = [scheme = scheme_of(address)](const auto& one) { return one->has_scheme(scheme); };
   const auto found = std::find_if(transports.begin(), transports.end(), has_scheme);
   return found == transports.end() ? nullptr : *found;
+}
+
+/// The message for an address for which `transport_for` finds nothing.
+inline std::string no_transport_text(const std::string& address) {
+  return "no transport for the address " + address +
+         "; it must begin with the scheme of a configured transport, as in tls://host:7400";
 }
 
 }  // namespace peerq::remote

@@ -62,7 +62,8 @@ void Server::Visit::on_frame(SharedBytes frame) {
 
 /// Both sides speak the highest version that both know.
 void Server::Visit::take(const port::Hello& hello) {
-  if (stage_ != Stage::hello) return refuse(Error(errc::frame_invalid, "a second hello"));
+  if (stage_ != Stage::hello)
+    return refuse(Error(errc::frame_invalid, "received a second hello on one connection"));
   if (hello.version_min > port::protocol_version_max || hello.version_max < port::protocol_version_min) {
     return refuse(Error(errc::version_mismatch, "the client speaks versions " +
                                                     std::to_string(hello.version_min) + " to " +
@@ -85,7 +86,8 @@ void Server::Visit::take(const port::Hello& hello) {
 }
 
 void Server::Visit::take(const port::Login& login) {
-  if (stage_ != Stage::login) return refuse(Error(errc::frame_invalid, "a login out of turn"));
+  if (stage_ != Stage::login)
+    return refuse(Error(errc::frame_invalid, "received a login before the hello or after another login"));
   if (login.method == port::LoginMethod::peer) return take_peer(login);
   const bool is_in_vain = !server_->takes_clients() && !server_->has_left();
   if (is_in_vain || is_guest()) return connection_->close();
@@ -106,7 +108,7 @@ void Server::Visit::identified(const Result<PrincipalId>& principal) {
   Stage expected = Stage::identifying;
   if (!stage_.compare_exchange_strong(expected, Stage::ready)) return;
   if (server_->has_left())
-    return refuse(Error(errc::peer_rejected, "no peer of the cluster takes this one for a member"));
+    return refuse(Error(errc::peer_rejected, "this server is no longer a member of the cluster"));
   if (!server_->takes_clients()) return connection_->close();
   send(port::Welcome{.principal = principal_, .now = parts().service->clock().steady()});
 }
@@ -133,10 +135,12 @@ CallContext Server::Visit::context(PrincipalId principal) const {
 
 void Server::Visit::take(const port::Call& call) {
   if (stage_ != Stage::ready) return refuse(errc::auth_required);
-  if (is_guest()) return refuse(Error(errc::frame_invalid, "a guest's call"));
+  if (is_guest())
+    return refuse(Error(errc::frame_invalid, "received a call from a peer that has not joined the cluster"));
   const bool is_peers = peer_ != PeerId();
   if (is_peers && !is_member()) return;
-  if (is_peers && !call.principal) return refuse(Error(errc::frame_invalid, "a peer's call for nobody"));
+  if (is_peers && !call.principal)
+    return refuse(Error(errc::frame_invalid, "a forwarded call names no user"));
   auto made = request_of(call, frame_, parts().service->clock().steady(),
                          context(is_peers ? *call.principal : principal_));
   if (!made) return answer(call.number, std::move(made).error());
@@ -192,7 +196,7 @@ void Server::Visit::finished(node::Request& request) {
       deliveries_.push_back(std::move(call));
     }
   }
-  if (is_slow) return drop({errc::slow_consumer, "it does not take the messages that it asked for"});
+  if (is_slow) return drop({errc::slow_consumer, "the client is not reading the messages that it requested"});
   if (is_receive && ended) return give_back(static_cast<const node::ReceiveRequest&>(request));
   if (is_receive) deliver();
   if (!is_receive && !ended) send(answer_of(request, request.call_number, context(request.origin.principal)));
@@ -304,9 +308,10 @@ void Server::Visit::look(SteadyTime now, std::chrono::nanoseconds login_max) {
   received_bytes_ = received;
   unsent_bytes_ = unsent;
   const Stage stage = stage_;
-  if (is_at_the_door(stage) && began_ + login_max <= now) return drop({errc::timeout, "no login"});
+  if (is_at_the_door(stage) && began_ + login_max <= now)
+    return drop({errc::timeout, "the client did not log in within the time limit"});
   if (std::max(heard, alive_) + silence_max <= now)
-    return drop({errc::timeout, "no sign of life for a minute"});
+    return drop({errc::timeout, "the client was silent for a minute"});
   if (stage != Stage::ready || alive_ != now) return;
   const std::chrono::nanoseconds interval = peer_ == PeerId() ? ping_interval : peer_ping_interval;
   if (heard + interval > now || pinged_ + interval > now) return;

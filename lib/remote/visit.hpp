@@ -63,7 +63,7 @@ class Server::Visit final : public port::ConnectionHandler,
   /// What only a server says, or only at another time.
   template <class Other>
   void take(const Other&) {
-    refuse(Error(errc::frame_invalid, "a frame that does not belong here"));
+    refuse(Error(errc::frame_invalid, "received a frame of an unexpected type"));
   }
 
   void identified(const Result<PrincipalId>& principal);

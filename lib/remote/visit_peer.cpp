@@ -40,10 +40,9 @@ void Server::Visit::turn_stranger_away(ClusterId wanted) {
   const bool is_forming = parts().peers == nullptr && parts().founders;
   if (!is_forming) return refuse(Error(errc::peer_rejected, "this server belongs to another cluster"));
   if (!parts().founders->is_alone()) {
-    return refuse(
-        Error(errc::peer_rejected,
-              "this peer has no cluster yet, which is usual for a moment while one is formed; if it "
-              "lasts, compare the lists of peers"));
+    return refuse(Error(errc::peer_rejected,
+                        "this peer has not joined a cluster yet, which is normal during bootstrap; if "
+                        "it persists, check that all members have the same list of peers"));
   }
   if (wanted != joining_cluster()) parts().founders->note_sought();
   connection_->close();
@@ -51,7 +50,8 @@ void Server::Visit::turn_stranger_away(ClusterId wanted) {
 
 void Server::Visit::take_peer(const port::Login& login) {
   const PeerAuthenticator* const peers = this->peers();
-  if (peers == nullptr) return refuse(Error(errc::peer_rejected, "no peers are taken here"));
+  if (peers == nullptr)
+    return refuse(Error(errc::peer_rejected, "this server does not accept connections from peers"));
   const auto peer = peers->identify(handshake_, connection_->peer(), login);
   if (!peer) return refuse(peer.error());
   peer_ = *peer;
@@ -70,12 +70,15 @@ void Server::Visit::take_peer(const port::Login& login) {
 /// False: it was refused, since it has left.
 bool Server::Visit::is_member() {
   if (parts().peers->known().has(peer_)) return true;
-  refuse(Error(errc::peer_rejected, "peer " + std::to_string(peer_.value) + " is no member any more"));
+  refuse(Error(errc::peer_rejected,
+               "peer " + std::to_string(peer_.value) + " is no longer a member of this cluster"));
   return false;
 }
 
 void Server::Visit::take(port::PeerWords& said) {
-  if (is_guest()) return refuse(Error(errc::frame_invalid, "a guest's words"));
+  if (is_guest())
+    return refuse(
+        Error(errc::frame_invalid, "received peer messages from a peer that has not joined the cluster"));
   if (!is_member()) return;
   for (port::PeerWord& word : said.words) {
     if (auto* message = std::get_if<port::PeerMessage>(&word.what)) message->peer = peer_;
@@ -93,7 +96,9 @@ void Server::Visit::on_partial_frame() {
 }
 
 void Server::Visit::take(const port::Founding& asked) {
-  if (!is_guest()) return refuse(Error(errc::frame_invalid, "not asked by a founder"));
+  if (!is_guest())
+    return refuse(Error(errc::frame_invalid,
+                        "received a bootstrap request from neither an initial member nor a joining peer"));
   if (const Error error = check_certified_id(connection_->peer(), asked.peer); error.code != errc::ok)
     return refuse(error);
   if (parts().joining != nullptr && guests_ == parts().joining->authenticator.get()) return admit(asked.peer);
@@ -103,7 +108,8 @@ void Server::Visit::take(const port::Founding& asked) {
 /// A newcomer says under which id it comes. The catalog decides: nobody comes in the place of another.
 void Server::Visit::admit(PeerId newcomer) {
   const auto place = guests_->known().find(peer_);
-  if (!place) return refuse(Error(errc::peer_rejected, "nobody is expected there any more"));
+  if (!place)
+    return refuse(Error(errc::peer_rejected, "the cluster no longer expects a new peer at that address"));
   auto request = std::make_shared<node::MembersRequest>();
   request->verb = engine::MemberVerb::claim;
   request->peer = newcomer;

@@ -25,7 +25,9 @@ bool distinct(const std::vector<Server>& servers) noexcept {
   return true;
 }
 
-Error corrupt(const char* what) { return {errc::corrupt, std::string("configuration: ").append(what)}; }
+Error corrupt(const char* what) {
+  return {errc::corrupt, std::string("invalid cluster configuration: ").append(what)};
+}
 
 std::uint64_t number_at(Bytes bytes) noexcept {
   std::uint64_t number = 0;
@@ -72,18 +74,18 @@ SharedBytes encode_configuration(const std::vector<Server>& servers) {
 
 Result<std::vector<Server>> decode_configuration(Bytes bytes) {
   if (bytes.size() < head_size || std::to_integer<std::uint8_t>(bytes[0]) != format)
-    return corrupt("its format");
+    return corrupt("unknown format");
   const std::uint64_t count = number_at(bytes.subspan(1));
   Bytes rest = bytes.subspan(head_size);
-  if (count == 0 || count > rest.size() / server_size_min) return corrupt("its number of servers");
+  if (count == 0 || count > rest.size() / server_size_min) return corrupt("wrong number of servers");
 
   std::vector<Server> servers(count);
   for (auto& server : servers) {
-    if (!take_server(rest, server)) return corrupt("a server");
+    if (!take_server(rest, server)) return corrupt("malformed server entry");
   }
-  if (!distinct(servers)) return corrupt("a server named twice");
+  if (!distinct(servers)) return corrupt("a server is listed twice");
   const bool zero = std::all_of(rest.begin(), rest.end(), [](std::byte b) { return b == std::byte{0}; });
-  if (!zero || bytes.size() != padded(bytes.size() - rest.size())) return corrupt("its end");
+  if (!zero || bytes.size() != padded(bytes.size() - rest.size())) return corrupt("wrong padding");
   return servers;
 }
 

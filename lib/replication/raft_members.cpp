@@ -95,8 +95,8 @@ Result<MemberStep> RaftReplicator::add(const port::Server& server, RaftUpdate& u
                                   [&](const port::Server& one) { return one.address == server.address; });
   if (there != servers.end() && leaves(there->id)) return remove(there->id, update);
   if (there != servers.end())
-    return Error(errc::invalid_argument, "peer " + std::to_string(there->id.value) + " has the address " +
-                                             server.address + " already");
+    return Error(errc::invalid_argument,
+                 "peer " + std::to_string(there->id.value) + " already has the address " + server.address);
   const auto role =
       PEERQ_PLANTED(raft_newcomer_is_spare) ? port::ServerRole::spare : port::ServerRole::standby;
   servers.push_back({server.id, server.address, role});
@@ -159,7 +159,12 @@ Result<void> RaftReplicator::transfer(SteadyTime now, PeerId peer, RaftUpdate& u
     return server.role == port::ServerRole::voter && server.id != options_.self &&
            (peer == PeerId(0) || server.id == peer);
   });
-  if (!exists) return Error(errc::invalid_argument, "there is no such voter to give way to");
+  if (!exists) {
+    const std::string why = peer == PeerId(0)
+                                ? "there is no other voter"
+                                : "peer " + std::to_string(peer.value) + " is not another voter";
+    return Error(errc::invalid_argument, "cannot transfer leadership: " + why);
+  }
   heir_ = Heir{peer, at(now) + static_cast<std::uint64_t>(options_.election_timeout.count())};
   give_way(update);
   return {};

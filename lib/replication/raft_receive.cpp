@@ -21,14 +21,14 @@ bool is_sane(LogIndex index, Term term) noexcept {
 }
 
 const char* flaw_of_body(const port::AppendResult& result) noexcept {
-  if (result.last.value > number_max || result.rejected.value > number_max) return "an index";
-  if (result.rejected > LogIndex(0) && result.last >= result.rejected) return "where to try next";
+  if (result.last.value > number_max || result.rejected.value > number_max) return "index";
+  if (result.rejected > LogIndex(0) && result.last >= result.rejected) return "retry index";
   return nullptr;
 }
 
 template <class Body>
 const char* flaw_of_body(const Body& body) noexcept {
-  return is_sane(body.last, body.last_term) ? nullptr : "the end of its log";
+  return is_sane(body.last, body.last_term) ? nullptr : "last log index or term";
 }
 
 const char* flaw_of_body(const port::VoteResult& /*result*/) noexcept { return nullptr; }
@@ -46,9 +46,9 @@ RaftEngineMessage head_of(int type, const port::PeerMessage& message) noexcept {
 Result<void> RaftReplicator::receive(SteadyTime now, port::PeerMessage&& message, RaftUpdate& update) {
   if (stopped_.code != errc::ok) return stopped_;
   if (const char* flaw = flaw_of(message); flaw != nullptr)
-    return Error(errc::frame_invalid, std::string("a message of peer ")
+    return Error(errc::frame_invalid, std::string("a Raft message from peer ")
                                           .append(std::to_string(message.peer.value))
-                                          .append(" makes no sense: ")
+                                          .append(" has an invalid ")
                                           .append(flaw));
   at(now);
   std::visit([&](auto& body) { take(message, body, update); }, message.body);
@@ -56,8 +56,8 @@ Result<void> RaftReplicator::receive(SteadyTime now, port::PeerMessage&& message
 }
 
 const char* RaftReplicator::flaw_of(const port::PeerMessage& message) const {
-  if (message.peer == PeerId(0) || message.peer == options_.self) return "its sender";
-  if (message.term == Term(0) || message.term.value > number_max) return "its term";
+  if (message.peer == PeerId(0) || message.peer == options_.self) return "sender";
+  if (message.term == Term(0) || message.term.value > number_max) return "term";
   return std::visit(
       [&](const auto& body) {
         if constexpr (std::is_same_v<std::decay_t<decltype(body)>, port::AppendEntries>) {
@@ -71,22 +71,20 @@ const char* RaftReplicator::flaw_of(const port::PeerMessage& message) const {
 
 const char* RaftReplicator::flaw_of_records(const port::PeerMessage& message,
                                             const port::AppendEntries& append) const {
-  if (!is_sane(append.previous, append.previous_term)) return "the entry before its first";
-  if (append.committed.value > number_max) return "what it calls committed";
+  if (!is_sane(append.previous, append.previous_term)) return "previous log index or term";
+  if (append.committed.value > number_max) return "commit index";
   Term newest = append.previous_term;
   LogIndex index = append.previous;
   for (const auto& record : append.records) {
     index = next(index);
-    if (record.index != index) return "the index of an entry";
-    if (record.term == Term(0) || record.term < newest || record.term > message.term)
-      return "the term of an entry";
+    if (record.index != index) return "entry index";
+    if (record.term == Term(0) || record.term < newest || record.term > message.term) return "entry term";
     newest = record.term;
-    if (record.type < port::EntryType::command || record.type > port::EntryType::change)
-      return "the type of an entry";
+    if (record.type < port::EntryType::command || record.type > port::EntryType::change) return "entry type";
     const bool is_change = record.type == port::EntryType::change;
-    if (is_change && !decode_configuration(record.body.bytes())) return "a configuration";
+    if (is_change && !decode_configuration(record.body.bytes())) return "configuration";
   }
-  return newest > message.term ? "the term of the entry before its first" : nullptr;
+  return newest > message.term ? "previous log term" : nullptr;
 }
 
 void RaftReplicator::feed(const RaftEngineMessage& message, std::span<const port::LogRecord> offered,

@@ -115,8 +115,8 @@ std::uint64_t RaftReplicator::at(SteadyTime now) noexcept {
 /// An engine that returned an error must not be used again.
 bool RaftReplicator::check(int status, const char* event) {
   if (status == 0) return true;
-  stopped_ = Error(errc::corrupt, "consensus stopped at \"" + std::string(event) + "\" with error " +
-                                      std::to_string(status) + " of libraft");
+  stopped_ = Error(errc::corrupt, "replication stopped: libraft returned error " + std::to_string(status) +
+                                      " for the event \"" + event + "\"");
   return false;
 }
 
@@ -195,7 +195,7 @@ void RaftReplicator::beat(SteadyTime now, RaftUpdate& update) {
     follower.progress.on_heartbeat();
   }
   RaftEngineUpdate step;
-  if (check(raft_engine_timeout(engine_.get(), now_ms_, &step), "beat")) carry_out(step, {}, update);
+  if (check(raft_engine_timeout(engine_.get(), now_ms_, &step), "heartbeat")) carry_out(step, {}, update);
 }
 
 /// Everything that a step asks for. **Source** docs/raft.md, one step.

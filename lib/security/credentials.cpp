@@ -32,13 +32,14 @@ class SodiumCredentials final : public port::Credentials {
   Result<std::string> hash(const port::Secret& password) const override {
     const auto text = password.reveal();
     if (text.empty() || text.size() > limits::password_size_max) {
-      return Error(errc::invalid_argument, fmt::format("a password of {} bytes, must be 1 to {}", text.size(),
-                                                       limits::password_size_max));
+      return Error(errc::invalid_argument, fmt::format("the password has {} bytes; it must have 1 to {}",
+                                                       text.size(), limits::password_size_max));
     }
     std::array<char, crypto_pwhash_STRBYTES> out{};
     if (crypto_pwhash_str_alg(out.data(), text.data(), text.size(), passes, memory_kib * 1024,
                               crypto_pwhash_ALG_ARGON2ID13) != 0) {
-      return Error(errc::limit_exceeded, "memory for the hash of a password");
+      return Error(errc::limit_exceeded,
+                   fmt::format("cannot allocate {} MiB to hash the password", memory_kib / 1024));
     }
     return std::string(out.data());
   }

@@ -25,7 +25,7 @@ using engine::SettleItem;
 /// An optional column: absent, or one element for each item.
 template <class List>
 bool present(const List& column, unsigned count) {
-  require(column.size() == 0 || column.size() == count, "a column's length");
+  require(column.size() == 0 || column.size() == count, "wrong column length");
   return column.size() != 0;
 }
 
@@ -80,9 +80,9 @@ Result<engine::EntryView> Decoder::decode(SharedBytes bytes) {
   shares_.clear();
   if (payloads_ == PayloadsAs::shares) bytes_ = bytes;
   if (bytes.empty()) return errc::corrupt;
-  if (!is_segment(bytes.bytes())) return Error(errc::corrupt, "entry: its size or place");
+  if (!is_segment(bytes.bytes())) return Error(errc::corrupt, "malformed log entry: wrong size or alignment");
   words_ = bytes.size() / word_size;
-  return guarded(errc::corrupt, "entry", [&]() -> Result<engine::EntryView> {
+  return guarded(errc::corrupt, "malformed log entry", [&]() -> Result<engine::EntryView> {
     SegmentReader reader(bytes.bytes());
     return read(reader.root<schema::Entry>(), std::move(bytes));
   });
@@ -91,7 +91,7 @@ Result<engine::EntryView> Decoder::decode(SharedBytes bytes) {
 Result<engine::EntryView> Decoder::read(schema::Entry::Reader entry, SharedBytes bytes) {
   engine::EntryView view;
   view.header.version = entry.getVersion();
-  require(view.header.version != 0, "its version");
+  require(view.header.version != 0, "version 0");
   if (Error error = engine::check_entry_version(view.header.version); error.code != errc::ok) return error;
   view.header.expiry_halted = entry.getExpiryHalted();
   view.header.storage_full = entry.getStorageFull();
@@ -133,14 +133,14 @@ void read_configure(QueueId queue, schema::Configure::Reader configure, engine::
   out.config.name = from_text(configure.getName());
   out.config.dead_letter = QueueId(configure.getDeadLetter());
   out.config.paused = configure.getPaused();
-  require(read_options(configure.getOptions(), out.config.options), "a queue's parameters");
+  require(read_options(configure.getOptions(), out.config.options), "invalid queue options");
 }
 
 template <class Named>
 void read_named(schema::NamedQueue::Reader named, Named& out) {
   out.name = from_text(named.getName());
   if constexpr (requires { out.options; }) {
-    require(read_options(named.getOptions(), out.options), "a queue's parameters");
+    require(read_options(named.getOptions(), out.options), "invalid queue options");
   }
 }
 
@@ -320,7 +320,7 @@ engine::PutUser Decoder::read_user(schema::PutUser::Reader put) {
   if ((put.getSet() & 2) != 0) out.password = from_text(put.getPassword());
   if ((put.getSet() & 4) == 0) return out;
   const Bytes bytes = from_data(put.getKeys());
-  require(bytes.size() % sizeof(PublicKey) == 0, "the size of keys");
+  require(bytes.size() % sizeof(PublicKey) == 0, "wrong key size");
   const auto keys = keys_.take(bytes.size() / sizeof(PublicKey));
   for (std::size_t i = 0; i < keys.size(); ++i)
     std::memcpy(keys[i].data(), bytes.data() + i * sizeof(PublicKey), sizeof(PublicKey));
@@ -344,7 +344,7 @@ engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change
 }
 
 engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::Reader put) {
-  require(put.getMissed() <= static_cast<std::uint8_t>(MissedRuns::all), "an unknown way with missed runs");
+  require(put.getMissed() <= static_cast<std::uint8_t>(MissedRuns::all), "an unknown policy for missed runs");
   engine::PutSchedule out;
   out.queue = queue;
   out.name = from_text(put.getName());
@@ -366,7 +366,7 @@ engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {
   const auto payloads = send.getPayloads();
   const auto sizes = send.getCountedBytes();
   const unsigned count = payloads.size();
-  require(count <= words_ && sizes.size() == count, "a send's columns");
+  require(count <= words_ && sizes.size() == count, "wrong column length in a send");
   const auto items = sends_.take(count);
   for (unsigned i = 0; i < count; ++i) {
     auto& item = items[i] = SendItem{};

@@ -71,7 +71,9 @@ bool printable(std::string_view key) noexcept {
   return std::all_of(key.begin(), key.end(), [](char c) { return c >= 0x20 && c <= 0x7e; });
 }
 
-Error invalid(std::string_view what) { return {errc::message_invalid, std::string(what)}; }
+Error invalid(std::string_view what) {
+  return {errc::message_invalid, std::string("invalid message: ").append(what)};
+}
 
 Result<port::MessageView> read_parts(Message::Reader root) {
   port::MessageView view;
@@ -90,7 +92,7 @@ Result<port::MessageView> read_parts(Message::Reader root) {
   for (const auto& attribute : attributes) {
     const auto key = from_text(attribute.getKey());
     if (key.empty() || key.size() > limits::attribute_key_size_max || !printable(key)) {
-      return invalid("an attribute's key");
+      return invalid("an attribute key is empty, too long or not printable");
     }
     view.attributes.push_back({key, from_data(attribute.getValue())});
   }
@@ -119,10 +121,11 @@ SharedBytes make_message(const port::MessageParts& parts) {
 
 Result<port::MessageView> read_message(const SharedBytes& message) {
   const Bytes bytes = message.bytes();
-  if (!is_segment(bytes) || bytes.size() < checked_from * word_size) return invalid("its size or place");
-  if (!has_own_root(word_at(bytes, 0))) return invalid("its root");
-  if (word_at(bytes, checksum_word) != seal(bytes)) return invalid("its checksum differs");
-  return guarded(errc::message_invalid, "malformed", [&]() -> Result<port::MessageView> {
+  if (!is_segment(bytes) || bytes.size() < checked_from * word_size)
+    return invalid("wrong size or alignment");
+  if (!has_own_root(word_at(bytes, 0))) return invalid("wrong root pointer");
+  if (word_at(bytes, checksum_word) != seal(bytes)) return invalid("checksum mismatch");
+  return guarded(errc::message_invalid, "invalid message", [&]() -> Result<port::MessageView> {
     SegmentReader reader(bytes);
     return read_parts(reader.root<Message>());
   });

@@ -192,7 +192,7 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
       return;
     }
   }
-  throw Malformed{"an unknown kind of word"};
+  throw Malformed{"an unknown kind of peer message"};
 }
 
 }  // namespace
@@ -224,10 +224,10 @@ void write_peer_words(schema::PeerWords::Builder to, const port::PeerWords& said
 
 void read_peer_words(schema::PeerWords::Reader from, std::size_t words, const SharedBytes& payloads,
                      port::PeerWords& said) {
-  require(words <= head_words_max, "a head too large");
+  require(words <= head_words_max, "the header is too large");
   PayloadReader left(payloads);
   const auto list = from.getWords();
-  require(fits<Word>(list.size(), words), "more words than fit");
+  require(fits<Word>(list.size(), words), "more peer messages than fit");
   said.words.resize(list.size());
   for (unsigned i = 0; i < list.size(); ++i) {
     read_word(list[i], words, left, said.words[i]);

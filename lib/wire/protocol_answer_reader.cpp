@@ -19,7 +19,7 @@ std::string text_in(capnp::Data::Reader data) { return std::string(as_text(from_
 
 template <class Row>
 void read_row(capnp::Data::Reader from, Row& row) {
-  require(engine::decode_row(from_data(from), row), "a row");
+  require(engine::decode_row(from_data(from), row), "an invalid row");
 }
 
 void read_note(capnp::Data::Reader from, engine::NoteRow& note) {
@@ -31,7 +31,7 @@ void read_note(capnp::Data::Reader from, engine::NoteRow& note) {
 /// An optional column, as in entries.
 template <class List, class Set>
 void read_column(const List& column, std::vector<engine::ItemReply>& items, Set&& set) {
-  require(column.size() == 0 || column.size() == items.size(), "a column's length");
+  require(column.size() == 0 || column.size() == items.size(), "wrong column length");
   for (unsigned i = 0; i < column.size(); ++i) set(items[i], column[i]);
 }
 
@@ -84,7 +84,7 @@ void read_config(Shown::Config::Reader from, engine::QueueConfig& config) {
   config.dead_letter = QueueId(from.getDeadLetter());
   config.paused = from.getPaused();
   config.name = from_text(from.getName());
-  require(read_options(from.getOptions(), config.options), "a queue's parameters");
+  require(read_options(from.getOptions(), config.options), "invalid queue options");
 }
 
 void read_facts(Shown::Facts::Reader from, engine::QueueFacts& facts) {
@@ -165,14 +165,14 @@ void read_schedules(capnp::List<Shown::Schedule>::Reader from, std::size_t words
   for (unsigned i = 0; i < from.size(); ++i) {
     schedules[i].name = from_text(from[i].getName());
     read_row(from[i].getRow(), schedules[i].row);
-    require(schedules[i].row.missed <= MissedRuns::all, "an unknown way with missed runs");
+    require(schedules[i].row.missed <= MissedRuns::all, "an unknown policy for missed runs");
   }
 }
 
 void read_outcome(capnp::Data::Reader from, engine::OutcomeRow& outcome) {
   read_row(from, outcome);
   require(outcome.fate <= engine::Fate::cancelled && outcome.cause <= engine::Cause::overflow,
-          "an unknown fate");
+          "an unknown outcome");
 }
 
 void read_user(Shown::User::Reader from, std::size_t words, engine::UserSummary& user) {
@@ -184,10 +184,10 @@ void read_user(Shown::User::Reader from, std::size_t words, engine::UserSummary&
   const auto patterns = from.getPatterns();
   const auto rights = from.getRights();
   require(keys.size() <= words && patterns.size() <= words && rights.size() == patterns.size(),
-          "a user's keys and rights");
+          "wrong number of keys or rights");
   for (const auto key : keys) {
     PublicKey& out = user.keys.emplace_back();
-    require(key.size() == out.size(), "a key's size");
+    require(key.size() == out.size(), "wrong key size");
     std::memcpy(out.data(), key.begin(), out.size());
   }
   for (unsigned i = 0; i < patterns.size(); ++i)

@@ -21,7 +21,9 @@ namespace peerq::wire {
 
 namespace {
 
-Error invalid_frame(const char* what) { return {errc::frame_invalid, what}; }
+Error invalid_frame(const char* what) {
+  return {errc::frame_invalid, std::string("malformed frame: ") + what};
+}
 
 /// A frame whose lengths are right.
 struct Frame {
@@ -32,13 +34,13 @@ struct Frame {
 
 Result<Frame> split(const SharedBytes& frame) {
   const Bytes bytes = frame.bytes();
-  if (!is_segment(bytes)) return invalid_frame("its size or place");
+  if (!is_segment(bytes)) return invalid_frame("wrong size or alignment");
   FramePrefix prefix;
   std::memcpy(&prefix, bytes.data(), sizeof prefix);
   if (prefix.flags != 0) return invalid_frame("unknown flags");
   const Bytes behind = bytes.subspan(word_size);
   if (prefix.head_words == 0 || prefix.head_words > behind.size() / word_size) {
-    return invalid_frame("the size of its head");
+    return invalid_frame("wrong header size");
   }
   const std::size_t head_size = prefix.head_words * word_size;
   return Frame{prefix.kind, behind.first(head_size), frame.slice(behind.subspan(head_size))};
@@ -48,7 +50,7 @@ Result<Frame> split(const SharedBytes& frame) {
 template <std::size_t size>
 void read_exactly(capnp::Data::Reader from, std::array<std::byte, size>& to) {
   const Bytes bytes = from_data(from);
-  require(bytes.size() == size, "a field's length");
+  require(bytes.size() == size, "wrong field length");
   std::copy(bytes.begin(), bytes.end(), to.begin());
 }
 
@@ -69,7 +71,7 @@ void read_greeting(schema::Greeting::Reader from, port::Greeting& greeting) {
 }
 
 void read_login(schema::PeerLogin::Reader from, port::Login& login) {
-  login.method = enumerator(from.getMethod(), port::LoginMethod::peer, "an unknown way to log in");
+  login.method = enumerator(from.getMethod(), port::LoginMethod::peer, "an unknown login method");
   login.user = from_text(from.getUser());
   login.proof = as_text(from_data(from.getProof()));
   login.peer = PeerId(from.getPeer());
@@ -113,14 +115,14 @@ void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
 
 port::Ask read_ask(schema::Ask::Reader from) {
   port::Ask ask;
-  ask.question = enumerator(from.getQuestion(), port::Question::cluster, "an unknown question");
+  ask.question = enumerator(from.getQuestion(), port::Question::cluster, "an unknown query");
   ask.queue = QueueId(from.getQueue());
   ask.max = from.getMax();
   ask.name = from_text(from.getName());
   ask.after = from_text(from.getAfter());
   if (from.hasId()) ask.id = message_id(from.getId());
   if (from.getGroupState() != 0) {
-    ask.group_state = enumerator(from.getGroupState() - 1U, GroupState::paused, "an unknown state of groups");
+    ask.group_state = enumerator(from.getGroupState() - 1U, GroupState::paused, "an unknown group state");
   }
   ask.stale_ok = from.getStaleOk();
   if (from.hasPage()) read_request(from.getPage(), ask.page);
@@ -134,7 +136,7 @@ constexpr std::size_t growth_words_max = 1024 * 1024 / word_size;
 void require_apart(std::span<const engine::Command> command, std::size_t words) {
   if (words <= growth_words_max) return;
   const EntryWords needed = measure_entry(command);
-  require(needed.structure + needed.payloads <= words + growth_words_max, "parts over each other");
+  require(needed.structure + needed.payloads <= words + growth_words_max, "overlapping parts");
 }
 
 /// Larger memory is not kept for the next call.
@@ -168,7 +170,7 @@ Result<port::DecodedFrame> MessageDecoder::decode(SharedBytes frame) {
   auto parts = split(frame);
   if (!parts) return std::move(parts).error();
   if (parts->kind >= FrameKind::words && parts->kind <= FrameKind::founding)
-    return invalid_frame("what only a peer says");
+    return invalid_frame("only peers may send this type");
   return decode(*parts, std::move(frame));
 }
 
@@ -188,7 +190,7 @@ Result<port::DecodedFrame> MessageDecoder::decode_handshake(SharedBytes frame) {
     return errc::auth_required;
   }
   if (kind != FrameKind::hello && kind != FrameKind::login && kind != FrameKind::ping) {
-    return invalid_frame("not a part of a handshake");
+    return invalid_frame("this type is not allowed during the handshake");
   }
   return decode(*parts, std::move(frame));
 }
@@ -204,7 +206,7 @@ void MessageDecoder::release_entry() {
 }
 
 Result<port::DecodedFrame> MessageDecoder::decode(const Frame& frame, SharedBytes whole) {
-  return guarded(errc::frame_invalid, "frame", [&]() -> Result<port::DecodedFrame> {
+  return guarded(errc::frame_invalid, "malformed frame", [&]() -> Result<port::DecodedFrame> {
     read(frame);
     return port::DecodedFrame{&message_, std::move(whole)};
   });
@@ -212,7 +214,7 @@ Result<port::DecodedFrame> MessageDecoder::decode(const Frame& frame, SharedByte
 
 template <class Root>
 typename Root::Reader MessageDecoder::head_alone(SegmentReader& head, const Frame& frame) {
-  require(frame.rest.empty(), "bytes behind its head");
+  require(frame.rest.empty(), "unexpected bytes after the header");
   return head.root<Root>();
 }
 
@@ -265,7 +267,7 @@ void MessageDecoder::read(const Frame& frame) {
       auto& call = message_.emplace<port::Call>();
       read_call(from.getCall(), call);
       const port::Ask ask = read_ask(from);
-      require(ask.name.size() + ask.after.size() <= frame.head.size(), "texts over each other");
+      require(ask.name.size() + ask.after.size() <= frame.head.size(), "overlapping texts");
       call.body = ask;
       return;
     }
@@ -296,7 +298,8 @@ void MessageDecoder::read(const Frame& frame) {
 
 void MessageDecoder::read_forwarded(PrincipalId principal, const SharedBytes& call) {
   const auto frame = split(call);
-  require(frame && (frame->kind == FrameKind::call || frame->kind == FrameKind::ask), "its call");
+  require(frame && (frame->kind == FrameKind::call || frame->kind == FrameKind::ask),
+          "an invalid forwarded call");
   read(*frame);
   std::get<port::Call>(message_).principal = principal;
 }
@@ -309,7 +312,7 @@ void MessageDecoder::read_call(Reader from, port::Call& call) {
   call.shard = ShardId(from.getShard());
   const auto seals = from.getSeals();
   const auto epochs = from.getEpochs();
-  require(seals.size() == epochs.size(), "a column's length");
+  require(seals.size() == epochs.size(), "wrong column length");
   if (proofs_.capacity() > proofs_kept_max) proofs_ = {};  // of an unusual call
   proofs_.resize(seals.size());
   for (unsigned i = 0; i < seals.size(); ++i) proofs_[i] = {epochs[i], seals[i]};
@@ -319,8 +322,8 @@ void MessageDecoder::read_call(Reader from, port::Call& call) {
 void MessageDecoder::read_command(const Frame& frame, port::Call& call) {
   has_entry_ = true;
   const auto entry = entries_->decode(frame.rest);
-  if (!entry) throw Malformed{"its command"};
-  require(entry->commands.size() == 1, "not one command");
+  if (!entry) throw Malformed{"an invalid command"};
+  require(entry->commands.size() == 1, "a call must have exactly one command");
   require_apart(entry->commands, frame.rest.size() / word_size);
   call.body = entry->commands.front();
 }

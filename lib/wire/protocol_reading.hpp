@@ -29,7 +29,7 @@ Enum enumerator(unsigned number, Enum last, const char* what) {
 
 /// An error that this version does not know stays what it is: its texts say so (base/errc.hpp).
 inline errc error_numbered(std::uint16_t number) {
-  return enumerator(number, errc{0xff}, "an error's number");
+  return enumerator(number, errc{0xff}, "an invalid error code");
 }
 
 inline engine::MessageState message_state(std::uint8_t number) {

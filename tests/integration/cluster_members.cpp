@@ -102,7 +102,7 @@ TEST_CASE("a peer that has left says so to clients that know no other one", "[cl
   CHECK(eventually([&] {
     const auto again = cluster.connect({removed});
     return !again && again.error() == errc::peer_rejected &&
-           again.error().detail.find("takes this one for a member") != std::string::npos;
+           again.error().detail.find("is no longer a member of the cluster") != std::string::npos;
   }));
   CHECK(settles(cluster, (removed + 1) % 3, 2));
 }
@@ -116,7 +116,7 @@ TEST_CASE("who was not added is not let in, and is told so", "[cluster][every_wa
   REQUIRE_FALSE(opened);
   INFO(opened.error().text());
   CHECK(opened.error() == errc::timeout);
-  CHECK(opened.error().detail.find("nobody was added at this address") != std::string::npos);
+  CHECK(opened.error().detail.find("its address has not been added") != std::string::npos);
 }
 
 TEST_CASE("a node that was alone is the first peer of a cluster, with all that it holds", "[cluster]") {
@@ -188,7 +188,7 @@ TEST_CASE("a first peer that lost its directory begins no second cluster beside 
   const auto back = cluster.open(0);
   REQUIRE_FALSE(back);
   CHECK(back.error() == errc::peer_rejected);
-  CHECK(back.error().detail.find("no second one is begun") != std::string::npos);
+  CHECK(back.error().detail.find("refusing to start a new cluster") != std::string::npos);
 }
 
 TEST_CASE("a founder that lost its directory is turned away when no log says any more who began (S51)",

@@ -210,9 +210,9 @@ TEST_CASE("peers: a certificate or a key of somebody else is no peer's") {
     const auto one = peers.open(peers.options(1));
     // What peer 2 shows is that of a client or another peer of its host, or is for another host.
     const auto refused = GENERATE(table<CertificateWishes, std::string>(
-        {{CertificateWishes{"peer2.test", "DNS:peer2.test"}, "no certificate that names a peer"},
+        {{CertificateWishes{"peer2.test", "DNS:peer2.test"}, "no certificate with a peer id"},
          {of_peer(3, "peer2.test"), "names urn:peerq:peer:3, not peer 2"},
-         {of_peer(2, "peer3.test"), "and its certificate is for peer3.test"}}));
+         {of_peer(2, "peer3.test"), "the certificate for peer3.test does not match"}}));
     const auto two = peers.open(peers.options(2, std::get<0>(refused)));
     const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
     one->links->connect(servers, {});
@@ -232,7 +232,7 @@ TEST_CASE("peers: a certificate or a key of somebody else is no peer's") {
     const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
     one->links->connect(servers, {});
     two->links->connect(servers, {});
-    CHECK(eventually([&] { return peers.log->have("of the cluster's key"); }));
+    CHECK(eventually([&] { return peers.log->have("give all peers the same key_file"); }));
     CHECK_FALSE(one->reaches(two->id));
     CHECK_FALSE(two->reaches(one->id));
   }

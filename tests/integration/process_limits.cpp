@@ -246,7 +246,7 @@ TEST_CASE("process: servers and clients name a shortage of descriptors instead o
       scheme == "shm" ? address : fmt::format("tcp://127.0.0.1:{}", ntohs(name.sin_port));
   CHECK(errors_with_few_descriptors([&]() -> Result<void> {
           const Error error = Client::connect({unheard}).error();
-          const bool has_dialled = error.detail.find("nobody listens") != std::string::npos ||
+          const bool has_dialled = error.detail.find("no server is listening") != std::string::npos ||
                                    error.detail.find("refused") != std::string::npos;
           return has_dialled ? Error() : error;
         }) == "");

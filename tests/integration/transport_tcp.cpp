@@ -183,7 +183,7 @@ TEST_CASE("a slow look-up holds up nobody, not even the end of the transport") {
   asked->wait();
   CHECK(dial(*transport, host.address()).recorder->opens());
   const auto late = dial(*transport, "tcp://slow:1", {.timeout = std::chrono::milliseconds(50)});
-  CHECK_THAT(late.recorder->end().detail, ContainsSubstring("its name was not found in time"));
+  CHECK_THAT(late.recorder->end().detail, ContainsSubstring("the host name was not resolved in time"));
   transport.reset();
   CHECK(slow.recorder->end() == errc::closed);
   answer->set_value();

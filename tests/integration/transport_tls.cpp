@@ -100,11 +100,12 @@ TEST_CASE("a server's certificate is refused for each thing that is wrong with i
   }
   SECTION("for another name") {
     const auto server = scene.with(scene.authority.issue("other", {.other_names = "DNS:example.org"}));
-    check_refused(ends_of(scene.client, server, "localhost"), "hostname mismatch", "refuses this one");
+    check_refused(ends_of(scene.client, server, "localhost"), "hostname mismatch",
+                  "rejected the TLS connection");
   }
   SECTION("for another address") {
     const auto server = scene.with(scene.authority.issue("other", {.other_names = "DNS:localhost"}));
-    check_refused(ends_of(scene.client, server), "IP address mismatch", "refuses this one");
+    check_refused(ends_of(scene.client, server), "IP address mismatch", "rejected the TLS connection");
   }
   SECTION("self-signed") {
     const auto server = scene.with(self_signed(scene.directory.path(), "alone"));
@@ -124,7 +125,7 @@ TEST_CASE("a listener refuses clients without an acceptable certificate") {
   TlsScene scene;
   scene.server.tls.require_client_certificate = true;
   SECTION("none") {
-    check_refused(ends_of(scene.client, scene.server), "certificate required", "shows no certificate");
+    check_refused(ends_of(scene.client, scene.server), "certificate required", "presented no certificate");
   }
   SECTION("of another authority") {
     const Authority stranger(scene.directory.path(), "stranger");
@@ -213,7 +214,7 @@ TEST_CASE("a TLS client that says nothing is dropped, before and in its handshak
   RawSocket silent(host.address());
   const Error nothing = host.accepted(0).recorder->end();
   CHECK(nothing == errc::timeout);
-  CHECK_THAT(nothing.detail, ContainsSubstring("nothing came in time"));
+  CHECK_THAT(nothing.detail, ContainsSubstring("no data arrived in time"));
 
   scene.server.first_byte_time = std::chrono::seconds(30);
   scene.server.handshake_time = std::chrono::milliseconds(400);

@@ -365,7 +365,7 @@ cluster() {
   expect 0 'remove' "$tool" cluster remove "shm://$work/second" --wait 10s
   expect 2 'no transport for the address' "$tool" cluster add foo://bar
   expect 2 'host:port' "$tool" cluster add tcp://b.example
-  expect 2 'port is not 0' "$tool" cluster add tcp://b.example:0
+  expect 2 'needs a fixed port' "$tool" cluster add tcp://b.example:0
   expect 2 "need the cluster's key" "$tool" cluster add tcp://b.example:7400
   expect 2 'need certificates' "$tool" cluster add tls://b.example:7400
   echo "a long password" | "$tool" user add ann --administrator --new-password-file - >/dev/null
@@ -588,7 +588,7 @@ leaving() {
   expect 0 'add' "$tool" cluster add "shm://$work/nobody"
   expect 0 'add' "$tool" cluster add "$second" --wait 60s
   expect 0 'remove' "$tool" --server "$second,shm://$work/nobody" cluster remove "$second" --wait 60s
-  expect 4 'takes this one for a member' "$tool" --server "$second" cluster status
+  expect 4 'is no longer a member of the cluster' "$tool" --server "$second" cluster status
   expect 0 'sent 1' "$tool" send orders x
   kill $other
   wait $other || true

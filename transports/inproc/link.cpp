@@ -7,6 +7,8 @@
 #include <cstring>
 #include <utility>
 
+#include "peerq/port/framing.hpp"
+
 namespace peerq::inproc {
 
 namespace {
@@ -110,7 +112,7 @@ void Link::open(std::shared_ptr<port::ConnectionHandler> listening_handler, std:
 Result<void> Link::send(SideName from, std::span<const SharedBytes> parts) {
   std::size_t size = 0;
   for (const SharedBytes& part : parts) size += part.size();
-  if (size == 0) return Error(errc::invalid_argument, "a frame has at least one byte");
+  if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
   SharedBytes frame = joined(parts, size);
 
   Change change(*this);
@@ -198,7 +200,7 @@ std::size_t Link::give_frames(Side& side) {
     if (side.halted || !refill(side)) break;
     SharedBytes frame = std::move(side.batch[side.next++]);
     if (frame.size() > side.frame_bytes_max) {
-      fail(errc::frame_too_large);
+      fail(port::frame_size_error(frame.size(), side.frame_bytes_max));
       break;
     }
     bytes += frame.size();

@@ -52,7 +52,9 @@ class Host {
     const std::lock_guard lock(accepting_);
     if (!acceptor_) return link->fail(errc::unreachable);
     if (places_->load() >= options_.connections_max) {
-      return link->fail(Error(errc::unreachable, "there are too many connections"));
+      return link->fail(Error(errc::unreachable, "the server has reached its limit of " +
+                                                     std::to_string(options_.connections_max) +
+                                                     " connections"));
     }
     if (!link->prepare(options_.limits)) return;
     const auto connection = std::make_shared<Handle>(link, SideName::listening);
@@ -141,9 +143,11 @@ class InprocTransport final : public port::Transport {
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
-    if (!is_address(address)) return Error(errc::invalid_argument, "not inproc://NAME: " + address);
+    if (!is_address(address))
+      return Error(errc::invalid_argument, "invalid address \"" + address + "\"; use inproc://NAME");
     auto host = std::make_shared<Host>(options, std::move(acceptor));
-    if (!names_->add(address, host)) return Error(errc::in_use, "somebody listens at " + address);
+    if (!names_->add(address, host))
+      return Error(errc::in_use, "cannot listen on " + address + ": another server is listening there");
     return std::unique_ptr<port::Listener>(
         std::make_unique<InprocListener>(names_, std::move(host), address));
   }
@@ -155,9 +159,11 @@ class InprocTransport final : public port::Transport {
     auto connection = std::make_shared<Handle>(link, SideName::dialling);
     lane_->post([names = names_, link = std::move(link), address] {
       if (!is_address(address))
-        return link->fail(Error(errc::invalid_argument, "not inproc://NAME: " + address));
+        return link->fail(
+            Error(errc::invalid_argument, "invalid address \"" + address + "\"; use inproc://NAME"));
       const auto host = names->find(address);
-      if (host == nullptr) return link->fail(Error(errc::unreachable, "nobody listens at " + address));
+      if (host == nullptr)
+        return link->fail(Error(errc::unreachable, "no server is listening on " + address));
       host->accept(link);
     });
     return connection;

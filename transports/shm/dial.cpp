@@ -16,26 +16,36 @@ constexpr auto retry_interval = std::chrono::milliseconds(2);
 
 void Dial::begin() {
   const auto now = Clock::now();
-  if (now >= deadline_) return finish(errc::timeout);
+  if (now >= deadline_) return finish(Error(errc::timeout, "timed out connecting to shm://" + path_));
   if (is_connected_) return;
   if (!socket_) socket_ = make_socket();
-  if (!socket_) return finish(system_error(errc::limit_exceeded, "cannot make a socket"));
+  if (!socket_) return finish(system_error(errc::limit_exceeded, "cannot create a socket"));
   switch (connect_to(socket_, path_)) {
     case Connected::busy:
       return loop_->set_timer(shared_from_this(), std::min(deadline_, now + retry_interval));
-    case Connected::failed:
-    case Connected::no_one: return finish(Error(errc::unreachable, "nobody listens at " + path_));
-    case Connected::no_right: return finish(Error(errc::peer_rejected, "no right to connect to " + path_));
+    case Connected::failed: {
+      const std::string cause = os::error_text(errno);
+      return finish(Error(errc::unreachable, "cannot connect to shm://" + path_ + ": " + cause));
+    }
+    case Connected::no_one:
+      return finish(Error(errc::unreachable, "no server is listening on shm://" + path_));
+    case Connected::no_right:
+      return finish(
+          Error(errc::peer_rejected,
+                "cannot connect to shm://" + path_ +
+                    ": Permission denied; check the owner and mode of the socket and its directory"));
     case Connected::yes: is_connected_ = true;
   }
   const auto peer = peer_of(socket_);
-  if (!peer || !users_.allow(*peer)) {
-    return finish(Error(errc::peer_rejected,
-                        "who listens there runs as another user; add its id to allowed_uids if it is right"));
+  if (!peer) return finish(Error(errc::peer_rejected, "cannot determine which user runs the server"));
+  if (!users_.allow(*peer)) {
+    return finish(Error(errc::peer_rejected, "the server runs as another user, uid " +
+                                                 std::to_string(peer->uid) +
+                                                 "; if you trust it, add that id to allowed_uids"));
   }
   peer_ = *peer;
   loop_->set_timer(shared_from_this(), deadline_);
-  if (!send_hello(socket_)) return finish(errc::unreachable);
+  if (!send_hello(socket_)) return finish(Error(errc::unreachable, "the server closed the connection"));
   if (!loop_->watch(shared_from_this(), socket_.get(), EPOLLIN | EPOLLRDHUP)) {
     return finish(system_error(errc::limit_exceeded, "cannot watch a socket"));
   }

@@ -66,7 +66,7 @@ void Link::open(Wire wire, port::PeerIdentity peer) {
   const auto self = shared_from_this();
   if (!loop_->watch(self, wire_->socket.get(), EPOLLIN | EPOLLRDHUP) ||
       (wire_->own_event && !loop_->watch(self, wire_->own_event.get(), EPOLLIN | EPOLLET))) {
-    return end(Error(errc::limit_exceeded, "no descriptors are left to watch"));
+    return end(Error(errc::limit_exceeded, "cannot watch the connection: out of memory or epoll watches"));
   }
   handler_->on_open();
   outbox_.open(wire_);
@@ -144,7 +144,7 @@ bool Link::read() {
 void Link::lose_other_side() {
   loop_->silence(wire_->socket.get());
   const auto was_closed = reader_->ring().freeze();
-  if (!was_closed) return end(Error(errc::shm_corrupt, "an impossible index"));
+  if (!was_closed) return end(Error(errc::shm_corrupt, "a ring index in shared memory is out of range"));
   is_alone_ = true;
   was_closed_ = *was_closed;
   // What had been sent is read first. But a paused reader should hear of a death.
@@ -154,7 +154,7 @@ void Link::lose_other_side() {
 
 void Link::end_after_other_side() {
   if (is_closing_ || (was_closed_ && !reader_->is_inside_frame())) return end(errc::closed);
-  end(Error(errc::unreachable, "the other process is gone"));
+  end(Error(errc::unreachable, "the other process exited or dropped the connection"));
 }
 
 }  // namespace peerq::shm

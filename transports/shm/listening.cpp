@@ -157,7 +157,8 @@ void Listening::admit(Descriptor socket, const Peer& peer) {
   }
   link->set_handler(std::move(handler));
   link->set_after_end([self = shared_from_this()] { self->leave(); });
-  if (!send_offer(*offer)) return link->end(Error(errc::unreachable, "the other process is gone"));
+  if (!send_offer(*offer))
+    return link->end(Error(errc::unreachable, "the other process exited or dropped the connection"));
   link->open(std::move(offer->wire), identity_of(peer, "process " + std::to_string(peer.pid)));
 }
 

@@ -31,17 +31,18 @@ Descriptor make_file() {
 /// Why this file cannot be trusted; null if it can.
 const char* flaw_of(const Descriptor& file, std::size_t ring_bytes) {
   if (ring_bytes < ring_bytes_min || ring_bytes > ring_bytes_max || !std::has_single_bit(ring_bytes)) {
-    return "the ring's size is impossible";
+    return "the server announced an invalid ring size";
   }
   const int has = ::fcntl(file.get(), F_GET_SEALS);
-  if (has < 0 || (has & seals) != seals) return "the memory is not sealed";
+  if (has < 0 || (has & seals) != seals) return "the server's shared memory is not sealed";
   // Huge pages have seals too, but may be missing when they are touched.
   struct statfs system {};
-  if (::fstatfs(file.get(), &system) != 0 || system.f_type != TMPFS_MAGIC) return "this is no shared memory";
+  if (::fstatfs(file.get(), &system) != 0 || system.f_type != TMPFS_MAGIC)
+    return "the server sent a descriptor that is not shared memory";
   struct stat status {};
   if (::fstat(file.get(), &status) != 0 ||
       static_cast<std::size_t>(status.st_size) != memory_bytes(ring_bytes)) {
-    return "the memory has another size than was said";
+    return "the server's shared memory does not have the announced size";
   }
   return nullptr;
 }
@@ -63,7 +64,7 @@ Result<std::pair<Memory, Descriptor>> Memory::make(std::size_t ring_bytes) {
   Descriptor file = make_file();
   if (!file || ::ftruncate(file.get(), static_cast<off_t>(memory_bytes(ring_bytes))) != 0 ||
       ::fcntl(file.get(), F_ADD_SEALS, seals) != 0) {
-    return system_error(errc::limit_exceeded, "cannot make shared memory");
+    return system_error(errc::limit_exceeded, "cannot create shared memory");
   }
   auto memory = map(file, ring_bytes);
   if (!memory) return memory.error();
@@ -80,7 +81,7 @@ Result<Memory> Memory::open(const Descriptor& descriptor, std::size_t ring_bytes
   if (!memory) return memory;
   const MemoryHead& head = memory->head();
   if (head.magic != magic || head.version != version || head.ring_bytes != ring_bytes) {
-    return Error(errc::shm_corrupt, "the memory's head is wrong");
+    return Error(errc::shm_corrupt, "the server's shared memory has an invalid header");
   }
   return memory;
 }

@@ -22,7 +22,7 @@ constexpr std::array<std::byte, port::frame_alignment> zeros{};
 Result<void> Outbox::send(std::span<const SharedBytes> parts) {
   std::size_t size = 0;
   for (const SharedBytes& part : parts) size += part.size();
-  if (size == 0) return Error(errc::invalid_argument, "a frame has at least one byte");
+  if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
   Progress progress{.left = size + port::padding_of(size)};
 
   Lock lock(mutex_);
@@ -45,7 +45,8 @@ Result<void> Outbox::send(std::span<const SharedBytes> parts) {
   const Outcome outcome = write(parts, size, progress);
   publish();
   lock.lock();
-  if (outcome == Outcome::corrupt) fail(Error(errc::shm_corrupt, "an impossible index"));
+  if (outcome == Outcome::corrupt)
+    fail(Error(errc::shm_corrupt, "a ring index in shared memory is out of range"));
   if (outcome == Outcome::no_room) {
     going_.push_back({{parts.begin(), parts.end()}, size, progress});
     unsent_ += progress.left;
@@ -115,7 +116,8 @@ void Outbox::write_waiting(Lock& lock) {
     lock.lock();
     if (is_ended_) return;
     unsent_ -= written - before;
-    if (outcome == Outcome::corrupt) return fail(Error(errc::shm_corrupt, "an impossible index"));
+    if (outcome == Outcome::corrupt)
+      return fail(Error(errc::shm_corrupt, "a ring index in shared memory is out of range"));
     // The other side wakes this one when there is room: until then, writing is in vain.
     if (outcome == Outcome::no_room && ring_->wait_for_room()) return;
   }

@@ -43,14 +43,18 @@ Descriptor lock_folder(const std::string& path) {
   return lock;
 }
 
-/// Removes a socket on which nobody listens; `probe` is used to find that out. **Returns** whether the path
-/// is free.
-bool make_free(const std::string& path, const Descriptor& probe) {
+/// Removes a stale socket, which it detects by connecting `probe`. Returns why the path cannot be used, or an
+/// empty string if it is free.
+std::string make_free(const std::string& path, const Descriptor& probe) {
   struct stat status {};
-  if (::lstat(path.c_str(), &status) != 0) return errno == ENOENT;
-  if (!S_ISSOCK(status.st_mode)) return false;
-  if (connect_to(probe, path) != Connected::no_one) return false;
-  return ::unlink(path.c_str()) == 0;
+  if (::lstat(path.c_str(), &status) != 0) return errno == ENOENT ? "" : os::error_text(errno);
+  if (!S_ISSOCK(status.st_mode)) return "the path exists and is not a socket; choose another path";
+  const Connected connected = connect_to(probe, path);
+  if (connected == Connected::yes || connected == Connected::busy)
+    return "another server is listening there; stop it or choose another path";
+  if (connected == Connected::no_one && ::unlink(path.c_str()) == 0) return {};
+  const int cause = errno;
+  return "cannot replace the existing socket: " + os::error_text(cause);
 }
 
 }  // namespace
@@ -89,18 +93,19 @@ Connected connect_to(const Descriptor& socket, const std::string& path) noexcept
 }
 
 Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
+  const std::string failure = "cannot listen on shm://" + path;
   const Descriptor lock = lock_folder(path);
-  if (!lock) return system_error(errc::invalid_argument, "cannot use the folder of " + path);
+  if (!lock) return system_error(errc::invalid_argument, failure + ": cannot open and lock its directory");
   const Descriptor probe = make_socket();
-  if (!probe) return system_error(errc::limit_exceeded, "cannot make a socket");
-  if (!make_free(path, probe))
-    return Error(errc::in_use, "somebody listens at " + path + ", or it is no socket");
+  if (!probe) return system_error(errc::limit_exceeded, "cannot create a socket");
+  if (const std::string obstacle = make_free(path, probe); !obstacle.empty())
+    return Error(errc::in_use, failure + ": " + obstacle);
   SocketFile file;
   file.socket_ = make_socket();
-  if (!file.socket_) return system_error(errc::limit_exceeded, "cannot make a socket");
+  if (!file.socket_) return system_error(errc::limit_exceeded, "cannot create a socket");
   const sockaddr_un name = name_of_socket(path);
   if (::bind(file.socket_.get(), reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0) {
-    return system_error(errc::invalid_argument, "cannot listen at " + path);
+    return system_error(errc::invalid_argument, failure);
   }
   struct stat status {};
   if (::lstat(path.c_str(), &status) == 0) {
@@ -110,7 +115,7 @@ Result<SocketFile> SocketFile::make(const std::string& path, bool is_for_all) {
   }
   // Nobody can connect before `listen`, so nobody does with other rights than these.
   if (::chmod(path.c_str(), is_for_all ? 0666 : 0600) != 0 || ::listen(file.socket_.get(), backlog) != 0) {
-    return system_error(errc::invalid_argument, "cannot listen at " + path);
+    return system_error(errc::invalid_argument, failure);
   }
   return file;
 }

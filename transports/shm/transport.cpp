@@ -43,7 +43,8 @@ class ShmTransport final : public port::Transport {
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
     if (ring_bytes_ < ring_bytes_min || ring_bytes_ > ring_bytes_max || !std::has_single_bit(ring_bytes_)) {
-      return Error(errc::invalid_argument, "ring_bytes is a power of two from 4 KiB to 1 GiB");
+      return Error(errc::invalid_argument, "ring_bytes is " + std::to_string(ring_bytes_) +
+                                               "; it must be a power of two from 4 KiB to 1 GiB");
     }
     const auto path = path_of(address);
     if (!path) return path.error();

@@ -84,7 +84,7 @@ Result<Offer> make_offer(Descriptor socket, std::size_t ring_bytes, bool with_ev
   offer.wire.own_event = Descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   offer.wire.other_event = Descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   if (!offer.wire.own_event || !offer.wire.other_event) {
-    return system_error(errc::limit_exceeded, "cannot make an eventfd");
+    return system_error(errc::limit_exceeded, "cannot create an eventfd");
   }
   return offer;
 }
@@ -129,17 +129,18 @@ Result<Wire> receive_welcome(Descriptor socket, bool with_events) {
   os::reserve_standard_descriptors();
   const ssize_t size = ::recvmsg(socket.get(), &letter.head, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
   auto files = take_files(letter.head);
-  if (size <= 0) return Error(errc::unreachable, "the other side ended the connection");
+  if (size <= 0) return Error(errc::unreachable, "the server closed the connection");
   if (size != sizeof welcome || welcome.magic != magic) {
-    return Error(errc::shm_corrupt, "who listens there does not speak this protocol");
+    return Error(errc::shm_corrupt, "the process listening on the socket is not a peerq server");
   }
   if (welcome.answer == Answer::refused) return errc::peer_rejected;
-  if (welcome.version != version) return Error(errc::shm_corrupt, "the other side wants an unknown version");
+  if (welcome.version != version)
+    return Error(errc::shm_corrupt, "the server uses an unsupported version of the shm protocol");
   const bool is_cut = (letter.head.msg_flags & MSG_CTRUNC) != 0;
   if (is_cut && !files.back()) return os::shortage(EMFILE);
   const bool has_events = welcome.answer == Answer::welcome;
   if (is_cut || !files[0] || has_events != static_cast<bool>(files[2]) || (has_events && !with_events)) {
-    return Error(errc::shm_corrupt, "the other side sent the wrong descriptors");
+    return Error(errc::shm_corrupt, "the server sent the wrong descriptors");
   }
   auto memory = Memory::open(files[0], welcome.ring_bytes);
   if (!memory) return memory.error();

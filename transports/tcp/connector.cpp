@@ -91,7 +91,7 @@ void Connector::connected(Socket& socket, const boost::asio::ip::tcp::endpoint& 
                           const boost::system::error_code& error) {
   if (!done_) return;
   if (error) return failed(endpoint, os::error_text(error.value()));
-  if (is_own_echo(socket)) return failed(endpoint, "nobody listens there");
+  if (is_own_echo(socket)) return failed(endpoint, "no server is listening there");
   finish(std::move(socket));
 }
 

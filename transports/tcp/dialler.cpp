@@ -12,7 +12,7 @@ void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address
   if (!parsed) return link->end(parsed.error());
   link->limit(timeout);
   if (const auto numbers = in_numbers(parsed->host)) return connect(link, *parsed, {*numbers});
-  link->await("its name was not found");
+  link->await("the host name was not resolved");
   names_->find(parsed->host, [self = shared_from_this(), weak = std::weak_ptr(link),
                               address = *parsed](Result<Names::Addresses> found) mutable {
     const auto waiting = weak.lock();

@@ -48,9 +48,9 @@ void Link::run(Task task) {
 Result<void> Link::send(std::span<const SharedBytes> parts) {
   std::size_t size = 0;
   for (const SharedBytes& part : parts) size += part.size();
-  if (size == 0) return Error(errc::invalid_argument, "a frame without bytes");
+  if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
   if (size > std::numeric_limits<std::uint32_t>::max())
-    return Error(errc::invalid_argument, "a frame of 4 GiB or more");
+    return Error(errc::invalid_argument, "cannot send a frame of 4 GiB or more");
   std::unique_lock lock(mutex_);
   if (takes_no_more_) return errc::closed;
   const std::size_t unsent = unsent_bytes_.load(std::memory_order_relaxed) + size;
@@ -148,7 +148,7 @@ void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
   socket_ = std::move(socket);
   close_on_fork_ = os::CloseOnFork(socket_.native_handle());
   stream_ = std::move(stream);
-  if (options_.first_byte_time != Duration::zero()) awaited_ = "nothing came";
+  if (options_.first_byte_time != Duration::zero()) awaited_ = "no data arrived";
   if (!has_closed_) limit(options_.first_byte_time);
   handshake();
 }
@@ -160,7 +160,8 @@ void Link::handshake() {
     case Step::State::done: return opened();
     case Step::State::wants_read: return wait(Socket::wait_read, &Link::go_on_with_handshake);
     case Step::State::wants_write: return wait(Socket::wait_write, &Link::handshake);
-    case Step::State::ended: return fail({errc::unreachable, "the other side ended the handshake"});
+    case Step::State::ended:
+      return fail({errc::unreachable, "the other side closed the connection during the handshake"});
     case Step::State::failed: return fail(step.why);
   }
 }
@@ -229,8 +230,9 @@ bool Link::deliver() {
 
 void Link::stream_ended() {
   if (write_error_.code != errc::ok) return fail(write_error_);
-  if (splitter_.is_inside_frame()) return fail({errc::unreachable, "the stream was cut off inside a frame"});
-  fail({errc::closed, "by the other side"});
+  if (splitter_.is_inside_frame())
+    return fail({errc::unreachable, "the connection was cut off in the middle of a frame"});
+  fail({errc::closed, "the other side closed the connection"});
 }
 
 void Link::resume_turn() {
@@ -330,7 +332,8 @@ void Link::end(Error why) {
 }
 
 Error Link::named(const Error& error) const {
-  return {error.code, error.detail.empty() ? options_.address : options_.address + ": " + error.detail};
+  const std::string_view cause = error.detail.empty() ? text_of(error.code) : error.detail;
+  return {error.code, fmt::format("{}: {}", options_.address, cause)};
 }
 
 }  // namespace peerq::tcp

@@ -21,6 +21,15 @@ constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
 /// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
 constexpr auto pause_warning_interval = std::chrono::seconds(10);
 
+Error bind_error(int code, std::uint16_t port) {
+  std::string text = os::error_text(code);
+  if (code == EADDRINUSE)
+    return {errc::in_use, text + "; stop whatever listens there, or choose another port"};
+  if (code == EADDRNOTAVAIL) text += "; use an address of this machine, or 0.0.0.0 for all of them";
+  if (code == EACCES && port < 1024) text += "; ports below 1024 need the capability CAP_NET_BIND_SERVICE";
+  return {errc::invalid_argument, std::move(text)};
+}
+
 }  // namespace
 
 Listening::Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor)
@@ -44,8 +53,7 @@ Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   if (!error) socket_.bind(endpoint, error);
   if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
   if (os::is_resource_error(error.value())) return os::shortage(error.value());
-  if (error)
-    return Error(error.value() == EADDRINUSE ? errc::in_use : errc::invalid_argument, error.message());
+  if (error) return bind_error(error.value(), endpoint.port());
   const Endpoint bound = socket_.local_endpoint();
   address_ = text_of(options_.is_tls, bound);
   return bound;

@@ -30,14 +30,18 @@ Result<std::vector<std::string>> ask_system(const std::string& name) {
 
 Result<Names::Addresses> ask(const LookUp& look_up, const std::string& name) {
   const auto found = look_up(name);
-  if (!found) return Error(found.error().code, fmt::format("{}: {}", name, found.error().detail));
+  if (!found)
+    return Error(found.error().code, fmt::format("cannot resolve {}: {}", name, found.error().detail));
   Names::Addresses addresses;
   for (const std::string& text : *found) {
     const auto address = in_numbers(text);
-    if (!address) return Error(errc::unreachable, fmt::format("{}: \"{}\" is no address", name, text));
+    if (!address)
+      return Error(errc::unreachable,
+                   fmt::format("cannot resolve {}: \"{}\" is not an IP address", name, text));
     addresses.push_back(*address);
   }
-  if (addresses.empty()) return Error(errc::unreachable, fmt::format("{}: it has no address", name));
+  if (addresses.empty())
+    return Error(errc::unreachable, fmt::format("cannot resolve {}: it has no IP address", name));
   return addresses;
 }
 
@@ -57,8 +61,8 @@ void Names::find(const std::string& name, Done done) {
     Question question = std::move(questions_.back());
     questions_.pop_back();
     lock.unlock();
-    question.done(
-        Error(errc::unreachable, fmt::format("{}: no thread to look it up: {}", name, error.what())));
+    question.done(Error(errc::unreachable,
+                        fmt::format("cannot resolve {}: cannot start a thread: {}", name, error.what())));
   }
 }
 

@@ -8,11 +8,11 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <system_error>
 #include <utility>
 
 #include "address.hpp"
 #include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "tls_stream.hpp"
 
 namespace peerq::tcp {
@@ -27,7 +27,7 @@ Error unusable(const char* option, const std::string& file, const std::string& w
 bool is_descriptor_shortage(int error_number) { return error_number == EMFILE || error_number == ENFILE; }
 
 Error cannot_open(const char* option, const std::string& file, int error_number) {
-  Error error = unusable(option, file, std::generic_category().message(error_number));
+  Error error = unusable(option, file, os::error_text(error_number));
   if (is_descriptor_shortage(error_number)) error.code = errc::limit_exceeded;
   return error;
 }
@@ -37,7 +37,7 @@ Error cannot_load(const char* option, const std::string& file) {
   const unsigned long first = ERR_peek_error();
   const std::string text = last_tls_text();
   if (ERR_GET_LIB(first) == ERR_LIB_SYS) return cannot_open(option, file, ERR_GET_REASON(first));
-  return unusable(option, file, text);
+  return unusable(option, file, "cannot load a PEM certificate from it (" + text + ")");
 }
 
 /// What is allowed here is TLS 1.3 without resumption: no tickets, no early data.
@@ -68,7 +68,7 @@ Result<void> use_key(SSL_CTX* context, const TlsOptions& options) {
   const auto no_password = [](char*, int, int, void*) { return -1; };
   const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(
       PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr), EVP_PKEY_free);
-  if (!key) return unusable("key_file", file, "no private key without a password: " + last_tls_text());
+  if (!key) return unusable("key_file", file, "not an unencrypted PEM private key (" + last_tls_text() + ")");
   // SSL_CTX_use_PrivateKey compares the key only with a certificate of the same algorithm.
   if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1) {
     return unusable(
@@ -116,8 +116,8 @@ Result<void> use_authority(SSL_CTX* context, const std::string& file) {
   SSL_CTX_set_default_verify_paths(context);
   const int error_number = errno;
   if (!is_descriptor_shortage(error_number)) return {};
-  return Error(errc::limit_exceeded, "cannot load the system's certificate authorities: " +
-                                         std::generic_category().message(error_number));
+  return Error(errc::limit_exceeded,
+               "cannot load the system's certificate authorities: " + os::error_text(error_number));
 }
 
 /// The names in the certificate that the other side must show, and the one it is asked for.
@@ -149,10 +149,11 @@ void Tls::log_to(const std::shared_ptr<Observer>& observer) {
 Result<void> Tls::check_for_listening() {
   if (options_.certificate_file.empty())
     return Error(errc::invalid_argument,
-                 "tls:// listens with a certificate only; set certificate_file and key_file");
+                 "listening on tls:// needs a certificate; set certificate_file and key_file");
   if (options_.require_client_certificate && options_.authority_file.empty())
     return Error(errc::config_insecure,
-                 "require_client_certificate without authority_file: say whose certificates are meant");
+                 "require_client_certificate needs authority_file; set it to "
+                 "the authority that signs the clients' certificates");
   const auto context = this->context();
   if (!context) return context.error();
   return {};
@@ -168,7 +169,7 @@ Result<std::unique_ptr<Stream>> Tls::accept(int socket) {
   const auto context = this->context();
   if (!context) return context.error();
   SslPointer ssl(SSL_new(context->get()));
-  if (!ssl) return Error(errc::limit_exceeded, last_tls_text());
+  if (!ssl) return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
   SSL_set_accept_state(ssl.get());
   int verify = SSL_VERIFY_NONE;
   if (!options_.authority_file.empty()) verify = SSL_VERIFY_PEER;
@@ -181,7 +182,8 @@ Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host
   const auto context = this->context();
   if (!context) return context.error();
   SslPointer ssl(SSL_new(context->get()));
-  if (!ssl || !expect_host(ssl.get(), host)) return Error(errc::limit_exceeded, last_tls_text());
+  if (!ssl || !expect_host(ssl.get(), host))
+    return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
   SSL_set_connect_state(ssl.get());
   SSL_set_verify(ssl.get(), SSL_VERIFY_PEER, nullptr);
   return make_tls_stream(socket, std::move(ssl));
@@ -226,7 +228,7 @@ void Tls::log(LogLevel level, const std::string& line) const {
 Result<std::shared_ptr<ssl_ctx_st>> Tls::read_files() const {
   ERR_clear_error();
   std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
-  if (!context) return Error(errc::limit_exceeded, last_tls_text());
+  if (!context) return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
   restrict_protocol(context.get());
   if (!options_.certificate_file.empty()) {
     if (auto used = use_certificate(context.get(), options_); !used) return std::move(used).error();

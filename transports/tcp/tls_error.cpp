@@ -10,7 +10,7 @@ namespace {
 
 std::string words_of(unsigned long error) {
   const char* const words = ERR_reason_error_string(error);
-  return words != nullptr ? words : fmt::format("error {:#x} of OpenSSL", error);
+  return words != nullptr ? words : fmt::format("OpenSSL error {:#x}", error);
 }
 
 /// Whether the handshake had come to its end. `SSL_is_init_finished` forgets that with the error.
@@ -26,7 +26,7 @@ Error found_here(const SSL* ssl, unsigned long error) {
       return {errc::peer_rejected, fmt::format("the other side's certificate is not accepted: {}",
                                                X509_verify_cert_error_string(SSL_get_verify_result(ssl)))};
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
-      return {errc::peer_rejected, "the other side shows no certificate, and one is required"};
+      return {errc::peer_rejected, "the other side presented no certificate, but one is required"};
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_WRONG_SSL_VERSION: return {errc::peer_rejected, "the other side does not speak TLS 1.3"};
     case SSL_R_WRONG_VERSION_NUMBER:
@@ -34,8 +34,9 @@ Error found_here(const SSL* ssl, unsigned long error) {
     case SSL_R_HTTPS_PROXY_REQUEST:
       return {errc::frame_invalid, "the other side does not speak TLS, but this is tls://, not tcp://"};
     case SSL_R_UNEXPECTED_EOF_WHILE_READING:
-      return {errc::unreachable, was_open(ssl) ? "the stream was cut off"
-                                               : "the other side ended the TLS handshake without a word"};
+      return {errc::unreachable, was_open(ssl)
+                                     ? "the connection was cut off"
+                                     : "the other side closed the connection during the TLS handshake"};
     default: return {errc::frame_invalid, "TLS: " + words_of(error)};
   }
 }
@@ -49,9 +50,9 @@ Error tls_error(const SSL* ssl, int result) {
   if (error == 0 || ERR_GET_LIB(error) == ERR_LIB_SYS)
     return result == SSL_ERROR_SYSCALL && error_number != 0
                ? socket_error(error_number)
-               : Error(errc::unreachable, "the stream was cut off");
+               : Error(errc::unreachable, "the connection was cut off");
   if (ERR_GET_LIB(error) == ERR_LIB_SSL && ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET)
-    return {errc::peer_rejected, "the other side refuses this one: " + words_of(error)};
+    return {errc::peer_rejected, "the other side rejected the TLS connection: " + words_of(error)};
   return found_here(ssl, error);
 }
 

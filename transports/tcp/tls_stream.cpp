@@ -140,10 +140,11 @@ class TlsStream final : public Stream {
     std::size_t count = 0;
     const int result = SSL_read_ex(ssl_.get(), room.data(), room.size(), &count);
     if (messages_count_ > messages_max)
-      return Step::fails({errc::frame_invalid, "TLS: message after message, and no data"});
+      return Step::fails(
+          {errc::frame_invalid, "the other side keeps sending TLS control messages and no data"});
     if (unsent_.size() > unsent_bytes_max)
       return Step::fails(
-          {errc::slow_consumer, "the other side changes its keys and does not read the answers"});
+          {errc::slow_consumer, "the other side requests TLS key updates but does not read the responses"});
     if (result != 1) return not_done(result);
     messages_count_ = 0;
     return {Step::State::done, count};

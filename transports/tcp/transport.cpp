@@ -92,9 +92,11 @@ class TcpTransport final : public port::Transport {
   Result<void> check_peer_address(const std::string& address) const override {
     const auto parsed = parse_address(address);
     if (!parsed) return parsed.error();
-    if (parsed->port == 0) return Error(errc::invalid_argument, address + ": a peer's port is not 0");
+    if (parsed->port == 0)
+      return Error(errc::invalid_argument, address + ": a peer needs a fixed port, not 0");
     if (parsed->is_tls && options_.tls.certificate_file.empty())
-      return Error(errc::invalid_argument, address + ": for tls:// all peers need certificates first");
+      return Error(errc::invalid_argument,
+                   address + ": peers on tls:// need certificates; set certificate_file on every peer first");
     return {};
   }
 
@@ -104,11 +106,11 @@ class TcpTransport final : public port::Transport {
   Result<void> check_listening(const Address& address, const boost::asio::ip::address& host) const {
     if (address.is_tls) return tls_->check_for_listening();
     if (host.is_loopback() || options_.insecure) return {};
-    return Error(
-        errc::config_insecure,
-        fmt::format("{}: others than this machine can reach it, and tcp:// protects nothing; use tls://, or "
-                    "127.0.0.1, or allow it with the option plain_tcp (of a transport: insecure)",
-                    address.text));
+    return Error(errc::config_insecure,
+                 fmt::format("cannot listen on {}: tcp:// is unencrypted and other machines can "
+                             "reach this address; use tls:// or 127.0.0.1, or allow it with "
+                             "plain_tcp (TcpOptions::insecure for your own transport)",
+                             address.text));
   }
 
   const TcpOptions options_;
@@ -126,8 +128,9 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
   if (!parsed) return parsed.error();
   const auto host = address_to_listen_on(parsed->host);
   if (!host)
-    return Error(errc::invalid_argument,
-                 fmt::format("{}: listen on an address in numbers; 0.0.0.0 and [::] stand for all", address));
+    return Error(errc::invalid_argument, fmt::format("cannot listen on {}: the host must be an IP address or "
+                                                     "localhost; use 0.0.0.0 or [::] for all interfaces",
+                                                     address));
   if (const auto allowed = check_listening(*parsed, *host); !allowed) return allowed.error();
   if (parsed->is_tls) tls_->log_to(options.observer);
 
@@ -144,7 +147,9 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
   const auto listening =
       std::make_shared<Listening>(loop_, std::move(listening_options), std::move(acceptor));
   const auto endpoint = listening->listen({*host, parsed->port});
-  if (!endpoint) return Error(endpoint.error().code, fmt::format("{}: {}", address, endpoint.error().detail));
+  if (!endpoint)
+    return Error(endpoint.error().code,
+                 fmt::format("cannot listen on {}: {}", address, endpoint.error().detail));
   loop_->add(listening);
   boost::asio::post(loop_->context(), [listening] { listening->accept_next(); });
   return std::unique_ptr<port::Listener>(

@@ -17,6 +17,7 @@
 #include <cstring>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/bytes.hpp"
@@ -29,6 +30,12 @@ static_assert(std::endian::native == std::endian::little, "numbers of frames are
 inline constexpr std::size_t frame_head_size = 8;
 inline constexpr std::uint32_t frame_magic = 0x31465150;  // "PQF1"
 inline constexpr std::size_t frame_alignment = 8;
+
+/// The error for a received frame of `size` bytes, which is more than `limit`.
+inline Error frame_size_error(std::size_t size, std::size_t limit) {
+  return {errc::frame_too_large,
+          "received a frame of " + std::to_string(size) + " bytes; the limit is " + std::to_string(limit)};
+}
 
 constexpr std::size_t padding_of(std::size_t frame_size) noexcept {
   return (0 - frame_size) % frame_alignment;
@@ -72,10 +79,11 @@ class FrameSplitter {
     if (end_ - begin_ < frame_head_size) return std::optional<SharedBytes>();
     std::array<std::uint32_t, 2> head{};
     std::memcpy(head.data(), room_.data() + begin_, sizeof head);
-    if (head[0] != frame_magic) return Error(errc::frame_invalid, "what came is not a frame of peerq");
+    if (head[0] != frame_magic)
+      return Error(errc::frame_invalid, "the other side does not speak the peerq protocol");
     const std::size_t size = head[1];
-    if (size == 0) return Error(errc::frame_invalid, "an empty frame");
-    if (size > frame_bytes_max_) return errc::frame_too_large;
+    if (size == 0) return Error(errc::frame_invalid, "received an empty frame");
+    if (size > frame_bytes_max_) return frame_size_error(size, frame_bytes_max_);
     const std::size_t whole = frame_head_size + size + padding_of(size);
     if (end_ - begin_ < whole) {
       if (room_.size() - begin_ < whole) make_room(whole);

@@ -156,7 +156,9 @@ class Permissions {
     return allowed(principal, right, queue) ? Error() : denied(right, queue);
   }
   static Error denied(Right right, std::string_view queue) {
-    return {errc::permission_denied, std::string(name_of(right)).append(" \"").append(queue).append("\"")};
+    std::string detail = "the user lacks the ";
+    detail.append(name_of(right)).append(" right on queue \"").append(queue).append("\"");
+    return {errc::permission_denied, std::move(detail)};
   }
 
  private:

@@ -272,7 +272,7 @@ TEST_CASE("permissions: the owner and administrators may do everything, who is u
   CHECK_FALSE(all.administrator(PrincipalId(4)));
   const Error denied = all.check(PrincipalId(5), Right::send, "orders");
   CHECK(denied == errc::permission_denied);
-  CHECK(denied.detail == "send \"orders\"");
+  CHECK(denied.detail == "the user lacks the send right on queue \"orders\"");
 }
 
 TEST_CASE("permissions: a changed user is found by name and number, the others stay") {

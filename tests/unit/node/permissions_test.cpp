@@ -89,7 +89,8 @@ TEST_CASE(
     INFO(name_of(right) << ", kind " << static_cast<int>(make()->kind));
     const Error denied = office.ask(make());
     CHECK(denied == errc::permission_denied);
-    CHECK(denied.detail == std::string(name_of(right)) + " \"orders\"");
+    CHECK(denied.detail ==
+          "the user lacks the " + std::string(name_of(right)) + " right on queue \"orders\"");
     office.node.grant("ann", "ord*", Rights::all().without(right)).value();
     CHECK(office.ask(make()) == errc::permission_denied);
     office.node.grant("ann", "orders", right).value();
@@ -171,13 +172,13 @@ TEST_CASE("permissions: a transaction, a receive from several and a redrive need
     request->command.target = handle->id;
     return request;
   };
-  CHECK(office.ask(transact()).detail == "receive \"orders\"");
-  CHECK(office.ask(receive()).detail == "receive \"orders\"");
-  CHECK(office.ask(redrive()).detail == "manage \"orders\"");
+  CHECK(office.ask(transact()).detail.ends_with("receive right on queue \"orders\""));
+  CHECK(office.ask(receive()).detail.ends_with("receive right on queue \"orders\""));
+  CHECK(office.ask(redrive()).detail.ends_with("manage right on queue \"orders\""));
   office.node.grant("ann", "orders", Rights::all()).value();
-  CHECK(office.ask(transact()).detail == "send \"other\"");
-  CHECK(office.ask(receive()).detail == "receive \"other\"");
-  CHECK(office.ask(redrive()).detail == "send \"other\"");
+  CHECK(office.ask(transact()).detail.ends_with("send right on queue \"other\""));
+  CHECK(office.ask(receive()).detail.ends_with("receive right on queue \"other\""));
+  CHECK(office.ask(redrive()).detail.ends_with("send right on queue \"other\""));
   office.node.grant("ann", "other", Right::send | Right::receive).value();
   CHECK_FALSE(office.ask(transact()) == errc::permission_denied);
   CHECK(office.ask(receive()).code == errc::ok);
@@ -195,14 +196,16 @@ std::shared_ptr<node::CatalogRequest> about(Kind kind, std::string_view name,
 TEST_CASE("permissions: queues are made, changed and deleted by those who may manage the name") {
   Office office;
   for (const Kind kind : {Kind::create_queue, Kind::update_queue, Kind::pause_queue, Kind::delete_queue}) {
-    CHECK(office.ask(about(kind, "eu.new")).detail == "manage \"eu.new\"");
+    CHECK(office.ask(about(kind, "eu.new")).detail.ends_with("manage right on queue \"eu.new\""));
   }
   office.node.grant("ann", "eu.*", Right::manage).value();
   CHECK(office.ask(about(Kind::create_queue, "eu.new")).code == errc::ok);
   CHECK(office.ask(about(Kind::pause_queue, "eu.new")).code == errc::ok);
   // Who names a dead-letter queue sends there, and makes it if there is none.
-  CHECK(office.ask(about(Kind::update_queue, "eu.new", "orders")).detail == "manage \"orders\"");
-  CHECK(office.ask(about(Kind::create_queue, "eu.other", "dead")).detail == "manage \"dead\"");
+  CHECK(office.ask(about(Kind::update_queue, "eu.new", "orders"))
+            .detail.ends_with("manage right on queue \"orders\""));
+  CHECK(office.ask(about(Kind::create_queue, "eu.other", "dead"))
+            .detail.ends_with("manage right on queue \"dead\""));
   office.node.update_queue("eu.new", {.dead_letter_queue = "orders"}).value();
   CHECK(office.ask(about(Kind::update_queue, "eu.new", "orders")).code == errc::ok);
   CHECK(office.ask(about(Kind::delete_queue, "eu.new")).code == errc::ok);
@@ -225,7 +228,7 @@ TEST_CASE("permissions: what may not be seen is not found and not listed, whatev
   };
   using Names = std::vector<std::string>;
   CHECK(listed().empty());
-  CHECK(office.ask(about(Kind::find_queue, "z")).detail == "look \"z\"");
+  CHECK(office.ask(about(Kind::find_queue, "z")).detail.ends_with("look right on queue \"z\""));
   CHECK(office.ask(about(Kind::find_queue, "not.there")) == errc::permission_denied);
   office.node.grant("ann", "z", Right::send).value();
   CHECK(listed() == Names{"z"});

@@ -176,7 +176,7 @@ TEST_CASE("a client says when its next address belongs to another cluster") {
   scene.second.server->abandon();
   scene.run_for(5s);
   REQUIRE(warnings().size() == 1);
-  CHECK(warnings().front().starts_with("inproc://stranger belongs to another cluster"));
+  CHECK(warnings().front().starts_with("inproc://stranger belongs to a different cluster"));
 }
 
 TEST_CASE("leader: a client finds who serves at an address of its own") {

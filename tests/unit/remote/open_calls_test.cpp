@@ -27,7 +27,7 @@ TEST_CASE("open calls: what waits for others does not stop the reading, and is s
   CHECK_FALSE(calls.are_too_many());
   const Error refused = calls.add(call_of<node::OutcomeRequest>(++number), true);
   CHECK(refused.code == errc::limit_exceeded);
-  CHECK(refused.detail == "calls of one connection that wait, the limit is 65536");
+  CHECK(refused.detail == "too many waiting calls on one connection; the limit is 65536");
   CHECK(calls.remove(1) != nullptr);
   CHECK(calls.add(call_of<node::OutcomeRequest>(number), true).code == errc::ok);
 }

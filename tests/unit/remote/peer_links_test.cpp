@@ -154,7 +154,7 @@ TEST_CASE("peers: one that falls silent is taken for gone after 2 s, and met aga
   const auto lines = scene.warnings();
   CHECK(std::count_if(lines.begin(), lines.end(),
                       [](const auto& line) { return line.starts_with("peer"); }) == 1);
-  CHECK(lines.at(0) == "peer 2 at inproc://peer2: no connection: timeout: it does not answer");
+  CHECK(lines.at(0) == "peer 2 at inproc://peer2: no connection: timeout: the peer is not responding");
 }
 
 TEST_CASE("peers: one that is not there is tried soon, then once a second or so") {
@@ -202,7 +202,7 @@ TEST_CASE(
   }
   SECTION("no member") {
     other = scene.open(3);
-    line += "it says to be peer 3, who is no other member";
+    line += "peer 3 is not a member of this cluster";
   }
   other->links->connect(PeerScene::servers({1, 2, 3}), {});
   scene.run_for(15ms);

@@ -249,7 +249,7 @@ TEST_CASE("server: a client whose sends are many bytes is not heard, and not tak
   CHECK(client.connection->is_cancelled);
   CHECK(scene.lines() ==
         std::vector<std::string>{
-            "client tcp://192.0.2.1:9, user \"ann\": timeout: no sign of life for a minute"});
+            "client tcp://192.0.2.1:9, user \"ann\": timeout: the client was silent for a minute"});
   client.handler->on_end(errc::closed);
 }
 
@@ -271,7 +271,7 @@ TEST_CASE("server: clients of a peer that is in no cluster any more, or not yet,
   CHECK(late.connection->is_closed);
   const Error told = late.heard<port::Refusal>().error;
   CHECK(told == errc::peer_rejected);
-  CHECK(told.detail == "no peer of the cluster takes this one for a member");
+  CHECK(told.detail == "this server is no longer a member of the cluster");
   CHECK(StagedClient(scene, "bob").heard<port::Refusal>().error == errc::auth_failed);
   scene.service->is_turned_away = false;
   scene.pass(1s);
@@ -369,9 +369,9 @@ TEST_CASE("server: who takes nothing of what it asks for is let go before it fil
   while (held < 40 && !client.connection->is_cancelled) scene.service->finish(held++);
   CHECK(held == 32);
   client.handler->on_end(errc::closed);
-  CHECK(scene.lines() == std::vector<std::string>{
-                             "client tcp://192.0.2.1:9, user \"ann\": slow_consumer: it does not take the "
-                             "messages that it asked for"});
+  CHECK(scene.lines() ==
+        std::vector<std::string>{"client tcp://192.0.2.1:9, user \"ann\": slow_consumer: the "
+                                 "client is not reading the messages that it requested"});
 }
 
 /// Everything that a client may ask of a shard of queues.
@@ -533,7 +533,7 @@ TEST_CASE("server: who is turned away hears the error's name, and the log says w
     scene.pass(10s);
     CHECK(client.connection->is_cancelled);
     client.handler->on_end(errc::closed);
-    CHECK(scene.lines() == std::vector{from + ": timeout: no login"});
+    CHECK(scene.lines() == std::vector{from + ": timeout: the client did not log in within the time limit"});
   }
   SECTION("by the transport") {
     const StagedClient client(scene);
@@ -587,7 +587,7 @@ TEST_CASE("server: who knocks again and again does not fill the log") {
   CHECK(scene.lines().size() == 20);
   scene.pass(10s);
   CHECK(scene.lines().size() == 21);
-  CHECK(scene.lines().back() == "980 more clients were turned away");
+  CHECK(scene.lines().back() == "980 more clients were rejected or disconnected");
   const StagedClient client(scene, std::string(1'000, 'b'));
   CHECK(scene.lines().size() == 22);
   CHECK(scene.lines().back().size() < 300);
