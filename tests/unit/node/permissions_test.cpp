@@ -228,7 +228,7 @@ TEST_CASE("permissions: what may not be seen is not found and not listed, whatev
   };
   using Names = std::vector<std::string>;
   CHECK(listed().empty());
-  CHECK(office.ask(about(Kind::find_queue, "z")).detail.ends_with("look right on queue \"z\""));
+  CHECK(office.ask(about(Kind::find_queue, "z")).detail.starts_with("the user has no rights on queue \"z\""));
   CHECK(office.ask(about(Kind::find_queue, "not.there")) == errc::permission_denied);
   office.node.grant("ann", "z", Right::send).value();
   CHECK(listed() == Names{"z"});
