@@ -117,7 +117,7 @@ Error PeerOpening::check() const {
   for (const auto& [address, local] : options_.local_addresses) in_order.push_back(local);
   for (const std::string& address : in_order) {
     if (remote::transport_for(transports_, address) == nullptr)
-      return invalid("no transport supports the scheme of " + engine::in_quotes(address));
+      return invalid(remote::no_transport_text(address));
     const bool is_open = address.starts_with("tcp://") && options_.key_file.empty() && !options_.insecure;
     if (is_open)
       return {errc::config_insecure,
@@ -162,8 +162,7 @@ Result<void> PeerOpening::listen(remote::Server& server) const {
   if (local != options_.local_addresses.end()) places.push_back(local->second);
   for (const std::string& place : places) {
     const auto transport = remote::transport_for(transports_, place);
-    if (transport == nullptr)
-      return invalid("no transport supports the scheme of " + engine::in_quotes(place));
+    if (transport == nullptr) return invalid(remote::no_transport_text(place));
     if (auto at = server.listen(transport, place); !at) return std::move(at).error();
   }
   return {};

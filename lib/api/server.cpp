@@ -8,7 +8,6 @@
 #include "api/node_state.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/engine/wording.hpp"
 #include "remote/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"
@@ -27,9 +26,7 @@ class ServerState {
 
   Result<void> listen(const std::string& address) {
     const auto transport = remote::transport_for(transports_, address);
-    if (transport == nullptr)
-      return Error(errc::invalid_argument,
-                   "no transport supports the scheme of " + engine::in_quotes(address));
+    if (transport == nullptr) return Error(errc::invalid_argument, remote::no_transport_text(address));
     auto at = server_->listen(transport, address);
     if (!at) return std::move(at).error();
     addresses_.push_back(std::move(*at));
