@@ -312,14 +312,14 @@ cluster() {
   expect 0 "remove: shm://$work/second" "$tool" cluster remove "$work/second" --wait 10s
   expect 2 'no transport for the address' "$tool" cluster add foo://bar
   expect 2 'host:port' "$tool" cluster add tcp://b.example
-  expect 2 'port is not 0' "$tool" cluster add tcp://b.example:0
+  expect 2 'needs a fixed port' "$tool" cluster add tcp://b.example:0
   expect 2 "need the cluster's key" "$tool" cluster add tcp://b.example:7400
   expect 2 'need certificates' "$tool" cluster add tls://b.example:7400
   echo "a long password" | "$tool" user add ann --administrator --new-password-file - >/dev/null
   echo "a long password" | "$tool" --user ann --password-file - cluster promote "$PEERQ_SERVER" --wait 10s ||
     fail "a password from a pipe, and --wait"
   expect 2 'there is no peer 99' "$tool" cluster promote 99
-  expect 2 'the last peer that votes' "$tool" cluster remove "shm://$work/socket"
+  expect 2 'the last voter' "$tool" cluster remove "shm://$work/socket"
   expect 0 'sent 1' "$tool" send orders x
   expect 0 'as of entry [0-9]' "$tool" peek orders --stale
   expect 0 '"applied":[0-9]*,"body":"x"' "$tool" --json peek orders --stale
@@ -494,7 +494,7 @@ leaving() {
   expect 0 'add' "$tool" cluster add "shm://$work/nobody"
   expect 0 'add' "$tool" cluster add "$second" --wait 60s
   expect 0 'remove' "$tool" --server "$second,shm://$work/nobody" cluster remove "$second" --wait 60s
-  expect 4 'takes this one for a member' "$tool" --server "$second" cluster status
+  expect 4 'is no longer a member of the cluster' "$tool" --server "$second" cluster status
   expect 0 'sent 1' "$tool" send orders x
   kill $other
   wait $other || true
