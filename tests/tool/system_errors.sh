@@ -40,8 +40,8 @@ missing_file() {
   echo text >text.pem
   refused 2 'text.pem: cannot load a PEM certificate' $tls --cert-file text.pem --cert-key-file key
   refused 2 'absent/socket: .*No such file or directory' --listen "shm://$work/absent/socket"
-  expect 2 'absent: .*No such file or directory' "$tool" inspect absent
-  expect 2 'absent: .*No such file or directory' "$tool" restore absent restored
+  expect 1 'absent: .*No such file or directory' "$tool" inspect absent
+  expect 1 'absent: .*No such file or directory' "$tool" restore absent restored
 }
 
 no_permission() {
@@ -56,12 +56,12 @@ no_permission() {
     user="setpriv --reuid 65534 --clear-groups"
   fi
   mkdir -m 0 locked
-  expect 2 'locked: .*Permission denied; change its owner or mode' \
+  expect 1 'locked: .*Permission denied; change its owner or mode' \
     $user "$tool" serve locked --listen "shm://$work/socket"
   no_false_cause
-  expect 2 'locked/data: .* parent directory locked: Permission denied' \
+  expect 1 'locked/data: .* parent directory .*locked: Permission denied' \
     $user "$tool" serve locked/data --listen "shm://$work/socket"
-  expect 2 'locked: .*Permission denied' $user "$tool" inspect locked
+  expect 1 'locked: .*Permission denied' $user "$tool" inspect locked
   no_false_cause
   rmdir locked
 }
