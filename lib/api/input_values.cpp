@@ -17,7 +17,7 @@ constexpr std::string_view decimal_digits = "0123456789";
 constexpr std::string_view unit_letters = "abcdefghijklmnopqrstuvwxyz%";
 
 struct Unit {
-  std::string_view names;  ///< separated by spaces; the first is the one that is printed
+  std::string_view names;  ///< separated by spaces
   std::uint64_t size;
 };
 
@@ -315,19 +315,6 @@ std::string standard_address(std::string_view text, bool uses_tls) {
   if (has_port && rest.ends_with('/')) rest.remove_suffix(1);
   // The host keeps its spelling: peers compare their addresses with those that they stored.
   return fmt::format("{}://{}", scheme, rest);
-}
-
-std::string duration_text(Milliseconds duration) {
-  if (duration <= Milliseconds(0))
-    return duration.count() == 0 ? "0s" : fmt::format("{}ms", duration.count());
-  auto left = static_cast<std::uint64_t>(duration.count());
-  std::string out;
-  for (auto unit = duration_units.rbegin() + 1; unit != duration_units.rend(); ++unit) {  // not in weeks
-    if (left < unit->size) continue;
-    out += fmt::format("{}{}", left / unit->size, unit->names.substr(0, unit->names.find(' ')));
-    left %= unit->size;
-  }
-  return out;
 }
 
 std::string size_text(std::uint64_t bytes) {

@@ -3,9 +3,11 @@
 // library.
 
 #include "peerq/base/input.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq::tool {
 
 using namespace detail::input;
+using engine::duration_text;
 
 }  // namespace peerq::tool

@@ -56,8 +56,6 @@ constexpr bool is_private_mode(unsigned mode, bool is_own_file) {
   return (mode & (group_may_read ? 037U : 077U)) == 0;
 }
 
-/// `1h30m`: the form that `read_duration` reads back.
-PEERQ_API std::string duration_text(Milliseconds duration);
 /// `16MB`, or a plain number if no unit divides it: the form that `read_size` reads back.
 PEERQ_API std::string size_text(std::uint64_t bytes);
 
