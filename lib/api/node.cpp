@@ -6,7 +6,9 @@
 
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
+#include "calendar/spelling.hpp"
 #include "peerq/engine/validate.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -24,8 +26,7 @@ std::shared_ptr<CatalogRequest> named(Kind kind, std::string_view name) {
 
 Result<void> called(NodeState& state, const std::shared_ptr<CatalogRequest>& request) {
   state.call(request, state.call_timeout());
-  if (request->error.code == errc::queue_not_found && request->error.detail.empty())
-    request->error.detail = request->name;
+  if (request->error == errc::queue_not_found) request->error = engine::no_such_queue(request->name);
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
 
@@ -41,7 +42,9 @@ Result<QueueId> id_of(NodeState& state, std::string_view name) {
   }
 }
 
-Error check(const NodeState& state, std::string_view name, const QueueOptions& options) {
+/// Also gives zones their exact names, which is how every version expects them in the log.
+Error prepare_options(const NodeState& state, std::string_view name, QueueOptions& options) {
+  for (DeliveryWindow& window : options.windows) window.zone = calendar::standard_zone(window.zone);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (Error error = engine::validate(options); error.code != errc::ok) return error;
   if (options.windows.empty()) return {};
@@ -83,9 +86,9 @@ QueueService::~QueueService() {
 }
 
 Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptions& options) {
-  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
   auto request = named(Kind::create_queue, name);
   request->options = options;
+  if (Error error = prepare_options(*state_, name, request->options); error.code != errc::ok) return error;
   if (auto result = called(*state_, request); !result) return std::move(result).error();
   return detail::handle_of(state_, request->configs.front());
 }
@@ -102,7 +105,7 @@ Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOpt
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
   if (options.max_queues < 1 || options.max_queues > limits::page_max) {
-    return Error(errc::invalid_argument, "max_queues must be 1 to " + std::to_string(limits::page_max));
+    return engine::out_of_range("max_queues", options.max_queues, 1, limits::page_max);
   }
   auto request = named(Kind::list_queues, {});
   request->prefix = options.prefix;
@@ -117,15 +120,15 @@ Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueues
 }
 
 Result<void> QueueService::update_queue(std::string_view name, const QueueOptions& options) {
-  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
   auto request = named(Kind::update_queue, name);
   request->options = options;
+  if (Error error = prepare_options(*state_, name, request->options); error.code != errc::ok) return error;
   return called(*state_, request);
 }
 
 Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  if (!edit) return Error(errc::invalid_argument, "edit_queue needs a function");
+  if (!edit) return Error(errc::invalid_argument, "the function passed to edit_queue is empty");
   const auto& clock = state_->core().clock();
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
@@ -137,10 +140,11 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     update->guard.expected_version = current.version;
     update->options = std::move(current.options);
     edit(update->options);
-    if (Error error = check(*state_, name, update->options); error.code != errc::ok) return error;
+    if (Error error = prepare_options(*state_, name, update->options); error.code != errc::ok) return error;
     if (auto updated = called(*state_, update); update->error.code != errc::in_use) return updated;
   } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept changing queue {}", name));
+  return Error(errc::timeout,
+               fmt::format("queue \"{}\" was not updated because other callers kept changing it", name));
 }
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
@@ -152,7 +156,7 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
   request->queue = *id;
   request->flag = options.force;
   auto deleted = called(*state_, request);
-  if (!deleted && deleted.error() == errc::queue_deleted) return Error(errc::queue_not_found, request->name);
+  if (!deleted && deleted.error() == errc::queue_deleted) return engine::no_such_queue(name);
   return deleted;
 }
 

@@ -7,6 +7,7 @@
 #include "api/cluster_text.hpp"
 #include "api/new_life.hpp"
 #include "api/peer.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/members.hpp"
 #include "security/system_entropy.hpp"
@@ -31,12 +32,15 @@ class LostMajority {
     RecoverySummary out;
     for (const auto& member : members->peers) {
       if (member.id != self) out.lost_peers.push_back(member.address);
-      if (member.id == self && address.empty()) address = member.address;
+      if (member.id != self) continue;
+      const bool uses_tls = member.address.starts_with("tls://");
+      address = address.empty() ? member.address : detail::input::standard_address(address, uses_tls);
     }
     if (members->is_empty || members->are_one() || members->are_new())
-      return Error(errc::invalid_argument, directory_.path() + ": holds nothing of a cluster");
+      return Error(errc::invalid_argument,
+                   directory_.path() + " is not the data directory of a cluster peer");
     if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
-      return Error(error.code, "name the address at which this peer is to go on: " + error.detail);
+      return Error(error.code, "the recovered peer needs an address: " + error.detail);
     out.warning = warning(members->are_restored());
     const auto cluster = begin_anew({self, address});
     if (!cluster) return cluster.error();
@@ -50,7 +54,7 @@ class LostMajority {
     const auto facts = directory_.inspect(file_system_);
     if (!facts) return facts.error();
     if (!facts->complete())
-      return Error(errc::data_dir_unsupported, directory_.path() + ": is no data directory");
+      return Error(errc::data_dir_unsupported, directory_.path() + " is not a peerq data directory");
     auto lock = storage::DirectoryLock::take(directory_.path());
     if (!lock) return std::move(lock).error();
     if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
@@ -68,10 +72,10 @@ class LostMajority {
                                 ? "its backup"
                                 : fmt::format("entry {} of term {}", data.last.value, data.last_term.value);
     return fmt::format(
-        "This peer's log of the queues ends with {}. What only the lost peers had is gone: "
-        "messages that were acknowledged, and deletes, so that messages may come again whose work was done. "
-        "What had no majority yet may be there though its sender was not told so. Never start a lost peer's "
-        "directory again.",
+        "This peer's data log ends with {}. Changes that only the lost peers "
+        "had are gone: acknowledged messages may be missing, and deleted "
+        "messages may be delivered again. Messages whose send was never "
+        "acknowledged may be present. Never start a lost peer's directory again.",
         end);
   }
 

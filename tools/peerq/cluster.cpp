@@ -43,6 +43,15 @@ std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::stri
   return {};
 }
 
+/// Spells an address as the cluster stores it, so that it can be compared with those of the members.
+void standardise_address(QueueService& service, std::string& address) {
+  if (standard_address(address, false) == address) return;
+  const ClusterStatus status = need(service.cluster_status());
+  if (find_peer(status, address)) return;
+  const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
+  address = standard_address(address, std::ranges::any_of(status.peers, uses_tls));
+}
+
 /// Finds `wanted.peer` and notes its id.
 PeerStatus resolve_peer(QueueService& service, PeerRequest& wanted) {
   auto peer = find_peer(need(service.cluster_status()), wanted.peer);
@@ -208,6 +217,8 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
   auto* command = cluster.add_subcommand(name, what);
   command->callback([wanted, &common, change = std::move(change), name] {
     Reached service = reach(common);
+    standardise_address(service, wanted->peer);
+    standardise_address(service, wanted->address);
     change(service, *wanted);
     wait_until_done(common, *wanted);
     const std::string& peer = wanted->peer.empty() ? wanted->address : wanted->peer;

@@ -1,4 +1,4 @@
-#include "input_values.hpp"
+#include "peerq/base/input.hpp"
 
 #include <fmt/format.h>
 
@@ -9,7 +9,7 @@
 #include <optional>
 #include <span>
 
-namespace peerq::tool {
+namespace peerq::detail::input {
 
 namespace {
 
@@ -17,7 +17,7 @@ constexpr std::string_view decimal_digits = "0123456789";
 constexpr std::string_view unit_letters = "abcdefghijklmnopqrstuvwxyz%";
 
 struct Unit {
-  std::string_view names;  ///< separated by spaces; the first is the one that is printed
+  std::string_view names;  ///< separated by spaces
   std::uint64_t size;
 };
 
@@ -296,17 +296,25 @@ Result<std::size_t> read_word(std::string_view text, const std::vector<std::stri
   return unreadable(text, fmt::format("is not one of {}", fmt::join(words, ", ")));
 }
 
-std::string duration_text(Milliseconds duration) {
-  if (duration <= Milliseconds(0))
-    return duration.count() == 0 ? "0s" : fmt::format("{}ms", duration.count());
-  auto left = static_cast<std::uint64_t>(duration.count());
-  std::string out;
-  for (auto unit = duration_units.rbegin() + 1; unit != duration_units.rend(); ++unit) {  // not in weeks
-    if (left < unit->size) continue;
-    out += fmt::format("{}{}", left / unit->size, unit->names.substr(0, unit->names.find(' ')));
-    left %= unit->size;
+std::string standard_address(std::string_view text, bool uses_tls) {
+  constexpr std::string_view spaces = " \t\r\n";
+  take_span(text, spaces);
+  text = text.substr(0, text.find_last_not_of(spaces) + 1);
+  if (text.starts_with('/')) return fmt::format("shm://{}", text);
+  const std::size_t mark = text.find("://");
+  std::string scheme = uses_tls ? "tls" : "tcp";
+  std::string_view rest = text;
+  if (mark != text.npos) {
+    scheme = folded(text.substr(0, mark));
+    rest.remove_prefix(mark + 3);
+  } else if (const auto colon = text.rfind(':'); colon == text.npos || !has_digit_at(text, colon + 1)) {
+    return std::string(text);
   }
-  return out;
+  const bool has_port = scheme == "tcp" || scheme == "tls";
+  if (!has_port && scheme != "shm" && scheme != "inproc") return std::string(text);
+  if (has_port && rest.ends_with('/')) rest.remove_suffix(1);
+  // The host keeps its spelling: peers compare their addresses with those that they stored.
+  return fmt::format("{}://{}", scheme, rest);
 }
 
 std::string size_text(std::uint64_t bytes) {
@@ -316,4 +324,4 @@ std::string size_text(std::uint64_t bytes) {
   return fmt::format("{}{}", bytes, names[unit]);
 }
 
-}  // namespace peerq::tool
+}  // namespace peerq::detail::input
