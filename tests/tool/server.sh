@@ -21,7 +21,7 @@ configuration() {
   stop TERM
   expect 0 'orders' "$tool" --dir 'my #data' queue list
   start other --config conf --listen "shm://$work/d"
-  [ "$(wc -l <served)" = 1 ] && [ -e other/FORMAT ] || fail "the file overrode the command line: $(cat served)"
+  [ "$(wc -l <served)" = 1 ] && [ -e other/FORMAT ] || fail "the file was preferred: $(cat served)"
   stop TERM
 }
 

@@ -313,7 +313,7 @@ cluster() {
   expect 2 'no transport for the address' "$tool" cluster add foo://bar
   expect 2 'host:port' "$tool" cluster add tcp://b.example
   expect 2 'port is not 0' "$tool" cluster add tcp://b.example:0
-  expect 2 "need the cluster's key" "$tool" cluster add tcp://b.example:7400
+  expect 2 '--cluster-key-file' "$tool" cluster add tcp://b.example:7400
   expect 2 'need certificates' "$tool" cluster add tls://b.example:7400
   echo "a long password" | "$tool" user add ann --administrator --new-password-file - >/dev/null
   echo "a long password" | "$tool" --user ann --password-file - cluster promote "$PEERQ_SERVER" --wait 10s ||

@@ -82,13 +82,14 @@ ignored_options() {
 
 errors() {
   serve "shm://$work/socket"
-  expect 6 '^{"error":"queue_not_found","message":"[^"].*orders.*","exit_status":6}$' "$tool" --json send orders x
+  expect 6 '^{"error":"queue_not_found","message":"[^"].*orders.*","exit_status":6}$' \
+    "$tool" --json send orders x
   [ ! -s output ] || fail "an error on standard output: $(cat output)"
   expect 2 '^{"error":"invalid_argument","message":"unknown command .*"exit_status":2}$' "$tool" --json sned
   expect 2 '^{"error":"invalid_argument"' "$tool" --json stats --timeout
   expect 2 '--visibility-timeout .*12h' "$tool" queue create orders --visibility-timeout 13h
   expect 2 ' --memory ' "$tool" serve other -l "shm://$work/other" --memory 1KB
-  expect 2 ' --cert-file and --cert-key-file' "$tool" serve other -l tls://127.0.0.1:0
+  expect 2 ' --cert-file and --cert-key-file' "$tool" serve other -l tls://127.0.0.1:0 --log-level error
   # What the user wrote is neither taken for an option nor sent to the terminal as a control.
   expect 6 'queue_not_found.*max_bytes' "$tool" queue show max_bytes
   expect 2 'no data directory at a\\nb\\x1b\[2J;' "$tool" --dir "$(printf 'a\nb\033[2J')" stats
@@ -122,7 +123,7 @@ statistics() {
   expect 0 '"oldest":"[0-9.]*s",.*"oldest_age_ms":[0-9][0-9]*,.*"redelivered":0' "$tool" --json stats
   expect 0 '^parked_groups  *0$' "$tool" stats --all
   for interval in 2s 0.1 ''; do
-    lines=$("$tool" --json stats orders --watch $interval | { read -r one && echo "$one" && head -1; } | wc -l)
+    lines=$("$tool" --json stats orders --watch $interval | head -2 | wc -l)
     [ "$lines" = 2 ] || fail "$lines lines of --watch $interval"
   done
 }
