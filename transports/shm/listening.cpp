@@ -18,8 +18,6 @@ constexpr auto greeting_time = std::chrono::seconds(2);
 constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
 /// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
 constexpr auto pause_warning_interval = std::chrono::seconds(10);
-/// How many are accepted before others have their turn.
-constexpr int accepts_max = 64;
 /// More connections than these do without eventfds: with thousands, descriptors are dearer than microseconds.
 constexpr std::size_t events_max = 1'000;
 
@@ -112,33 +110,30 @@ void Listening::log_resumption() {
 
 void Listening::on_time() {
   is_backing_off_ = false;
-  accept_more();
+  resume();
 }
 
-void Listening::accept_more() {
-  if (is_ended_ || is_backing_off_) return;
+void Listening::resume() {
+  if (!is_ended_ && !is_backing_off_ && !is_full()) watch();
+}
+
+/// One for each event: the standard descriptors are then reserved after the connection has arrived.
+void Listening::accept_one() {
+  if (is_ended_ || is_backing_off_ || is_full()) return;
   os::reserve_standard_descriptors();
-  for (int i = 0; i < accepts_max; ++i) {
-    if (connections_count_ >= options_.listen.connections_max) {
-      log_pause(fmt::format("the limit of {} connections is reached", options_.listen.connections_max));
-      return pause();
-    }
-    Descriptor socket = Descriptor::closed_on_fork(
-        ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
-    if (!socket) {
-      if (errno == EAGAIN) return watch();
-      if (errno == EINTR || errno == ECONNABORTED) continue;
-      return back_off(os::error_text(errno));
-    }
-    const auto peer = peer_of(socket);
-    if (!peer || !options_.users.allow(*peer)) {
-      send_refusal(socket);
-      continue;
-    }
-    ++connections_count_;
-    std::make_shared<Greeting>(loop_, shared_from_this(), std::move(socket), *peer)->begin();
+  Descriptor socket = Descriptor::closed_on_fork(
+      ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
+  if (!socket) {
+    if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) back_off(os::error_text(errno));
+    return;
   }
-  watch();
+  const auto peer = peer_of(socket);
+  if (!peer || !options_.users.allow(*peer)) return send_refusal(socket);
+  ++connections_count_;
+  std::make_shared<Greeting>(loop_, shared_from_this(), std::move(socket), *peer)->begin();
+  if (!is_full()) return;
+  log_pause(fmt::format("the limit of {} connections is reached", options_.listen.connections_max));
+  pause();
 }
 
 void Listening::admit(Descriptor socket, const Peer& peer) {
@@ -173,7 +168,7 @@ std::shared_ptr<port::ConnectionHandler> Listening::ask_acceptor(const std::shar
 
 void Listening::leave() {
   --connections_count_;
-  if (!is_watched_) accept_more();
+  resume();
 }
 
 }  // namespace peerq::shm

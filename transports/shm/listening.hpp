@@ -35,17 +35,20 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
 
   // The loop's thread:
 
-  void accept_more();
+  /// Starts or resumes accepting.
+  void resume();
   /// A socket has greeted.
   void admit(Descriptor socket, const Peer& peer);
   /// A socket that had been accepted is gone.
   void leave();
 
-  void on_event(int, std::uint32_t) override { accept_more(); }
+  void on_event(int, std::uint32_t) override { accept_one(); }
   void on_time() override;
   void on_stop() override;
 
  private:
+  bool is_full() const noexcept { return connections_count_ >= options_.listen.connections_max; }
+  void accept_one();
   void watch();
   void pause();
   /// Pauses for a moment, because the system does not signal the end of a shortage.

@@ -53,7 +53,7 @@ class ShmTransport final : public port::Transport {
     auto listening =
         std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
                                     std::move(*file), std::move(acceptor));
-    loop_->post([listening] { listening->accept_more(); });
+    loop_->post([listening] { listening->resume(); });
     return std::unique_ptr<port::Listener>(std::make_unique<ShmListener>(address, std::move(listening)));
   }
 
