@@ -235,6 +235,7 @@ void ClusterConsumer::receive() {
   const auto from = queue(queue_);
   if (!from) return retry_soon();
   operation_ = operation(Kind::receive, queue_);
+  options_.max_bytes = town_.late_receives().next_tag();
   from->receive_async(options_, [this](Result<std::vector<Delivery>> got) { received(std::move(got)); });
 }
 
@@ -250,6 +251,8 @@ void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
   // If the library repeated it, the leases of its first attempt may have ended meanwhile (S21).
   const bool outlasted_lease = Microseconds(town_.now_us() - operation_.start_us) > cluster_lease * 9 / 10;
   if (outlasted_lease && may_have_been_repeated()) record(operation_, Outcome::info);
+  if (may_have_been_repeated())
+    town_.late_receives().note_answer(options_.max_bytes, operation_, town_.cluster());
   std::uint32_t part = 0;
   for (const auto& delivery : *got) {
     Operation given = granted(operation_, delivery);

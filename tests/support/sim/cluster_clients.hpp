@@ -17,6 +17,7 @@
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/history/checkers.hpp"
+#include "support/sim/late_receives.hpp"
 #include "support/sim/sometimes.hpp"
 
 namespace peerq::test {
@@ -62,6 +63,7 @@ class ClusterTown {
   const Tallies& tallies() const noexcept { return tallies_; }
   const history::History& history() const noexcept { return history_; }
   const std::vector<std::string>& violations() const noexcept { return violations_; }
+  LateReceives& late_receives() noexcept { return late_receives_; }
 
   void meet(Sometimes situation) noexcept { ++met_[static_cast<std::size_t>(situation)]; }
   const Met& met() const noexcept { return met_; }
@@ -77,6 +79,7 @@ class ClusterTown {
   std::map<std::string, detail::QueueHandle> queues_;
   history::History history_;
   std::vector<std::string> violations_;
+  LateReceives late_receives_;
   Met met_{};
   Tallies tallies_{};
   bool ending_ = false;

@@ -315,6 +315,7 @@ void ClusterLife::check() {
   watch_.look();
   watch_.check_places();
   watch_.note_leases();
+  watch_.log().record_late_receives();
   check_messages(town_, swarm_.drift_thousandths);
   check_groups(town_);
   if (seed_ % replayed_lives == 0) watch_.log().check();

@@ -37,6 +37,10 @@ std::optional<Term> ClusterLog::term_of(LogIndex index) const {
   return found == records_.end() ? std::nullopt : std::optional(found->second.term);
 }
 
+void ClusterLog::record_late_receives() const {
+  for (auto& receive : town_.late_receives().find(records_)) town_.record(std::move(receive));
+}
+
 void ClusterLog::check() const {
   if (!is_whole_) return;
   town_.report(history::Invariant::i10, history::check_log(town_.history(), records_));

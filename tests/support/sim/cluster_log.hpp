@@ -22,6 +22,9 @@ class ClusterLog {
   /// None: not committed yet, as far as is known here, or missed.
   std::optional<Term> term_of(LogIndex index) const;
 
+  /// Adds to the history the receives that were committed after their callers had an answer.
+  void record_late_receives() const;
+
   /// I10: the log explains every answer that clients got; I15: what failed is not in it. Looks at nothing
   /// when a part of the log was missed.
   void check() const;
