@@ -16,8 +16,8 @@ packages_of() {
     examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
     check-debian-12) echo "clang-format-16 clang-tidy-16" ;;
     check-*) echo "clang-format clang-tidy" ;;
-    clang-debian-12) echo "clang-16 libclang-rt-16-dev" ;;
-    clang-*) echo "clang libclang-rt-dev" ;;
+    clang-debian-12) echo "clang-16 libclang-rt-16-dev llvm-16" ;;
+    clang-*) echo "clang libclang-rt-dev llvm" ;;
   esac
   [ "$1" != build ] ||
     echo "liblmdb-dev capnproto libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev" \
