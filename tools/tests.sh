@@ -11,10 +11,10 @@ join_trees() {
   for tree in "$@"; do echo "subdirs(\"$tree\")"; done >"$directory/CTestTestfile.cmake"
 }
 
-# run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count half cores, so that four tests that mostly wait
-# run on two cores.
+# run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count thirds of a core. Most tests wait much of
+# the time and count 2, so three of them run on two cores.
 run_ctest() {
-  ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((2 * jobs)) || return 1
+  ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((3 * jobs)) || return 1
 }
 
 # The filter as a regular expression if it selects anything as one, else as plain text.

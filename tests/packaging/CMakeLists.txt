@@ -1,17 +1,17 @@
 # peerq as its users get it: installed, static and shared, by find_package and pkg-config; and inside another
 # project's build, by add_subdirectory and FetchContent. README's first program is taken from README's text.
 
-# In halves of a core (tools/tests.sh): what builds the library takes two cores, what builds a program one.
+# In thirds of a core (tools/tests.sh): what builds the library counts twice.
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/packaging.sh")
 function(peerq_packaging_test name step)
-  set(halves 2)
+  set(thirds 2)
   if(step MATCHES "^(install_shared|fetch_static)$")
-    set(halves 4)
+    set(thirds 4)
   endif()
   add_test(NAME "packaging: ${name}"
     COMMAND "${script}" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}" ${step})
   set_tests_properties("packaging: ${name}" PROPERTIES
-    LABELS packaging TIMEOUT 1200 PROCESSORS ${halves}
+    LABELS packaging TIMEOUT 1200 PROCESSORS ${thirds}
     ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER};CCACHE_NOHASHDIR=1" ${ARGN})
 endfunction()
 

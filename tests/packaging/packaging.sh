@@ -11,7 +11,7 @@ mkdir -p "$scratch"
 
 # Options of a project that builds peerq itself.
 quickly="-DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
-if command -v ccache >/dev/null; then quickly="$quickly -DCMAKE_CXX_COMPILER_LAUNCHER=ccache"; fi
+if command -v ccache >/dev/null; then export CMAKE_CXX_COMPILER_LAUNCHER=ccache; fi
 
 # Installs elsewhere first and moves the tree: nothing in it may know where it was installed.
 install_tree() {
