@@ -10,6 +10,7 @@
 
 #include "api/node_state.hpp"
 #include "node/peer_problems.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/engine/members.hpp"
 #include "peerq/queue_service.hpp"
 
@@ -27,6 +28,17 @@ std::shared_ptr<node::MembersRequest> about(MemberVerb verb, std::uint64_t peer,
   return request;
 }
 
+/// An address without a scheme uses TLS if a member of the cluster does.
+Result<std::string> member_address(QueueService& service, std::string_view typed) {
+  std::string plain = detail::input::standard_address(typed, false);
+  std::string secure = detail::input::standard_address(typed, true);
+  if (plain == secure) return plain;
+  const auto status = service.cluster_status();
+  if (!status) return status.error();
+  const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
+  return std::ranges::any_of(status->peers, uses_tls) ? secure : plain;
+}
+
 Result<void> ask(detail::NodeState& node, const std::shared_ptr<node::MembersRequest>& request) {
   const bool goes_by_address = request->verb == MemberVerb::add || request->verb == MemberVerb::replace ||
                                (request->verb == MemberVerb::remove && request->peer == PeerId(0));
@@ -34,7 +46,7 @@ Result<void> ask(detail::NodeState& node, const std::shared_ptr<node::MembersReq
     if (Error error = engine::validate_peer_address(request->address); error.code != errc::ok) return error;
   }
   if (request->peer == PeerId(0) && request->verb != MemberVerb::add && request->verb != MemberVerb::remove)
-    return Error(errc::invalid_argument, "a peer's id is not 0");
+    return Error(errc::invalid_argument, "a peer id must not be 0");
   node.call(request, node.call_timeout());
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
@@ -131,7 +143,9 @@ Result<ClusterStatus> QueueService::cluster_status() {
 }
 
 Result<void> QueueService::add_peer(std::string_view address, const AddPeerOptions& options) {
-  auto request = about(MemberVerb::add, 0, address);
+  const auto standard = member_address(*this, address);
+  if (!standard) return standard.error();
+  auto request = about(MemberVerb::add, 0, *standard);
   request->votes = options.votes;
   return ask(*state_, request);
 }
@@ -141,16 +155,20 @@ Result<void> QueueService::promote_peer(std::uint64_t peer) {
 }
 
 Result<void> QueueService::remove_peer(std::uint64_t peer) {
-  if (peer == 0) return Error(errc::invalid_argument, "a peer's id is not 0");
+  if (peer == 0) return Error(errc::invalid_argument, "a peer id must not be 0");
   return ask(*state_, about(MemberVerb::remove, peer, {}));
 }
 
 Result<void> QueueService::remove_peer(std::string_view address) {
-  return ask(*state_, about(MemberVerb::remove, 0, address));
+  const auto standard = member_address(*this, address);
+  if (!standard) return standard.error();
+  return ask(*state_, about(MemberVerb::remove, 0, *standard));
 }
 
 Result<void> QueueService::replace_peer(std::uint64_t peer, std::string_view address) {
-  return ask(*state_, about(MemberVerb::replace, peer, address));
+  const auto standard = member_address(*this, address);
+  if (!standard) return standard.error();
+  return ask(*state_, about(MemberVerb::replace, peer, *standard));
 }
 
 Result<void> QueueService::transfer_leadership(std::uint64_t peer) {
