@@ -13,8 +13,6 @@
 // `ConsumerOptions::executor`, else of one thread that the consumer starts. A bound executor must outlive the
 // consumer and has work until it stops. Stopping a handler's token also cancels what the coroutine awaits.
 
-#include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <memory>
 #include <string>
 #include <utility>
@@ -211,31 +209,6 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
 
 /// Runs a node's work on Asio executors: `quick` for what never blocks (an io_context), `blocking` for what
 /// waits for the disk (a thread_pool). Both must outlive the node. **Thread** any.
-template <class Quick, class Blocking>
-class AsioExecutor final : public HostExecutor {
- public:
-  AsioExecutor(Quick quick, Blocking blocking) : quick_(std::move(quick)), blocking_(std::move(blocking)) {}
-
-  void post(Task task) override { boost::asio::post(quick_, Run(std::move(task))); }
-  void post_blocking(Task task) override { boost::asio::post(blocking_, Run(std::move(task))); }
-  void post_after(std::chrono::nanoseconds delay, Task task) override {
-    auto timer = std::make_shared<boost::asio::steady_timer>(quick_, delay);
-    timer->async_wait([timer, run = Run(std::move(task))](const boost::system::error_code& error) mutable {
-      if (!error) run();
-    });
-  }
-
- private:
-  struct Run {
-    explicit Run(Task t) : task(std::make_shared<Task>(std::move(t))) {}
-    void operator()() { (*task)(); }
-    std::shared_ptr<Task> task;
-  };
-
-  Quick quick_;
-  Blocking blocking_;
-};
-
 template <class Quick, class Blocking>
 std::shared_ptr<HostExecutor> make_asio_executor(Quick quick, Blocking blocking) {
   return std::make_shared<AsioExecutor<Quick, Blocking>>(std::move(quick), std::move(blocking));

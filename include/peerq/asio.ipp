@@ -14,6 +14,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/strand.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <functional>
@@ -28,6 +29,7 @@
 #include <vector>
 
 #include "peerq/consumer.hpp"
+#include "peerq/host_executor.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq {
@@ -263,5 +265,31 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 #endif  // BOOST_ASIO_HAS_CO_AWAIT
 
 }  // namespace detail
+
+/// The executor that `make_asio_executor` returns.
+template <class Quick, class Blocking>
+class AsioExecutor final : public HostExecutor {
+ public:
+  AsioExecutor(Quick quick, Blocking blocking) : quick_(std::move(quick)), blocking_(std::move(blocking)) {}
+
+  void post(Task task) override { boost::asio::post(quick_, Run(std::move(task))); }
+  void post_blocking(Task task) override { boost::asio::post(blocking_, Run(std::move(task))); }
+  void post_after(std::chrono::nanoseconds delay, Task task) override {
+    auto timer = std::make_shared<boost::asio::steady_timer>(quick_, delay);
+    timer->async_wait([timer, run = Run(std::move(task))](const boost::system::error_code& error) mutable {
+      if (!error) run();
+    });
+  }
+
+ private:
+  struct Run {
+    explicit Run(Task t) : task(std::make_shared<Task>(std::move(t))) {}
+    void operator()() { (*task)(); }
+    std::shared_ptr<Task> task;
+  };
+
+  Quick quick_;
+  Blocking blocking_;
+};
 
 }  // namespace peerq
