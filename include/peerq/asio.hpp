@@ -147,6 +147,22 @@ auto async_done(const Queue& queue, std::string receipt, std::string result, Att
       std::forward<Token>(token));
 }
 
+/// `Queue::statistics`.
+template <class Token>
+auto async_statistics(const Queue& queue, Token&& token) {
+  return detail::initiate<QueueStatistics>(
+      [queue](auto answer) { queue.statistics_async(std::move(answer), RunOn::any_thread); },
+      std::forward<Token>(token));
+}
+
+/// `QueueService::statistics`. The node or client must exist until the operation has started.
+template <class Token>
+auto async_statistics(QueueService& node, Token&& token) {
+  return detail::initiate<NodeStatistics>(
+      [&node](auto answer) { node.statistics_async(std::move(answer), RunOn::any_thread); },
+      std::forward<Token>(token));
+}
+
 /// `Consumer::stop_async`. The consumer must exist until the operation has started.
 template <class Token>
 auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {

@@ -234,6 +234,8 @@ class PEERQ_API Queue {
   void extend_async(std::span<const Delivery> deliveries, Milliseconds duration,
                     UniqueFunction<void(Result<std::vector<Result<Extended>>>)> answer,
                     RunOn where = RunOn::callback_lane) const;
+  void statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer,
+                        RunOn where = RunOn::callback_lane) const;
 
  private:
   friend struct detail::Access;

@@ -82,6 +82,10 @@ class PEERQ_API QueueService {
   /// **Errors** invalid_name, invalid_argument, not_supported, queue_exists, limit_exceeded, storage_full.
   /// **Durable** on return.
   Result<Queue> create_queue(std::string_view name, const QueueOptions& options = {});
+  /// Creates the queue or, if it exists, replaces all its options, tags included. Its messages and pause
+  /// state are kept. **Errors** as `create_queue`, but never queue_exists; invalid_argument: an option that
+  /// is fixed at creation differs. **Durable** on return.
+  Result<Queue> create_or_update_queue(std::string_view name, const QueueOptions& options);
   /// **Errors** queue_not_found, invalid_name.
   Result<Queue> open_queue(std::string_view name, const OpenQueueOptions& options = {});
   /// In the order of the names.
@@ -153,7 +157,11 @@ class PEERQ_API QueueService {
   /// that wait. **Errors** user_not_found; invalid_argument: none of these rights was granted so.
   Result<void> revoke(std::string_view user, std::string_view pattern, Rights rights);
 
+  /// Returns the disk usage of the node.
   Result<NodeStatistics> statistics();
+  /// Non-blocking `statistics`; calls back like the `*_async` members of `Queue`.
+  void statistics_async(UniqueFunction<void(Result<NodeStatistics>)> answer,
+                        RunOn where = RunOn::callback_lane);
 
   /// The cluster as the peer that is asked sees it now; without peers: the node is alone.
   Result<ClusterStatus> cluster_status();

@@ -49,6 +49,13 @@ Error check(const NodeState& state, std::string_view name, const QueueOptions& o
   return checked ? Error() : std::move(checked).error();
 }
 
+Result<NodeStatistics> node_statistics_of(const node::UsageRequest& finished) {
+  if (finished.error.code != errc::ok) return finished.error;
+  return NodeStatistics{.log_bytes = finished.usage.log_bytes,
+                        .state_bytes = finished.usage.state_bytes,
+                        .accepts_sends = finished.usage.accepts_sends};
+}
+
 }  // namespace
 
 Queue detail::handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config) {
@@ -88,6 +95,28 @@ Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptio
   request->options = options;
   if (auto result = called(*state_, request); !result) return std::move(result).error();
   return detail::handle_of(state_, request->configs.front());
+}
+
+Result<Queue> QueueService::create_or_update_queue(std::string_view name, const QueueOptions& options) {
+  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
+  const auto& clock = state_->core().clock();
+  const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
+  do {
+    const auto create = named(Kind::create_queue, name);
+    create->options = options;
+    if (called(*state_, create)) {
+      // Creating an existing queue does not compare the tags (S6).
+      const engine::QueueConfig& config = create->configs.front();
+      if (config.options.tags == options.tags) return detail::handle_of(state_, config);
+    } else if (create->error != errc::queue_exists) {
+      return create->error;
+    }
+    const auto updated = update_queue(name, options);
+    auto queue = updated ? open_queue(name) : Result<Queue>(updated.error());
+    // Start again only if another caller has just deleted the queue.
+    if (queue.error() != errc::queue_not_found) return queue;
+  } while (clock.steady() < deadline);
+  return Error(errc::timeout, fmt::format("other callers kept deleting queue {}", name));
 }
 
 Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOptions& options) {
@@ -159,10 +188,15 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
 Result<NodeStatistics> QueueService::statistics() {
   auto request = std::make_shared<node::UsageRequest>();
   state_->call(request, state_->call_timeout());
-  if (request->error.code != errc::ok) return request->error;
-  return NodeStatistics{.log_bytes = request->usage.log_bytes,
-                        .state_bytes = request->usage.state_bytes,
-                        .accepts_sends = request->usage.accepts_sends};
+  return node_statistics_of(*request);
+}
+
+void QueueService::statistics_async(UniqueFunction<void(Result<NodeStatistics>)> answer, RunOn where) {
+  auto request = std::make_shared<node::UsageRequest>();
+  request->on_done = [answer = std::move(answer)](node::Request& finished) mutable {
+    answer(node_statistics_of(static_cast<const node::UsageRequest&>(finished)));
+  };
+  state_->submit(std::move(request), state_->call_timeout(), where);
 }
 
 void Node::confirm_clock() { state_->confirm_clock(); }

@@ -123,6 +123,11 @@ QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now) {
   return out;
 }
 
+Result<QueueStatistics> statistics_of(const QueueHandle& queue, const QueryRequest& finished) {
+  if (finished.error.code != errc::ok) return finished.error;
+  return statistics_of(finished.facts, queue.node->core().clock().wall());
+}
+
 }  // namespace
 
 QueueStatistics detail::statistics_of(const engine::QueueRow& row) {
@@ -175,8 +180,16 @@ Result<QueueStatistics> Queue::statistics() const {
   auto request = std::make_shared<QueryRequest>(Kind::facts);
   address(*request, *handle_);
   handle_->node->call(request, handle_->timeout);
-  if (request->error.code != errc::ok) return request->error;
-  return statistics_of(request->facts, handle_->node->core().clock().wall());
+  return statistics_of(*handle_, *request);
+}
+
+void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
+  auto request = std::make_shared<QueryRequest>(Kind::facts);
+  address(*request, *handle_);
+  request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& finished) mutable {
+    answer(statistics_of(*queue, static_cast<const QueryRequest&>(finished)));
+  };
+  handle_->node->submit(std::move(request), handle_->timeout, where);
 }
 
 Result<std::vector<MessageSummary>> Queue::peek(std::size_t max_messages) const {
