@@ -10,7 +10,7 @@ function layer_of(path) {
   if (path ~ /^lib\/(checksum|os|wire|storage|replication|runtime|security|calendar)\//) return 3
   if (path ~ /^transports\//) return 3
   if (path ~ /^lib\/(node|remote)\//) return 4
-  if (path ~ /^include\/peerq\/(asio|typed|peerq)\.[hi]pp$/) return 6
+  if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/api\//) return 5
   if (path ~ /^(tools|examples|benchmarks|tests)\//) return 6
@@ -88,7 +88,7 @@ function foreign_include(name) {
   else if (name ~ /^(openssl\/|sodium)/) only_in(name, "^(lib/security/|transports/tcp/[^/]*tls[^/]*$)")
   else if (name ~ /^xxhash/) only_in(name, "^lib/checksum/")
   else if (name ~ /^date\//) only_in(name, "^lib/calendar/")
-  else if (name ~ /^fmt\//) only_in(name, "^((lib|transports)/.*\\.cpp$|tools/)")
+  else if (name ~ /^fmt\//) only_in(name, "^((lib|transports)/.*\\.cpp$|tools/|include/peerq/fmt\\.hpp$)")
   else if (name ~ /^(CLI|nlohmann)\//) only_in(name, "^tools/")
   else if (name ~ /^(sqlite3|catch2|rapidcheck|benchmark)/) only_in(name, "^nowhere$")
 }

@@ -50,6 +50,20 @@ struct ReceiveOptions {
 /// Why a message is in a dead-letter queue, or failed before.
 enum class FailureCause : std::uint8_t { none, attempts, rejected, time_to_live, retention, overflow };
 
+/// Returns the enumerator's name. It is a template so that a program's own overload takes precedence.
+template <class = void>
+constexpr std::string_view name_of(FailureCause cause) noexcept {
+  switch (cause) {
+    case FailureCause::none: return "none";
+    case FailureCause::attempts: return "attempts";
+    case FailureCause::rejected: return "rejected";
+    case FailureCause::time_to_live: return "time_to_live";
+    case FailureCause::retention: return "retention";
+    case FailureCause::overflow: return "overflow";
+  }
+  return "unknown";
+}
+
 /// One time that a message was dead-lettered or parked.
 struct PastFailure {
   /// The queue that it failed in.

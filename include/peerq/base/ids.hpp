@@ -3,6 +3,7 @@
 
 #include <array>
 #include <compare>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -93,5 +94,14 @@ template <class Tag, class Representation>
 struct std::hash<peerq::StrongId<Tag, Representation>> {
   std::size_t operator()(peerq::StrongId<Tag, Representation> id) const noexcept {
     return std::hash<Representation>()(id.value);
+  }
+};
+
+/// A partial specialization, so that a program's own `std::hash<peerq::MessageId>` takes precedence.
+template <std::same_as<peerq::MessageId> Id>
+struct std::hash<Id> {
+  std::size_t operator()(const Id& id) const noexcept {
+    // The multiplier (2^64 / golden ratio) keeps the dense sequences of different queues apart.
+    return std::hash<std::uint64_t>()(id.incarnation.value * 0x9e37'79b9'7f4a'7c15U + id.sequence.value);
   }
 };

@@ -1,8 +1,11 @@
 #pragma once
 // A value or an error, shaped as a subset of std::expected.
 
+#include <concepts>
+#include <cstddef>
 #include <new>
 #include <stdexcept>
+#include <string>
 #include <type_traits>
 #include <utility>
 #include <variant>  // kept for programs that rely on this include
@@ -12,6 +15,13 @@
 #include "peerq/base/export.hpp"
 
 namespace peerq {
+
+/// Two errors are equal if their codes and details are. This operator and `std::hash<Error>` are templates so
+/// that a program's own definitions take precedence.
+template <std::same_as<Error> E>
+bool operator==(const E& a, const E& b) noexcept {
+  return a.code == b.code && a.detail == b.detail;
+}
 
 /// Thrown by `Result::value()` when there is no value, and by nothing else in the library.
 class BadResult : public std::runtime_error {
@@ -173,3 +183,10 @@ class [[nodiscard]] Result<void> {
 };
 
 }  // namespace peerq
+
+template <std::same_as<peerq::Error> E>
+struct std::hash<E> {
+  std::size_t operator()(const E& error) const noexcept {
+    return std::hash<std::string>()(error.detail) * 31 + static_cast<std::size_t>(error.code);
+  }
+};
