@@ -25,6 +25,20 @@ namespace {
 using namespace std::chrono_literals;
 namespace asio = boost::asio;
 
+TEST_CASE("statistics are available without blocking", "[api][asio][ways]") {
+  Opened opened;
+  const Queue queue = opened.node.create_queue("orders").value();
+  REQUIRE(queue.send("abc"));
+  const QueueStatistics statistics = async_statistics(queue, asio::use_future).get().value();
+  CHECK(statistics.ready == 1);
+  CHECK(statistics.bytes == 3);
+  CHECK(async_statistics(opened.node, asio::use_future).get().value().log_bytes > 0);
+  REQUIRE(opened.node.delete_queue("orders"));
+  CHECK(async_statistics(queue, asio::use_future).get().error() == errc::queue_deleted);
+  REQUIRE(opened.node.close());
+  CHECK(async_statistics(opened.node, asio::use_future).get().error() == errc::closed);
+}
+
 TEST_CASE("a coroutine sends, waits, receives and deletes", "[api][asio][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();

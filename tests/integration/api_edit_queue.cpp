@@ -38,6 +38,25 @@ void edit_concurrently(const std::function<QueueService&(std::size_t)>& service_
   CHECK(options.max_in_flight == 3);
 }
 
+TEST_CASE("create_or_update_queue sets the options and keeps the messages", "[api][ways]") {
+  Opened opened;
+  QueueOptions options{.max_receives = 3};
+  const Queue queue = opened.node.create_or_update_queue("orders", options).value();
+  REQUIRE(queue.send("kept"));
+  const auto declare = [&] {
+    CHECK(opened.node.create_or_update_queue("orders", options).value().peek().value().size() == 1);
+    CHECK(queue.options().value() == options);
+  };
+  declare();
+  options.max_receives = 5;
+  declare();
+  options.tags["team"] = "billing";
+  declare();
+  CHECK(opened.node.create_or_update_queue("orders", {.type = QueueType::fifo}).error() ==
+        errc::invalid_argument);
+  CHECK(queue.options().value() == options);
+}
+
 TEST_CASE("concurrent edits of a queue all survive (S9)", "[api][ways]") {
   Opened opened;
   edit_concurrently([&](std::size_t) -> QueueService& { return opened.node; });
