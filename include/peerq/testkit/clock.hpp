@@ -1,5 +1,5 @@
 #pragma once
-// Time as the simulation has it: it moves only when the scheduler, or a test, moves it.
+// Virtual time, which advances only when the scheduler or a test advances it.
 
 #include <algorithm>
 #include <chrono>
@@ -9,7 +9,7 @@
 
 namespace peerq::testkit {
 
-/// Both clocks in virtual time. **Thread** the simulation's one.
+/// The monotonic and wall clocks in virtual time. **Thread** the simulation's thread only.
 class SimClock final : public port::Clock {
  public:
   SteadyTime steady() const noexcept override { return now_; }
@@ -17,11 +17,11 @@ class SimClock final : public port::Clock {
     return {wall_at_start_ms + now_.ns / 1'000'000 + wall_offset_.count()};
   }
 
-  /// Moves both clocks forward to `time`; an earlier one is ignored.
+  /// Advances both clocks to `time`. An earlier time is ignored.
   void advance_to(SteadyTime time) noexcept {
     if (time > now_) now_ = time;
   }
-  /// Somebody sets the calendar, either way; the monotonic clock does not notice.
+  /// Moves the wall clock forward or back. The monotonic clock is unaffected.
   void jump_wall(Milliseconds by) noexcept { wall_offset_ += by; }
 
  private:
@@ -32,12 +32,11 @@ class SimClock final : public port::Clock {
   Milliseconds wall_offset_{0};
 };
 
-/// How the monotonic clock of one machine goes: it began at a time of its own, and is a little fast or slow.
-/// As it is made, it shows virtual time.
+/// The offset and drift of one machine's monotonic clock. By default it equals virtual time.
 struct MachineTime {
-  /// What it shows at virtual time 0.
+  /// The clock's reading at virtual time 0.
   Milliseconds start{0};
-  /// Parts per million; below 0 it is slow.
+  /// Drift in parts per million; negative for a slow clock.
   std::int64_t fast_ppm = 0;
 
   SteadyTime to_machine(SteadyTime time) const noexcept {
@@ -45,8 +44,8 @@ struct MachineTime {
     const std::int64_t rate = million + fast_ppm;
     return SteadyTime{time.ns / million * rate + time.ns % million * rate / million} + start;
   }
-  /// When the machine's clock first shows `time`. Not a moment before: who waits for it would find that it is
-  /// not over yet, and wait again without any time passing.
+  /// Returns the virtual time at which the machine's clock first reads `time`. It rounds up, because a timer
+  /// that fired early would be rearmed forever without time advancing.
   SteadyTime to_virtual(SteadyTime time) const noexcept {
     if (time == SteadyTime::never()) return time;
     const std::int64_t rate = million + fast_ppm;

@@ -1,7 +1,6 @@
 #pragma once
-// Several peers on simulated machines, with a network between them that loses, delays and cuts: the
-// production classes from the public API down to the consensus, on one thread, in virtual time, from one
-// seed.
+// A simulated cluster on a network that can lose and delay messages and be partitioned. It runs the
+// production classes from the public API down to Raft, on one thread, in virtual time, from one seed.
 
 #include <cstddef>
 #include <cstdint>
@@ -29,38 +28,38 @@ namespace peerq::testkit {
 
 class SimNetwork;
 
-/// How what one peer says gets to another. What arrives of one connection arrives in order; one that breaks
-/// loses what was on its way.
+/// The behavior of links between peers. A connection delivers in order; if it breaks, frames in flight are
+/// lost.
 struct SimLinks {
   Duration delay{Microseconds(50), Microseconds(1'000)};
-  /// A connection breaks once in so many frames; 0 = never.
+  /// A connection breaks once in this many frames; 0 means never.
   std::uint64_t breaks = 0;
-  /// The messages of Raft in a frame come once more, `repeat_delay` later and so out of order, once in so
-  /// many frames; 0 = never. They come also when the frame itself was lost.
+  /// Once in this many frames, the frame's Raft messages are delivered again after `repeat_delay`, and so out
+  /// of order, even if the frame itself was lost. 0 means never.
   std::uint64_t repeats = 0;
   Duration repeat_delay{Microseconds(100), Microseconds(2'000'000)};
-  /// A byte of a state's chunk is changed on its way, once in so many chunks; 0 = never.
+  /// One byte is corrupted in transit once in this many snapshot chunks; 0 means never.
   std::uint64_t damages = 0;
-  /// Changes what is said to a peer, on its way; empty = nothing.
+  /// If set, modifies peer messages in transit.
   std::function<void(std::size_t to, port::PeerWord& word)> alter = {};
 };
 
 struct SimClusterOptions {
   std::uint64_t seed = 1;
   std::size_t peers = 3;
-  /// How many of them begin the cluster; 0 = all. Others are newcomers: see `SimCluster::admit`.
+  /// The number of initial members; 0 means all. The others join later; see `SimCluster::admit`.
   std::size_t founders = 0;
-  /// The calendars of the machines are up to so much apart from the right one, either way.
+  /// Largest error of each machine's wall clock, in either direction.
   Milliseconds calendar_error{0};
-  /// The monotonic clocks of the machines go up to so many thousandths too fast or too slow; 0 = exactly.
-  /// Each began at another time in any case.
+  /// Largest drift of each machine's monotonic clock, in thousandths, in either direction. The clocks start
+  /// at different times even if this is 0.
   std::int64_t drift_thousandths = 0;
   SimLinks links{};
   SimDiskOptions disk{};
   SimExecutorOptions executor{};
   SimNodeOptions node{};
-  /// Of each shard's log, what a peer keeps in memory for others. A checkpoint lets the log forget what comes
-  /// before that: with little of it, who was away for a while needs a state.
+  /// Bytes of each shard's log that a peer caches for the others. A checkpoint lets the log discard older
+  /// entries, so with a small cache a peer that was down for a while needs a snapshot.
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
   /// Runs the production servers, request forwarding and peer connections over a simulated transport that
   /// behaves like TCP with mutual TLS: any peer accepts requests, and clients can connect. Otherwise peer
@@ -68,23 +67,23 @@ struct SimClusterOptions {
   bool full_stack = false;
 };
 
-/// What peers sent each other of their states.
+/// Statistics of the snapshots that peers sent each other.
 struct SimStateFacts {
   std::uint64_t chunks = 0;
-  /// The most that was in flight at once. Not measured with `full_stack`.
+  /// Peak bytes in flight. Not measured with `full_stack`.
   std::uint64_t bytes_max = 0;
 };
 
-/// How far a peer has got with a shard.
+/// A peer's progress in one shard.
 struct SimPeerProgress {
   LogIndex applied;
-  /// What its log holds.
+  /// The range of entries in its log.
   LogIndex first;
   LogIndex last;
 };
 
-/// Peers are numbered from 0; their ids are one more.
-/// **Thread** one.
+/// A simulated cluster. Peers are numbered from 0, and a peer's id is its number plus one.
+/// **Thread** one thread only.
 class SimCluster {
  public:
   explicit SimCluster(const SimClusterOptions& options = {});
@@ -96,69 +95,69 @@ class SimCluster {
   std::size_t size() const noexcept { return machines_.size(); }
   void set_links(const SimLinks& links) { options_.links = links; }
 
-  /// The peer is of another version from its next start on: it reads these entries.
+  /// Sets the entry versions that the peer reads from its next start, to simulate another release.
   void set_versions(std::size_t peer, const engine::EntryVersions& versions);
-  /// Starts the process of a peer. Not from an event. **Errors** as `Node::open`.
+  /// Starts a peer's process. Do not call it from a scheduler event. **Errors** as `Node::open`.
   Result<void> start(std::size_t peer);
   bool runs(std::size_t peer) const noexcept;
-  /// Where a peer is, for `Node::add_peer` and the like.
+  /// Returns a peer's address, for `Node::add_peer` and similar calls.
   static std::string address(std::size_t peer) { return "sim://" + std::to_string(peer); }
-  /// A newcomer that was added says that it is there, as its `Node::open` would.
-  /// **Errors** peer_rejected; no_quorum.
+  /// Makes a peer that was added announce itself to the cluster, as its `Node::open` would.
+  /// **Errors** peer_rejected, no_quorum.
   Result<void> admit(std::size_t peer);
   Node& node(std::size_t peer);
   RecordingObserver& observer(std::size_t peer) const;
   SimDisk& disk(std::size_t peer) const;
-  /// How the monotonic clock of its machine goes.
+  /// Returns the offset and drift of the peer's monotonic clock.
   const MachineTime& time(std::size_t peer) const;
-  /// Whether it serves requests, as far as it knows.
+  /// Returns whether the peer considers itself the active leader.
   bool serves(std::size_t peer) const;
-  /// Of one that runs.
+  /// Returns the progress of a running peer.
   SimPeerProgress progress(std::size_t peer, ShardId shard) const;
-  /// What a peer holds, to look at between two events; null: it does not run, or is being closed.
+  /// Returns the peer's store, for inspection between events. Null if the peer is not running or is closing.
   port::Store* store(std::size_t peer) const;
 
-  /// The power goes: what was not synced is lost, or torn.
+  /// Cuts the peer's power: unsynced writes are lost or torn.
   void cut_power(std::size_t peer);
-  /// The process is killed.
+  /// Kills the peer's process.
   void kill(std::size_t peer);
-  /// The machine is gone for good, with its disk: it must not start again. Not from an event.
+  /// Destroys the machine and its disk; it must not be started again. Do not call it from a scheduler event.
   void lose(std::size_t peer);
-  /// The process stands still, or goes on. Its clocks do not stop, and what it is told meanwhile waits. A new
-  /// process is not paused.
+  /// Freezes or resumes the peer's process. Its clocks keep running, and messages to it wait. A new process
+  /// starts unpaused.
   void set_paused(std::size_t peer, bool paused);
   bool is_paused(std::size_t peer) const noexcept;
-  /// Somebody sets the calendar of the machine: from now on it is so far from the right one.
+  /// Sets the error of the machine's wall clock from now on.
   void set_calendar(std::size_t peer, Milliseconds error);
-  /// The process ends in peace; one that is paused goes on for that. **Errors** as `Node::close`.
+  /// Closes the peer cleanly, resuming it first if it is paused. **Errors** as `Node::close`.
   Result<void> close(std::size_t peer, Milliseconds deadline = std::chrono::seconds(10));
-  /// What the last checkpoint of a shard holds, of a peer that does not run: equal for equal entries.
+  /// Returns the contents of a stopped peer's last checkpoint of a shard. Equal entries give equal contents.
   Result<std::string> state(std::size_t peer, ShardId shard);
 
-  /// Nothing gets from one peer to the other until `heal`. With `full_stack`, a connection that outlives the
-  /// cut then delivers what was sent meanwhile.
+  /// Blocks traffic from one peer to the other until `heal`. With `full_stack`, a connection that survives
+  /// the partition then delivers what was sent meanwhile.
   void cut(std::size_t from, std::size_t to);
   void heal();
 
   // These need `SimClusterOptions::full_stack`.
 
-  /// Connects a client on a machine of its own, which knows the addresses of `peers` and logs in with a
-  /// certificate for `user`. Destroy it before the cluster. Not from an event. **Errors** as
-  /// `Client::connect`.
+  /// Connects a client on its own machine, which knows the addresses of `peers` and logs in with a
+  /// certificate for `user`. Destroy it before the cluster. Do not call this from a scheduler event.
+  /// **Errors** as `Client::connect`.
   Result<Client> connect(const std::string& user, const std::vector<std::size_t>& peers);
   /// Limits each link to and from the peer, per direction; 0 removes the limit.
   void set_rate(std::size_t peer, std::uint64_t bytes_per_second);
-  /// The bytes that the peer's machine has received, from peers and clients.
+  /// Returns the bytes that the peer's machine has received from peers and clients.
   std::uint64_t received_bytes(std::size_t peer) const;
 
-  /// `ear` hears whatever a peer says, when it says it. It must change nothing.
+  /// Calls `ear` for every peer message as it is sent. `ear` must not change the simulation.
   void overhear(std::function<void(std::size_t from, const port::PeerWord& word)> ear) {
     ear_ = std::move(ear);
   }
 
   const SimStateFacts& states() const noexcept { return states_; }
 
-  /// Who serves requests, if somebody does that is not paused; waits for it until `give_up`.
+  /// Returns the active leader, if there is one that is not paused. Waits for one for up to `give_up`.
   std::optional<std::size_t> leader(std::chrono::nanoseconds give_up = std::chrono::seconds(10));
 
  private:
@@ -178,7 +177,7 @@ class SimCluster {
   std::size_t clients_ = 0;
   std::function<void(std::size_t from, const port::PeerWord& word)> ear_;
   SimStateFacts states_;
-  /// Of chunks, on their way now.
+  /// Bytes of snapshot chunks now in flight.
   std::uint64_t chunk_bytes_ = 0;
 };
 

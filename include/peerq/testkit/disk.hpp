@@ -1,6 +1,6 @@
 #pragma once
-// The data directory of a simulated process: a log and tables in memory under the production state machines.
-// It outlives the process; what was not synced may be lost or torn when the power goes.
+// The data directory of a simulated process: an in-memory log and tables under the production state machines.
+// It outlives the process. Unsynced writes may be lost or torn when the power is cut.
 
 #include <chrono>
 #include <cstdint>
@@ -14,30 +14,30 @@
 namespace peerq::testkit {
 
 struct SimDiskOptions {
-  /// Virtual time of one sync of the log, and of one checkpoint. Other lanes run meanwhile.
+  /// Virtual duration of one log sync and of one checkpoint. Other executor queues run meanwhile.
   Duration log_sync{Microseconds(100), Microseconds(1'000)};
   Duration checkpoint{Microseconds(2'000), Microseconds(30'000)};
-  /// A planted fault: syncs return without having synced, as some disks do. Acknowledged data can then be
+  /// A deliberate fault: syncs return without syncing, as on some real disks. Acknowledged data can then be
   /// lost.
   bool lie_about_sync = false;
 };
 
-/// Counts of what happened to a disk.
+/// Statistics of a simulated disk.
 struct SimDiskFacts {
   std::uint64_t commits = 0;
   std::uint64_t checkpoints = 0;
   std::uint64_t power_cuts = 0;
-  /// Commits that were under way, or lied about, when the power went: gone, whole by chance, or torn and so
-  /// gone.
+  /// The fate of commits that were in progress or falsely synced at a power cut: lost, intact by chance, or
+  /// torn and therefore lost.
   std::uint64_t commits_lost = 0;
   std::uint64_t commits_kept = 0;
   std::uint64_t commits_torn = 0;
 };
 
-/// One data directory. Stores that were opened on it keep working on its former life after a cut: everything
-/// they do then is refused with `node_failed`, and changes nothing.
+/// One simulated data directory. After a power cut, stores opened earlier are disconnected from it: their
+/// operations fail with `node_failed` and change nothing.
 ///
-/// **Thread** the simulation's one.
+/// **Thread** the simulation's thread only.
 class SimDisk {
  public:
   explicit SimDisk(SimScheduler& scheduler, const SimDiskOptions& options = {});
@@ -45,37 +45,37 @@ class SimDisk {
   SimDisk(const SimDisk&) = delete;
   SimDisk& operator=(const SimDisk&) = delete;
 
-  /// Opens the directory, creating it at first. The options' directory and limit do not matter. The store may
-  /// outlive neither the disk nor the scheduler. **Errors** data_dir_locked, corrupt.
+  /// Opens the directory, creating it the first time. The directory and limit in `options` are ignored. The
+  /// store must not outlive the disk or the scheduler. **Errors** data_dir_locked, corrupt.
   Result<std::unique_ptr<port::Store>> open(const port::StoreOptions& options, port::Entropy& entropy);
 
-  /// The machine loses power: of what was not synced, any part of 512-byte sectors survives.
+  /// Cuts the power. Any subset of the unsynced 512-byte sectors may survive.
   void cut_power();
-  /// The process dies alone: what it has written survives, whole commits from the front, the rest does not.
+  /// Kills only the process. The complete commits that it has written survive, in order; the rest is lost.
   void kill();
 
-  /// How long a sync of the log takes from now on.
+  /// Sets the duration of later log syncs.
   void set_log_sync(Duration time) noexcept;
-  /// While true, commits and checkpoints get `storage_full`, and sends are not accepted.
+  /// While `full` is true, commits and checkpoints get `storage_full`, and sends are refused.
   void set_full(bool full) noexcept;
-  /// The next sync of the log fails; the store is done for after that.
+  /// Makes the next log sync fail. The store is unusable afterwards.
   void fail_next_sync() noexcept;
-  /// The next checkpoint fails as it is synced, and leaves the tables as they were. With `corrupt` it met a
-  /// damaged page.
+  /// Makes the next checkpoint fail at its sync, leaving the tables unchanged. `errc::corrupt` simulates a
+  /// corrupt page.
   void fail_next_checkpoint(errc why = errc::node_failed) noexcept;
-  /// From now on the record reads as damaged. **Errors** invalid_argument: there is no such record.
+  /// Makes the record read as corrupt from now on. **Errors** invalid_argument: there is no such record.
   Result<void> damage_record(ShardId shard, LogIndex index);
-  /// The next process finds the shard's tables damaged. **Errors** invalid_argument: they are empty.
+  /// Makes the next process find the shard's tables corrupt. **Errors** invalid_argument: they are empty.
   Result<void> damage_tables(ShardId shard);
 
-  /// The log as it lies there. May be written to while no process has it open, to play an older life or
-  /// another peer.
+  /// Returns the stored log. While no process has it open, a test may write to it to simulate an earlier run
+  /// or another peer.
   port::Log& log();
-  /// The last entry of this shard's log that stays whatever happens to the machine; 0 = none.
+  /// Returns the last durable entry of the shard's log, or 0 if there is none.
   LogIndex synced(ShardId shard) const;
-  /// The term of such an entry; none: it is not among them, or the log has forgotten it.
+  /// Returns the term of a durable entry, or nothing if the entry is not durable or was trimmed.
   std::optional<Term> synced_term(ShardId shard, LogIndex index) const;
-  /// The term and vote that stay.
+  /// Returns the durable term and vote.
   port::HardState synced_hard_state(ShardId shard) const;
   const SimDiskFacts& facts() const noexcept;
 

@@ -1,5 +1,5 @@
 #pragma once
-// Random bytes that a seed decides: the same run from the same seed. No good for keys.
+// Pseudo-random bytes from a seed, for reproducible runs. Not suitable for keys.
 
 #include <random>
 
@@ -7,7 +7,7 @@
 
 namespace peerq::testkit {
 
-/// **Thread** the simulation's one.
+/// An entropy source determined by its seed. **Thread** the simulation's thread only.
 class SeededEntropy final : public port::Entropy {
  public:
   explicit SeededEntropy(std::uint64_t seed) : random_(seed) {}

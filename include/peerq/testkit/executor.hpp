@@ -10,8 +10,8 @@
 
 namespace peerq::testkit {
 
-/// How long a task waits until its lane gets to it, per lane, in virtual time. Never 0 for the core: work
-/// that posts itself again must let time pass.
+/// How long a task waits in each executor queue (lane), in virtual time. The core delay must not be 0,
+/// because a task that reposts itself has to let time advance.
 struct LaneDelays {
   Duration core{Microseconds(1), Microseconds(10)};
   Duration writer{Microseconds(1), Microseconds(50)};
@@ -22,19 +22,19 @@ struct LaneDelays {
 
 struct SimExecutorOptions {
   LaneDelays delays{};
-  /// Whether callers that block run core and writer steps themselves, as they do on real threads.
+  /// Whether blocking callers run core and writer steps themselves, as they do on real threads.
   bool callers_may_run = false;
 };
 
-/// Lanes in virtual time. A process that is killed is an executor that is stopped: nothing of it runs any
-/// more.
+/// Runs executor queues (lanes) in virtual time. Stopping the executor simulates killing the process: none of
+/// its tasks runs again.
 ///
-/// `wait` runs other work on the caller's stack until the word changes; that nothing is left which could
-/// change it is a deadlock and ends the process. A lane whose task stands still there does not run.
-/// **Thread** the simulation's one.
+/// `wait` runs other tasks on the caller's stack until `word` changes. If no task is left that could change
+/// it, the deadlock aborts the process. A lane does not run while one of its tasks is blocked in `wait`.
+/// **Thread** the simulation's thread only.
 class SimExecutor final : public port::Executor {
  public:
-  /// The times that it is given are those of a machine whose clock goes like `time`.
+  /// Times passed to this executor are readings of a machine clock with the offset and drift of `time`.
   explicit SimExecutor(SimScheduler& scheduler, const SimExecutorOptions& options = {},
                        const MachineTime& time = {});
   ~SimExecutor() override;
@@ -48,12 +48,12 @@ class SimExecutor final : public port::Executor {
   bool callers_may_run() const noexcept override { return options_.callers_may_run; }
   void stop() override;
 
-  /// The process stands still, as one that a signal stops: what is posted waits. What stands on the stack
-  /// comes to its end.
+  /// Freezes or resumes the process, like SIGSTOP and SIGCONT. Posted tasks wait; tasks already running
+  /// finish.
   void set_paused(bool paused) noexcept { paused_ = paused; }
   bool paused() const noexcept { return paused_; }
 
-  /// Tasks that wait, timer not counted.
+  /// Returns the number of queued tasks, excluding the timer.
   std::size_t waiting() const noexcept;
   bool stopped() const noexcept { return stopped_; }
 
@@ -63,7 +63,7 @@ class SimExecutor final : public port::Executor {
 
   struct LaneState {
     std::deque<Task> tasks;
-    /// When the first of them may run.
+    /// When the first task may run.
     SteadyTime ready_at;
     /// One of its tasks is on the stack.
     bool running = false;
@@ -74,7 +74,7 @@ class SimExecutor final : public port::Executor {
   void begin_next(std::size_t lane);
   void run(std::size_t lane);
   void drop_tasks();
-  /// A task is on the stack: `wait` or a disk makes it wait.
+  /// Returns whether a task is on the stack, blocked in `wait` or by a disk.
   bool stands_still() const noexcept;
   bool timer_before_task() const noexcept;
   SteadyTime ready_at(std::size_t lane) const noexcept;
@@ -83,7 +83,7 @@ class SimExecutor final : public port::Executor {
   SimExecutorOptions options_;
   MachineTime time_;
   std::array<LaneState, lane_count> lanes_;
-  /// In virtual time, as all that is kept here.
+  /// In virtual time, like all times stored here.
   SteadyTime timer_at_ = SteadyTime::never();
   Task timer_;
   bool stopped_ = false;

@@ -1,6 +1,6 @@
 #pragma once
-// A whole node on a simulated machine: the production classes from the public API down to the tables, on one
-// thread, in virtual time, from one seed.
+// A complete node on a simulated machine. It runs the production classes from the public API down to the
+// tables, on one thread, in virtual time, from one seed.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,10 +19,10 @@ struct SimNodeOptions {
   Milliseconds call_timeout = limits::timeout_default;
 };
 
-/// Opens a node on the simulation's disk, in its present process. Blocking calls on it run the simulation
-/// meanwhile. Let go of the node (and of what came from it) after `cut_power` or `kill`, before the next
-/// `boot`.
-/// **Errors** as `Node::open`. **Thread** the simulation's one.
+/// Opens a node on the simulation's disk, in its current process. Blocking calls on the node run the
+/// simulation while they wait. After `cut_power` or `kill`, destroy the node and all handles from it before
+/// the next `boot`.
+/// **Errors** as `Node::open`. **Thread** the simulation's thread only.
 Result<Node> open_node(Simulation& simulation, const SimNodeOptions& options = {});
 
 }  // namespace peerq::testkit

@@ -1,5 +1,5 @@
 #pragma once
-// Remembers what a node tells its host.
+// An observer for tests.
 
 #include <cstdint>
 #include <map>
@@ -11,7 +11,7 @@
 
 namespace peerq::testkit {
 
-/// **Thread** the simulation's one.
+/// Records a node's log lines, events and counters. **Thread** the simulation's thread only.
 class RecordingObserver final : public Observer {
  public:
   void log(LogLevel level, std::string_view line) noexcept override { lines_.emplace_back(level, line); }
@@ -24,7 +24,7 @@ class RecordingObserver final : public Observer {
     counters_[std::string(name)] += by;
   }
 
-  /// Lines of this level, oldest first.
+  /// Returns the lines of this level, oldest first.
   std::vector<std::string> lines(LogLevel level) const {
     std::vector<std::string> out;
     for (const auto& [of, line] : lines_) {
@@ -32,9 +32,9 @@ class RecordingObserver final : public Observer {
     }
     return out;
   }
-  /// How often the event came.
+  /// Returns how many times the event was reported.
   std::uint64_t times(NodeEvent event) const { return seen(event).first; }
-  /// How many things it was about, all times together.
+  /// Returns the sum of the event's counts.
   std::uint64_t count(NodeEvent event) const { return seen(event).second; }
   std::uint64_t counter(const std::string& name) const {
     const auto found = counters_.find(name);

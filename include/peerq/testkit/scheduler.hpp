@@ -1,5 +1,5 @@
 #pragma once
-// Runs everything of a simulation on the calling thread, in virtual time, in an order that a seed decides.
+// Runs a whole simulation on the calling thread, in virtual time, in an order determined by a seed.
 
 #include <chrono>
 #include <cstdint>
@@ -19,16 +19,16 @@ namespace peerq::testkit {
 
 class SimExecutor;
 
-/// A range of virtual durations, both ends included.
+/// An inclusive range of virtual durations.
 struct Duration {
   Microseconds min{0};
   Microseconds max{0};
 };
 
-/// The one loop of a simulation. What is ready at the same virtual time runs in random order, lane by lane;
-/// when nothing is ready, time jumps to the next thing that is.
+/// The event loop of a simulation. Executor queues (lanes) that are ready at the same virtual time run in
+/// random order. When nothing is ready, time jumps to the next task or event.
 ///
-/// **Thread** one.
+/// **Thread** one thread only.
 class SimScheduler {
  public:
   explicit SimScheduler(std::uint64_t seed);
@@ -41,46 +41,47 @@ class SimScheduler {
   const std::shared_ptr<SimClock>& shared_clock() const noexcept { return clock_; }
   SteadyTime now() const noexcept { return clock_->steady(); }
 
-  /// Calls `event` at a time: a disturbance, a check, a user who comes by. It may cut the power and jump
-  /// clocks; it must not block.
+  /// Schedules `event`, such as a fault, a check or a user's action. It may cut the power or move clocks, but
+  /// must not block.
   void at(SteadyTime time, Task event);
   void after(std::chrono::nanoseconds delay, Task event) { at(now() + delay, std::move(event)); }
 
-  /// Calls `look` after each task and event, also while another one stands still in the middle. It must
-  /// change nothing.
+  /// Calls `look` after each task and event, even while another task is blocked. It must not change the
+  /// simulation.
   void look_after_steps(std::function<void()> look) { look_ = std::move(look); }
 
-  /// Runs what falls due within this virtual time, which has passed afterwards.
+  /// Advances virtual time by `duration`, running everything that falls due.
   void run_for(std::chrono::nanoseconds duration) {
     run_while(now() + duration, [] { return true; });
   }
-  /// Runs until nothing is left to do before `give_up`, timers and events included. False when it gave up.
+  /// Runs until no task, timer or event is left. Returns false if it reaches `give_up` first.
   bool run_until_idle(SteadyTime give_up);
-  /// Runs until `reached()`, looked at after every step. False at `give_up`, or when nothing is left to do.
+  /// Runs until `reached()`, which is checked after every step. Returns false at `give_up`, or if nothing is
+  /// left to run.
   bool run_until(const std::function<bool()>& reached, SteadyTime give_up);
 
-  /// A number in [0, end).
+  /// Returns a random number in [0, end).
   std::uint64_t below(std::uint64_t end) { return end == 0 ? 0 : random_() % end; }
   std::chrono::nanoseconds draw(Duration range);
-  /// True once in `times`, on the average; never for 0.
+  /// Returns true with probability 1 / `times`, or false if `times` is 0.
   bool once_in(std::uint64_t times) { return times != 0 && below(times) == 0; }
 
-  /// How many tasks and events ran.
+  /// Returns the number of tasks and events that have run.
   std::uint64_t steps() const noexcept { return steps_; }
 
  private:
   friend class SimExecutor;
   friend class SimDisk;
 
-  /// Which lanes may run now; a bit each.
+  /// A bit mask of the lanes that may run.
   using Lanes = unsigned;
   static constexpr Lanes all_lanes = ~0U;
-  /// A task on `lane` stands still in the middle: those lanes of its process may run meanwhile that never
-  /// wait for it.
+  /// Returns the lanes of a process that may run while its task on `lane` is blocked: those that never wait
+  /// for that task.
   static Lanes lanes_below(port::Lane lane) noexcept;
-  /// Of other processes: all but user code, which may wait for anything.
+  /// The same for other processes: all lanes except user code, which may wait for anything.
   static Lanes lanes_elsewhere() noexcept;
-  /// What may run now: these lanes of `process`, those of the others.
+  /// The lanes that may run now, in `process` and in all other processes.
   struct Allowed {
     Lanes here = all_lanes;
     Lanes elsewhere = all_lanes;
@@ -95,13 +96,13 @@ class SimScheduler {
   };
   struct Event {
     SteadyTime time;
-    /// Events of one time keep their order.
+    /// Keeps events with equal times in order.
     std::uint64_t number;
     friend auto operator<=>(const Event&, const Event&) = default;
   };
 
-  /// Runs one thing that is ready by `limit`, moving time to it. False when there is none: time is `limit`
-  /// then.
+  /// Runs one task or event that is ready by `limit`, advancing time to it. If there is none, advances time
+  /// to `limit` and returns false.
   bool run_one(const Allowed& allowed, SteadyTime limit);
   bool run_ready(const Allowed& allowed);
   bool run_event();
@@ -113,7 +114,7 @@ class SimScheduler {
   std::mt19937_64 random_;
   std::shared_ptr<SimClock> clock_ = std::make_shared<SimClock>();
   std::vector<SimExecutor*> executors_;
-  /// Whose task is on the top of the stack.
+  /// The executor whose task is on top of the stack.
   const SimExecutor* running_ = nullptr;
   std::vector<Choice> choices_;
   std::map<Event, Task> events_;

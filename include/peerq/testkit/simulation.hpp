@@ -1,5 +1,5 @@
 #pragma once
-// A simulated machine: one seed decides everything that happens on it.
+// A simulated machine, on which one seed determines everything.
 
 #include <cstdint>
 #include <memory>
@@ -18,11 +18,11 @@ struct SimulationOptions {
   SimExecutorOptions executor{};
 };
 
-/// Clock, executor, entropy and disk of one simulated machine, on which one process after the other lives.
+/// The clock, executor, entropy and disk of one simulated machine, which runs one process at a time.
 ///
-/// A process begins with `boot` and ends with `cut_power` or `kill`, or in peace. Whoever holds something of
-/// the former process lets go of it after that, and before the next `boot`.
-/// **Thread** one.
+/// A process starts with `boot` and ends with `cut_power`, `kill` or a clean close. Destroy all objects of
+/// the old process after it ends and before the next `boot`.
+/// **Thread** one thread only.
 class Simulation {
  public:
   explicit Simulation(const SimulationOptions& options = {})
@@ -43,17 +43,17 @@ class Simulation {
   const std::shared_ptr<SeededEntropy>& entropy() const noexcept { return entropy_; }
   const std::shared_ptr<RecordingObserver>& observer() const noexcept { return observer_; }
 
-  /// A new process: nothing of the former one runs any more.
+  /// Starts a new process. No task of the previous one runs again.
   void boot() {
     if (executor_ != nullptr) executor_->stop();
     executor_ = std::make_shared<SimExecutor>(scheduler_, options_.executor);
   }
-  /// The machine loses power now. Nothing of the process runs any more.
+  /// Cuts the machine's power now. No task of the process runs again.
   void cut_power() {
     disk_.cut_power();
     executor_->stop();
   }
-  /// The process is killed now.
+  /// Kills the process now.
   void kill() {
     disk_.kill();
     executor_->stop();

@@ -1,7 +1,7 @@
 #pragma once
-// What every transport must do (peerq/port/transport.hpp), as a list of cases that need no test framework:
-// those of this library pass them, and so can yours. How to: docs/transports.md; a whole transport with its
-// run: examples/own_transport.cpp.
+// The conformance suite for transports (peerq/port/transport.hpp), as a list of cases that need no test
+// framework. The built-in transports pass it, and you can run it on your own. See docs/transports.md, and
+// examples/own_transport.cpp for a complete example.
 
 #include <cstddef>
 #include <functional>
@@ -17,39 +17,39 @@
 
 namespace peerq::testkit {
 
-/// The dialling end of a stream that the suite writes itself, to send what no transport would.
-/// **Thread** one at a time. **Ownership** destroying it ends the stream as the death of its process would.
+/// The client end of a byte stream that the suite writes directly, to send data that no transport would.
+/// Destroying it ends the stream as if its process had died. **Thread** one at a time.
 class RawStream {
  public:
   virtual ~RawStream() = default;
-  /// Blocks until the system has taken all of it. False when the other side ended the stream.
+  /// Blocks until the system has accepted all bytes. Returns false if the other side closed the stream.
   virtual bool write(Bytes bytes) = 0;
-  /// Blocks until something came. How much of `room` is filled, 0 when the other side ended the stream.
+  /// Blocks until data arrives. Returns the number of bytes read, or 0 if the other side closed the stream.
   virtual std::size_t read(std::span<std::byte> room) = 0;
 };
 
-/// A transport under test. The suite makes a new one for each case, and destroys it while connections live.
+/// A transport under test. The suite creates one per case, and destroys it while connections are still open.
 class PEERQ_API TransportSubject {
  public:
   virtual ~TransportSubject() = default;
 
-  /// The transport that listens, and the one that dials; one object may do both.
+  /// The transport that listens and the one that dials. They may be the same object.
   virtual port::Transport& listening() = 0;
   virtual port::Transport& dialling() { return listening(); }
 
-  /// Something to listen on where nobody does, for example with port 0.
+  /// Returns an unused address to listen on, for example one with port 0.
   virtual std::string address() = 0;
 
-  /// How many connections are made one after the other to see whether anything is left behind. Fewer where
-  /// each is dear.
+  /// Returns how many consecutive connections the leak check makes. Lower it if connections are expensive.
   virtual std::size_t connects() const { return 10'000; }
 
-  /// Connects to a listener, past all that stands before the first frame (for example TLS), and leaves the
-  /// frames to the caller. Null = this transport has no stream.
+  /// Connects to a listener, completes any handshake (such as TLS), and leaves the framing to the caller.
+  /// Returns null if the transport has no byte stream.
   virtual std::unique_ptr<RawStream> connect_raw(const std::string& address);
 
-  /// Lets the other side of a connection die without a word after it sent one whole frame. By default a raw
-  /// stream; a transport without one starts a process and kills it. False = this cannot be simulated.
+  /// Sends one complete frame, then makes the sender die without closing the connection. The default uses a
+  /// raw stream; a transport without one starts a process and kills it. Returns false if this cannot be
+  /// simulated.
   virtual bool send_and_die(const std::string& address, Bytes frame);
 };
 
@@ -57,21 +57,21 @@ using TransportFactory = std::function<std::unique_ptr<TransportSubject>()>;
 
 /// What a case needs of its subject.
 enum class TransportNeeds {
-  connections,  ///< What the contract says, no more.
+  connections,  ///< Only the transport interface.
   death,        ///< `TransportSubject::send_and_die`
   stream,       ///< `TransportSubject::connect_raw`, with the frames of peerq/port/framing.hpp
 };
 
-/// One thing that a transport must do.
+/// One requirement that a transport must meet.
 struct TransportCase {
-  /// A sentence.
+  /// The requirement as a sentence.
   std::string_view name;
   TransportNeeds needs;
-  /// **Returns** what went wrong, or nothing. Blocks; gives up after 20 s without progress.
+  /// Runs the case and returns the failure, if any. It blocks, and gives up after 20 s without progress.
   std::optional<std::string> (*run)(const TransportFactory& make);
 };
 
-/// Every case, in an order in which the first that fails tells most.
+/// Returns all cases, ordered so that the first failure is the most informative.
 PEERQ_API std::span<const TransportCase> transport_cases() noexcept;
 
 }  // namespace peerq::testkit
