@@ -1,17 +1,17 @@
 #pragma once
-// Asio's completion tokens for queues: callbacks, `use_future`, `use_awaitable`, deferred. Header only; needs
-// Boost.
+// Queue operations for Asio completion tokens: callbacks, `use_future`, `use_awaitable` and `deferred`.
+// Header only; needs Boost.
 //
 //   auto sent = co_await peerq::async_send(queue, "hello", {}, boost::asio::use_awaitable);
 //
-// (With g++ 12 give names to the options of a `co_await` expression: it destroys such temporaries twice, GCC
-// bug 99576.) Each completes with one `Result<...>`, on the handler's associated executor. A receive that
-// waits, and a request, obey the handler's cancellation slot as they do a stop token.
+// With g++ 12, pass named variables as options in a `co_await` expression, because it destroys temporaries
+// twice (GCC bug 99576). Each operation completes with one `Result<...>` on the handler's associated
+// executor. Waiting receives and requests treat the handler's cancellation slot like a stop token.
 //
 // A `Consumer`'s handler may return `boost::asio::awaitable<T>`. Up to `concurrency` such coroutines run at
-// once, each on its own strand: of the executor bound with `boost::asio::bind_executor`, else of
-// `ConsumerOptions::executor`, else of one thread that the consumer starts. A bound executor must outlive the
-// consumer and has work until it stops. Stopping a handler's token also cancels what the coroutine awaits.
+// once, each on its own strand. They use the executor bound with `boost::asio::bind_executor`, else
+// `ConsumerOptions::executor`, else one thread that the consumer starts. A bound executor must outlive the
+// consumer, which holds work on it until it stops. Stopping a handler's token also cancels what it awaits.
 
 #include <memory>
 #include <string>
@@ -35,7 +35,7 @@ auto async_send(const Queue& queue, std::string body, SendOptions options, Token
       std::forward<Token>(token));
 }
 
-/// `Queue::send` of a batch.
+/// `Queue::send` for a batch.
 template <class Token>
 auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions options, Token&& token) {
   return detail::initiate<std::vector<Result<Sent>>>(
@@ -45,7 +45,7 @@ auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions 
       std::forward<Token>(token));
 }
 
-/// `Queue::receive`; the handler's cancellation slot ends it with `cancelled`, as `options.stop` does.
+/// `Queue::receive`. The handler's cancellation slot ends it with `cancelled`, like `options.stop`.
 template <class Token>
 auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token) {
   return detail::initiate_stoppable<std::vector<Delivery>>(
@@ -56,7 +56,7 @@ auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token) {
       std::forward<Token>(token));
 }
 
-/// `Queue::receive_and_delete`; cancelled as `async_receive`.
+/// `Queue::receive_and_delete`; cancellable like `async_receive`.
 template <class Token>
 auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&& token) {
   return detail::initiate_stoppable<std::vector<Delivery>>(
@@ -67,8 +67,8 @@ auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&
       std::forward<Token>(token));
 }
 
-/// `Node::receive_from`; cancelled as `async_receive`. The node must be there until the operation was
-/// started.
+/// `QueueService::receive_from`; cancellable like `async_receive`. The node or client must exist until the
+/// operation has started.
 template <class Token>
 auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, ReceiveOptions options,
                         Token&& token) {
@@ -80,7 +80,7 @@ auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, R
       std::forward<Token>(token));
 }
 
-/// `Node::transact`. The node must be there until the operation was started.
+/// `QueueService::transact`. The node or client must exist until the operation has started.
 template <class Token>
 auto async_transact(QueueService& node, Transaction transaction, TransactOptions options, Token&& token) {
   return detail::initiate<std::vector<Sent>>(
@@ -90,7 +90,7 @@ auto async_transact(QueueService& node, Transaction transaction, TransactOptions
       std::forward<Token>(token));
 }
 
-/// `Queue::request`; the handler's cancellation slot ends it as `options.stop` does.
+/// `Queue::request`. The handler's cancellation slot ends it like `options.stop`.
 template <class Token>
 auto async_request(const Queue& queue, std::string body, RequestOptions options, Token&& token) {
   return detail::initiate_stoppable<RequestOutcome>(
@@ -101,7 +101,7 @@ auto async_request(const Queue& queue, std::string body, RequestOptions options,
       std::forward<Token>(token));
 }
 
-/// `Queue::send_request`; cancelled as `async_request`.
+/// `Queue::send_request`; cancellable like `async_request`.
 template <class Token>
 auto async_send_request(const Queue& queue, std::string body, RequestOptions options, Token&& token) {
   return detail::initiate_stoppable<Sent>(
@@ -171,7 +171,7 @@ auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {
       std::forward<Token>(token));
 }
 
-// Settling: `which` is a Delivery, or a std::vector<Delivery>, which gives a result each.
+// Settling. `which` is a Delivery, or a std::vector<Delivery>, which gives one result per element.
 
 /// `Delivery::erase`, `Queue::erase`.
 template <detail::Deliveries Which, class Token>
@@ -223,8 +223,8 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
       std::forward<Token>(token));
 }
 
-/// Runs a node's work on Asio executors: `quick` for what never blocks (an io_context), `blocking` for what
-/// waits for the disk (a thread_pool). Both must outlive the node. **Thread** any.
+/// Returns an executor that runs a node's work on Asio: `quick` (such as an io_context) for tasks that never
+/// block, `blocking` (a thread_pool) for disk I/O. Both must outlive the node. **Thread** any.
 template <class Quick, class Blocking>
 std::shared_ptr<HostExecutor> make_asio_executor(Quick quick, Blocking blocking) {
   return std::make_shared<AsioExecutor<Quick, Blocking>>(std::move(quick), std::move(blocking));

@@ -36,8 +36,8 @@ namespace peerq {
 
 namespace detail {
 
-/// Carries the outcome to the handler's executor, which is kept running until then; `before` runs there
-/// first.
+/// Returns a callback that posts the result to the handler's executor, and keeps that executor running until
+/// then. `before` runs there before the handler.
 template <class T, class Handler, class Before>
 auto complete_on_executor(Handler handler, Before before) {
   auto executor = boost::asio::get_associated_executor(handler);
@@ -53,7 +53,7 @@ auto complete_on_executor(Handler handler, Before before) {
   };
 }
 
-/// `start` gets the answer that completes the token's operation with a `Result<T>`.
+/// Calls `start` with a callback that completes the token's operation with a `Result<T>`.
 template <class T, class Start, class Token>
 auto initiate(Start start, Token&& token) {
   return boost::asio::async_initiate<Token, void(Result<T>)>(
@@ -79,8 +79,8 @@ class EitherStop {
   std::stop_callback<Forward> forward_;
 };
 
-/// `start` gets the options, with a stop token that obeys the handler's cancellation slot too, and the
-/// answer.
+/// Like `initiate`, but also passes `start` the options, whose stop token now follows the handler's
+/// cancellation slot too.
 template <class T, class Options, class Start, class Token>
 auto initiate_stoppable(Options options, Start start, Token&& token) {
   return boost::asio::async_initiate<Token, void(Result<T>)>(

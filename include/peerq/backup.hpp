@@ -1,6 +1,5 @@
 #pragma once
-// Copies of a data directory: made while its node runs (`Node::backup`), brought back (`restore`), and what a
-// directory or a backup holds (`inspect`). What an operator has to know is in docs/operations.md.
+// Backing up, restoring and inspecting data directories. See also `Node::backup` and docs/operations.md.
 
 #include <cstddef>
 #include <cstdint>
@@ -17,99 +16,99 @@
 
 namespace peerq {
 
-/// How far a long task is.
+/// The progress of a long task.
 struct Progress {
   std::uint64_t done_bytes = 0;
   std::uint64_t all_bytes = 0;
 };
 
-/// Called many times a second by the thread that runs the task; must return soon.
+/// Called many times a second on the thread that runs the task; it must return quickly.
 using ProgressCallback = std::function<void(const Progress&)>;
 
 struct BackupOptions {
-  /// Most bytes written per second; 0 = as fast as the disks are.
+  /// Limit on the bytes written per second; 0 means no limit.
   std::uint64_t bytes_per_second = 0;
-  /// Read the copy back and check every checksum in it, before it counts as a backup.
+  /// Reads the copy back and verifies every checksum before the backup counts as complete.
   bool check = true;
   ProgressCallback progress = {};
-  /// Ends the task with `cancelled`; what was copied is removed.
+  /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};
 };
 
 struct RestoreOptions {
-  /// Most bytes written per second; 0 = as fast as the disks are.
+  /// Limit on the bytes written per second; 0 means no limit.
   std::uint64_t bytes_per_second = 0;
   ProgressCallback progress = {};
-  /// Ends the task with `cancelled`; what was copied is removed.
+  /// Ends the task with `cancelled` and removes the partial copy.
   std::stop_token stop = {};
 };
 
 struct BackupSummary {
-  /// Size of the files; the disk has less to hold, since what is free in them is left out.
+  /// Size of the files. They use less disk space than this, because their free pages are not written.
   std::uint64_t bytes = 0;
 };
 
 struct RestoreSummary {
   std::uint64_t bytes = 0;
-  /// The new directory's own, 32 hex digits.
+  /// The new directory's cluster id, 32 hex digits.
   std::string cluster_id = {};
 };
 
-/// `Node::backup` of a directory that no node of this process has open: a closed one, or one that another
-/// process of this machine runs, which goes on. Of that one, what `interval` queues acknowledged within their
-/// `sync_interval` may be missing.
-/// **Errors** as there; data_dir_locked: a node of this process has it open.
+/// Like `Node::backup`, for a directory that is closed or is open in another process on this machine. That
+/// process keeps running, and the backup may lack what its `interval` queues acknowledged within their last
+/// `sync_interval`.
+/// **Errors** as `Node::backup`; data_dir_locked: a node in this process has the directory open.
 PEERQ_API Result<BackupSummary> backup(const std::string& from, const std::string& to,
                                        const BackupOptions& options = {});
 
-/// Makes a data directory out of a backup. `to` must be empty or not exist; `from` is only read, and can be
+/// Creates a data directory from a backup. `to` must be empty or missing. `from` is only read, and can be
 /// restored again.
 ///
-/// The new directory is not the old one that went back in time (S58): it has a cluster id of its own, ids of
-/// messages skip at least 2^32, ids of new queues begin elsewhere, and receipts given before are
-/// `stale_receipt`. Messages that were in flight come back when their leases end. That of a peer opens only
-/// after `recover_from_lost_majority`, as a new cluster: where the old one is still there, replace the peer.
-/// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is no complete backup, or
-/// `to` cannot hold a data directory; corrupt: the backup is damaged; storage_full, cancelled, node_failed.
-/// `to` is then as it was. **Durable** on return. **Thread** any; blocks on the disks.
+/// The new directory has its own identity (S58): it gets a new cluster id, message ids skip at least 2^32,
+/// new queues get ids from another range, and older receipts get `stale_receipt`. Messages that were in
+/// flight return when their leases end. A restored peer opens only after `recover_from_lost_majority`, as a
+/// new cluster; if the old cluster still exists, replace the peer instead.
+/// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is not a complete backup, or
+/// `to` cannot hold a data directory; corrupt: the backup is corrupt; storage_full, cancelled, node_failed.
+/// After an error `to` is unchanged. **Durable** on return. **Thread** any; blocks on disk I/O.
 PEERQ_API Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                          const RestoreOptions& options = {});
 
 struct InspectOptions {
-  /// Check every page, record and row, not only what is shown.
+  /// Verifies every page, record and row, not only those needed for the result.
   bool check = false;
-  /// Most damaged places that are described; all are counted.
+  /// How many corrupt places to describe. All of them are counted.
   std::size_t max_damages = 100;
   ProgressCallback progress = {};
   /// Ends the task with `cancelled`.
   std::stop_token stop = {};
 };
 
-/// Something in a file that is not as it was written.
+/// A corrupt place in a file.
 struct DamagedPlace {
-  /// Its name inside the directory.
+  /// The file's name within the directory.
   std::string file = {};
-  /// Byte where the damaged page begins.
+  /// Byte offset of the corrupt page.
   std::uint64_t offset = 0;
   std::string what = {};
 };
 
-/// One of the parts of a directory that have a log of their own: `catalog`, `data`, `interval`.
+/// One shard of a directory: `catalog`, `data` or `interval`.
 struct ShardInspection {
   std::string name = {};
-  /// Entries that the log holds; none when the last is before the first.
+  /// The range of entries in the log. The log is empty if `last_index` is less than `first_index`.
   std::uint64_t first_index = 0;
   std::uint64_t last_index = 0;
-  /// Raft's: of the log's last entry, and the highest that was seen.
+  /// The Raft term of the last entry, and the highest term seen.
   std::uint64_t last_term = 0;
   std::uint64_t term = 0;
-  /// The entry up to which the last checkpoint has everything.
+  /// The last entry that the latest checkpoint includes.
   std::uint64_t applied_index = 0;
-  /// On disk.
+  /// Sizes on disk.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
 
-  /// Entries that the next open applies: what queues and counters do not show.
+  /// Returns how many entries the next open will replay. The queues and counters shown do not include them.
   std::uint64_t entries_after_checkpoint() const noexcept { return last_index - applied_index; }
 };
 
@@ -118,36 +117,37 @@ struct QueueInspection {
   std::string name = {};
   QueueOptions options = {};
   bool paused = false;
-  /// None of a memory queue, and of one younger than the checkpoint of its shard. `oldest_age` and the flags
-  /// are not set: they take a clock.
+  /// Empty for a `memory` queue, and for a queue created after its shard's checkpoint. `oldest_age` and the
+  /// flags are not set, because they need a clock.
   std::optional<QueueStatistics> statistics = {};
 };
 
 struct Inspection {
-  /// The number in FORMAT, or that of the backup.
+  /// The format version of the directory (its FORMAT file) or of the backup.
   std::uint32_t format = 0;
   bool is_backup = false;
-  /// 32 hex digits; empty when it cannot be read.
+  /// 32 hex digits; empty if it cannot be read.
   std::string cluster_id = {};
   std::uint64_t peer_id = 0;
   std::vector<ShardInspection> shards = {};
-  /// By name.
+  /// Sorted by name.
   std::vector<QueueInspection> queues = {};
   /// Sizes of the files.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
-  /// How many places are damaged, and the first of them.
+  /// The number of corrupt places, and descriptions of the first `max_damages`.
   std::uint64_t damage_count = 0;
   std::vector<DamagedPlace> damages = {};
 };
 
-/// Looks at a data directory or a backup without opening it: it writes nothing, takes no lock, and needs no
-/// more than the right to read. Damage is a finding, not an error; what is behind it is shown all the same.
+/// Reads a data directory or a backup without opening it as a node. It writes nothing, takes no lock and
+/// needs only read permission. Corruption is reported in the result, not as an error, and the inspection
+/// continues past it.
 ///
-/// Beside a running node it shows what the last commits left. With `check` it needs files that nobody writes
-/// to while they are read: of a busy node make a backup, and inspect that.
-/// **Errors** data_dir_unsupported: there is no data directory; data_dir_locked: a node writes to it all the
-/// time; cancelled. **Thread** any; blocks on the disk.
+/// For a running node it shows the latest committed state. `check` needs files that do not change while they
+/// are read, so for a busy node make a backup and inspect that.
+/// **Errors** data_dir_unsupported: not a data directory; data_dir_locked: a node keeps writing to it;
+/// cancelled. **Thread** any; blocks on disk I/O.
 PEERQ_API Result<Inspection> inspect(const std::string& directory, const InspectOptions& options = {});
 
 }  // namespace peerq

@@ -1,5 +1,5 @@
 #pragma once
-// A client: the queues of a server, in another thread, another process or on another machine.
+// A client of a server that runs in this process, in another process or on another machine.
 
 #include <chrono>
 #include <memory>
@@ -16,53 +16,55 @@
 
 namespace peerq {
 
-/// Who a client says it is. Empty: whoever runs this process; that is enough inside the server's process,
-/// over `shm://` for the user that runs the server, and for whom `TlsOptions` give a certificate.
+/// How a client logs in. No credentials are needed inside the server's process, over `shm://` as the system
+/// user that runs the server, or with a client certificate in `TlsOptions`.
 struct Credentials {
-  /// With a password or a key.
+  /// The user name; needs either `password` or `key_file`.
   std::string user = {};
-  /// Sent over `tls://` and inside the machine only.
+  /// Sent only over `tls://`, `shm://` and `inproc://`. Over `tcp://`, even on loopback, connecting fails
+  /// with `config_insecure` unless `insecure` is set.
   std::string password = {};
-  /// File with an Ed25519 key, as `peerq user key` makes it; readable by its owner alone.
+  /// File with an Ed25519 private key, as created by `peerq user key`. Only its owner may be able to read it.
   std::string key_file = {};
-  /// Lets a password go over a connection that others can read.
+  /// Allows sending the password over unencrypted `tcp://`. Only an `insecure` server accepts it.
   bool insecure = false;
 };
 
 struct ClientOptions {
   Credentials credentials = {};
-  /// For the first connection, over all addresses.
+  /// Time limit for the first connection, over all addresses together.
   std::chrono::milliseconds connect_timeout = std::chrono::seconds(10);
-  /// Of `tls://`: the authority that signed the server's certificate, and this client's own, if it needs one.
+  /// For `tls://`: the CA that signed the server's certificate and, if needed, this client's certificate.
   TlsOptions tls = {};
-  /// Of `shm://`: users that the server may run as besides the one that runs this process, by numeric id.
+  /// For `shm://`: the system users that the server may run as, besides this process's user.
   ShmOptions shm = {};
-  /// Told about log lines; may be null.
+  /// Receives log lines; may be null.
   std::shared_ptr<Observer> observer = {};
   /// As in `NodeOptions`.
   std::shared_ptr<HostExecutor> executor = {};
   /// As in `NodeOptions`.
   Milliseconds call_timeout = limits::timeout_default;
-  /// What carries the connection; empty = all that this library has.
+  /// The available transports; if empty, shm, TCP and TLS.
   std::vector<std::shared_ptr<port::Transport>> transports = {};
 };
 
-/// A connection to a server that reconnects by itself. With several addresses, it leaves a server that is
-/// frozen, unreachable or without a leader after about a second, as soon as another one works. Unanswered
-/// calls are sent again and applied once: changes under the numbers of a session (S18), receives under
-/// attempt ids (S21). So a restart or failover shows only as a delay. Where that is not possible, a call
-/// ends with `outcome_unknown`. Every call ends by its timeout, and is not started after that.
+/// A connection to a server, which reconnects automatically. With several addresses, the client leaves a
+/// server that is frozen, unreachable or without a leader after about a second, as soon as another one works.
+/// Unanswered calls are resent and applied once: changes use session request numbers (S18), and receives use
+/// attempt ids (S21). A restart or failover therefore shows only as a delay. A call that cannot be repeated
+/// safely ends with `outcome_unknown`. Every call ends by its timeout, and is never started after it.
 ///
-/// Any peer of a cluster will do: it passes calls on. After some seconds the client goes to the peer that
-/// serves, at an address that it was given or at that peer's own, if it can.
+/// Any peer of a cluster accepts calls and forwards them. After a few seconds the client reconnects to the
+/// active leader if it can, at one of the given addresses or at the leader's own.
 ///
-/// Destroying it without `close` ends all calls with `closed`, and leaves its session to the server for 10
+/// Destroying a client without `close` ends all its calls with `closed`; the server keeps its session for 10
 /// minutes.
 /// **Thread** any.
 class PEERQ_API Client : public QueueService {
  public:
-  /// Tries each address once, in this order: `shm:///run/app/peerq`, `tcp://host:7400`, `tls://host:7401`.
-  /// **Errors** invalid_argument; what the last address said: unreachable, timeout, auth_required,
+  /// Connects to the first address that works, trying each once, in order. Addresses look like
+  /// `shm:///run/app/peerq`, `tcp://host:7400` or `tls://host:7401`.
+  /// **Errors** invalid_argument, or the error of the last address: unreachable, timeout, auth_required,
   /// auth_failed, auth_busy, config_insecure, version_mismatch, peer_rejected.
   static Result<Client> connect(const std::vector<std::string>& addresses, ClientOptions options = {}) {
     if (options.transports.empty()) options.transports = all_transports({.tls = options.tls}, options.shm);

@@ -1,5 +1,5 @@
 #pragma once
-// A node among others: applications that name each other are one queue service.
+// Clusters: several nodes that replicate the same queues.
 
 #include <chrono>
 #include <cstdint>
@@ -16,85 +16,86 @@
 
 namespace peerq {
 
-/// With these, `Node::open` makes a node a peer: what one is asked, whoever serves does. Everything is kept
-/// by a majority, so with three peers any one may fail.
+/// Options for opening a node as a peer of a cluster. Any peer accepts requests and forwards them to the
+/// leader. Replicated data is stored on a majority, so a cluster of three survives the failure of any one
+/// peer.
 struct ClusterOptions {
-  /// Where the other peers and clients reach this one: `tls://a.example:7400`, `tcp://10.0.0.1:7400`,
-  /// `shm:///run/app/a`. It may not change later.
+  /// The address at which other peers and clients reach this peer, such as `tls://a.example:7400`,
+  /// `tcp://10.0.0.1:7400` or `shm:///run/app/a`. It cannot be changed later.
   std::string address = {};
-  /// Where to listen, if that is not `address`: with a name in it, or behind a translation of addresses.
+  /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated.
   std::string listen = {};
-  /// Who is there already, or begins the cluster with this one. Used until the log of this peer names them.
-  /// - Of a new cluster: the addresses of all peers, this one's too: the same for each, in any order.
-  /// - A new peer of a cluster that is there: addresses of some of its peers, as those themselves have them,
-  ///   but not this one's. It waits until it was added there (`QueueService::add_peer`).
-  /// - A node that was alone becomes the first peer of a cluster, with all that it holds: its own address
-  ///   alone. Others are added then.
+  /// The initial or existing members. Used only until this peer's log records the membership.
+  /// - To create a cluster, list all initial members, including this peer. Each lists the same addresses, in
+  ///   any order.
+  /// - To join a cluster, list some members, spelled as in their own `address`, but not this peer. It then
+  ///   waits until it is added with `QueueService::add_peer`.
+  /// - To make a single node the first peer of a cluster, keeping its data, list only its own address. Then
+  ///   add the other peers.
   std::vector<std::string> peers = {};
-  /// Peers of this machine by their `address`, this one too, and where each listens besides:
-  /// `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. They take this way to each other, others do not.
-  /// The same for each of them.
+  /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
+  /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional
+  /// addresses, to reach each other. Give all of them the same map.
   std::map<std::string, std::string> local_addresses = {};
-  /// File with the cluster's own key, the same for each peer, as `create_login_key` writes it: who has it is
-  /// a peer. `tcp://` needs it; elsewhere it is asked for besides what the connection proves, when it is
-  /// given.
+  /// File with the cluster key, in the format of `create_login_key`. All peers share it, and anyone who has
+  /// it can act as a peer. Required for `tcp://`; on other transports it is an additional check.
   std::string key_file = {};
-  /// Of `tls://`: each peer has a certificate for the host of its `address` and for its id (`peer_id_of`), by
-  /// the one authority in `authority_file`.
+  /// For `tls://`: each peer needs a certificate for the host of its `address` and for its id (`peer_id_of`),
+  /// signed by the one CA in `authority_file`.
   TlsOptions tls = {};
-  /// Of `shm://`: who may connect besides the user that runs this process.
+  /// For `shm://`: the system users that may connect, besides this process's user.
   ShmOptions shm = {};
-  /// `tcp://` may listen where others than these machines reach it. Peers need the cluster's key there, users
-  /// theirs; everybody on the way can read and change what is sent.
+  /// Allows unencrypted `tcp://` beyond this machine. Anyone on the network can read or alter the traffic.
+  /// Peers still need the cluster key, and users their own keys.
   bool plain_tcp = false;
-  /// Said in so many words: `tcp://` may go where others than this machine can read and change everything.
-  /// And without a `key_file`, who reaches the address is taken at his word: as a peer, or as the owner.
+  /// Allows unencrypted `tcp://` beyond this machine, like `plain_tcp`. In addition, without a `key_file`,
+  /// anyone who connects is trusted as a peer or as the owner.
   bool insecure = false;
 
-  /// A leader that is not heard for so long is replaced. From 250 ms to 1 min, the same for each peer; more
-  /// than ten times what a message takes there and back.
+  /// How long a leader may be silent before it is replaced: 250 ms to 1 min. It must be equal on all peers,
+  /// and more than ten round-trip times.
   Milliseconds election_timeout{300};
-  /// How long `Node::open` waits for the others when the cluster has yet to be formed, or this peer to be let
-  /// in.
+  /// How long `Node::open` waits for a new cluster to form, or for this peer to be added to an existing one.
   Milliseconds forming_timeout = std::chrono::minutes(2);
 
-  /// What carries the connections; empty = what `make_transports` gives.
+  /// The available transports; if empty, those that `make_transports` returns.
   std::vector<std::shared_ptr<port::Transport>> transports = {};
-  /// Named where these options are made, so that who has none needs no transport.
+  /// Creates the default transports. It is a field so that only programs that use a cluster link them.
   decltype(&all_transports) make_transports = &all_transports;
 };
 
-/// The id of the peer that `directory` is, or is going to be: where there is no data yet, the directory is
-/// made and an id is drawn for it. Over `tls://` a peer's certificate has the alternative name
-/// `URI:urn:peerq:peer:<id>`, so this comes first. The id lasts as long as the directory (S51).
-/// **Errors** data_dir_unsupported, storage_full, corrupt. **Durable** on return. **Thread** blocks on the
-/// disk; a node may have the directory open.
+/// Returns the peer id of `directory`. If it has no data yet, creates the directory and chooses a random id.
+/// For `tls://`, call this first: a peer's certificate needs the alternative name `URI:urn:peerq:peer:<id>`.
+/// The id never changes during the life of the directory (S51).
+/// **Errors** data_dir_unsupported, storage_full, corrupt. **Durable** on return.
+/// **Thread** blocks on disk I/O. A node may have the directory open.
 PEERQ_API Result<std::uint64_t> peer_id_of(const std::string& directory);
 
 struct RecoveryOptions {
-  /// Where others reach this peer from now on; empty: where they did.
+  /// The peer's new address; empty keeps the current one.
   std::string address = {};
 };
 
 struct RecoverySummary {
   /// The new cluster's id, 32 hex digits.
   std::string cluster_id = {};
-  /// Who is no member any more, as far as this directory knew.
+  /// The former members that this directory knew of.
   std::vector<std::string> lost_peers = {};
-  /// For people: what may be missing.
+  /// A human-readable description of what may have been lost.
   std::string warning = {};
 };
 
-/// When most peers of a cluster are gone for good: makes the one of `directory`, which no node has open, the
-/// only member of a cluster of its own, with all that it holds. The others must never run again as they are:
-/// their directories belong to the cluster that was; begun anew they can be added.
+/// Recovers from the permanent loss of a majority: makes the peer in `directory`, which must be closed, the
+/// only member of a new cluster, with all its data. The other peers must never run again on their
+/// directories, which belong to the old cluster; they can be added with empty directories.
 ///
-/// What was acknowledged may be missing, if only peers that are lost had it, and what was deleted or done may
-/// be there again; what had no majority yet may be there. Of several that are left take the one that has most
-/// (`inspect`: the greatest last term, then the last index, of `data`). As of a restored backup, receipts
-/// given before are `stale_receipt`, and numbers of messages skip (S58).
+/// Acknowledged changes that only the lost peers had are lost, so messages may be missing and deleted ones
+/// may reappear. Changes that were never committed may take effect. If several peers survive, use the most
+/// up-to-date one: the highest last term, then last index, of the shard `data` in `inspect`. As after a
+/// restore, older receipts get `stale_receipt` and message sequences skip ahead (S58).
 /// **Errors** data_dir_unsupported, data_dir_locked, corrupt, storage_full, node_failed; invalid_argument:
-/// the directory is no peer's, or the address is none. **Durable** on return. **Thread** blocks on the disk.
+/// the directory does not belong to a peer, or the address is malformed.
+/// **Durable** on return. **Thread** blocks on disk I/O.
 PEERQ_API Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                              const RecoveryOptions& options = {});
 

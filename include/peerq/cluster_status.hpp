@@ -1,5 +1,5 @@
 #pragma once
-// What can be seen of a cluster and its peers.
+// The status of a cluster and its peers.
 
 #include <cstdint>
 #include <optional>
@@ -13,58 +13,61 @@
 
 namespace peerq {
 
-/// Between what is wanted and what is: `member`, `awaited` (it was added and has yet to come), `joining`,
-/// `catching_up` (`lag` says how far it is; then it votes), `leaving`; or `damaged`: a part of it has
-/// stopped, and after damage is rebuilt from the others.
+/// A peer's stage of membership: `member`, `awaited` (added, but not yet connected), `joining`, `catching_up`
+/// (`lag` shows how far behind it is; it votes afterwards), `leaving`, or `damaged` (one of its shards has
+/// stopped; a corrupt shard is rebuilt from the other peers).
 using port::PeerStage;
 
 /// Why a peer does not keep up with the leader.
 using port::PeerProblem;
 
-/// The cause and the remedy, worded to follow "peer 7 ". Empty for `none`.
+/// Returns the cause and the remedy, worded to follow "peer 7 ". Empty for `none`.
 PEERQ_API std::string_view explanation_of(PeerProblem problem) noexcept;
 
-/// What is known of a peer. Who leads hears from all, and tells the others: theirs is up to a second older.
+/// The status of one peer. The leader collects it and passes it on, so a follower's view is up to a second
+/// older.
 struct PeerStatus {
-  /// 0: it has yet to come.
+  /// 0 if the peer has not joined yet.
   std::uint64_t id = 0;
   std::string address = {};
   PeerStage stage = PeerStage::member;
-  /// Its vote counts; else it only follows.
+  /// True for a voter, false for a learner.
   bool votes = true;
+  /// This is the peer that was asked.
   bool is_this = false;
-  /// It serves all requests.
+  /// The peer is the active leader.
   bool serves = false;
-  /// It leads only when nobody else can: see `QueueService::drain_peer`.
+  /// The peer leads only if no other can; see `QueueService::drain_peer`.
   bool drained = false;
-  /// How many entries of the queues' log it lacks. None: nobody leads, or who does has yet to tell.
+  /// How many entries of the queues' log the peer lacks. Empty if there is no leader, or it has not reported
+  /// yet.
   std::optional<std::uint64_t> lag = {};
-  /// The bytes of these entries. A peer that lacks more than the log still has gets the whole state before:
-  /// then also what is left of that, roughly.
+  /// The size of those entries. If the peer needs a snapshot first, this includes an estimate of the
+  /// snapshot's remaining bytes.
   std::optional<std::uint64_t> lag_bytes = {};
-  /// How long ago it was last heard; none: never, or it is this one.
+  /// Time since the last message from the peer. Empty if there was none, and for the peer that was asked.
   std::optional<Milliseconds> silent_for = {};
-  /// As in `ClusterStatus`, by the last word of that peer; none: nothing was heard.
+  /// As in `ClusterStatus`, from the peer's latest report. Empty if there was none.
   std::optional<std::uint64_t> term = {};
   std::optional<std::uint64_t> applied = {};
   std::optional<std::string> digest = {};
-  /// Whether the leader can reach it now or, without a leader, the peer that was asked. None: not known.
+  /// Whether the leader (or, without one, the peer that was asked) can reach the peer now; empty if unknown.
   /// Unless this is true, `term`, `applied` and `digest` may be out of date.
   std::optional<bool> reachable = {};
   /// Always `none` for an unreachable peer.
   PeerProblem problem = PeerProblem::none;
 };
 
-/// As one peer sees it.
+/// The cluster as one peer sees it.
 struct ClusterStatus {
-  /// Raised with each election.
+  /// The Raft term, which rises with each election.
   std::uint64_t term = 0;
-  /// The last entry of the queues' log that is in this peer's queues.
+  /// The last entry of the queues' log that this peer has applied.
   std::uint64_t applied = 0;
-  /// What tells this peer's queues as of `applied` from others, 32 hex digits: two peers with the same
-  /// `applied` have the same digest, or one of them is wrong. Who differs from most stops by itself.
+  /// A digest of this peer's queues as of `applied`, 32 hex digits. Peers with equal `applied` have equal
+  /// digests unless one is faulty. A peer that differs from the majority stops itself.
   std::string digest = {};
-  /// None: this node is alone.
+  /// Empty for a single node.
   std::vector<PeerStatus> peers = {};
   /// The peer that was asked is the active leader or hears from it. True for a single node.
   bool has_leader = true;
@@ -72,7 +75,7 @@ struct ClusterStatus {
   /// committed. True for a single node.
   bool has_quorum = true;
 
-  /// Nobody is on the way in or out, neither of the queues nor of the catalog.
+  /// Returns true if no peer is joining or leaving, in either the data shard or the catalog.
   bool is_settled() const noexcept {
     for (const PeerStatus& peer : peers) {
       if (peer.stage != PeerStage::member && peer.stage != PeerStage::damaged) return false;
@@ -82,7 +85,7 @@ struct ClusterStatus {
 };
 
 struct AddPeerOptions {
-  /// Its vote is to count, once it has what the others have. Else it only follows, until it is promoted.
+  /// If true, the peer becomes a voter once it has caught up. Otherwise it is a learner until it is promoted.
   bool votes = true;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// A message in the hands of a consumer, under a lease.
+// A received message and its lease.
 
 #include <chrono>
 #include <cstdint>
@@ -24,30 +24,30 @@ struct DeliveryState;
 struct Access;
 }  // namespace detail
 
-/// How messages are received.
+/// Options for receiving messages.
 struct ReceiveOptions {
-  /// 1 to 1,000.
+  /// Most messages to return: 1 to 1,000.
   std::uint32_t max_messages = 1;
-  /// 1 B to 64 MiB; the first message always fits.
+  /// Most bytes to return: 1 B to 64 MiB. The first message is returned even if it is larger.
   std::uint64_t max_bytes = limits::receive_bytes_default;
-  /// How long to wait for a first message; 0 = do not wait.
+  /// How long to wait for the first message (long polling); 0 does not wait.
   Milliseconds wait{0};
-  /// 1 ms to 12 h. Left out: the queue's visibility timeout. Not for receive_and_delete.
+  /// Length of the leases: 1 ms to 12 h. Defaults to the queue's. Not for `receive_and_delete`.
   std::optional<Milliseconds> visibility_timeout = {};
-  /// Up to 128 bytes: repeating a receive with the same id gives the same live leases (S21). Not for
-  /// receive_and_delete and receive_from.
+  /// Up to 128 bytes. Repeating a receive with the same id returns the same leases, if they are still live
+  /// (S21). Not for `receive_and_delete` or `receive_from`.
   std::string attempt_id = {};
-  /// The request of a session that this is (S18), as by `Queue::in`.
+  /// Makes the call a session request (S18), like `Queue::in`.
   RequestId request = {};
-  /// The leases end with the request's session, as nacks without delay (S70). Only in a session.
+  /// Nacks the messages without delay when the request's session ends (S70). Requires a session.
   bool bind_to_session = false;
   /// Ends a waiting receive with `cancelled`.
   std::stop_token stop = {};
-  /// How long the call may take beyond `wait`. Left out: as the handle says.
+  /// How long the call may take in addition to `wait`. Defaults to the handle's timeout.
   std::optional<Milliseconds> timeout = {};
 };
 
-/// Why a message is in a dead-letter queue, or failed before.
+/// Why a message was dead-lettered or parked.
 enum class FailureCause : std::uint8_t { none, attempts, rejected, time_to_live, retention, overflow };
 
 /// Returns the enumerator's name. It is a template so that a program's own overload takes precedence.
@@ -64,125 +64,127 @@ constexpr std::string_view name_of(FailureCause cause) noexcept {
   return "unknown";
 }
 
-/// One time that a message was dead-lettered or parked.
+/// One occasion on which a message was dead-lettered or parked.
 struct PastFailure {
-  /// The queue that it failed in.
+  /// The queue in which it failed.
   std::string queue = {};
   FailureCause cause = FailureCause::none;
-  /// The last reason given until then; cut at 256 bytes.
+  /// The last reason given up to then, truncated to 256 bytes.
   std::string error = {};
-  /// Receives counted.
+  /// The receive count at that time.
   std::uint32_t attempts = 0;
   std::chrono::system_clock::time_point at = {};
 };
 
-/// What went wrong with a message so far (S36, S38).
+/// The failures of a message so far (S36, S38).
 struct Failure {
   /// Why it was dead-lettered or parked; `none` if it was not.
   FailureCause cause = FailureCause::none;
   /// The last reason given by a nack or reject.
   std::string last_error = {};
-  /// The queue that dead-lettered it last, and the first one; empty if none did (S72).
+  /// The last and the first queue that dead-lettered it; empty if it was never dead-lettered (S72).
   std::string source = {};
   std::string origin = {};
-  /// Receives counted when it was dead-lettered or parked last.
+  /// The receive count when it was last dead-lettered or parked.
   std::uint32_t attempts = 0;
-  /// Every time that it was dead-lettered or parked, the last one too, oldest first; the last 8 are kept,
-  /// also when the message is redriven or kicked.
+  /// The last 8 times it was dead-lettered or parked, oldest first, including the latest. The history
+  /// survives a redrive or kick.
   std::vector<PastFailure> history = {};
 };
 
-/// What a successful delete or reject tells.
+/// The result of a successful delete or reject.
 struct Deleted {
-  /// It was gone already (S34): expired, purged, or deleted by another consumer or by a retry of this call.
+  /// The message was already gone (S34): expired, purged, or deleted by another consumer or an earlier try.
   bool already_gone = false;
-  /// `Delivery::done`: nobody waits for the result, or not any more (S77).
+  /// For `Delivery::done`: no requester is waiting for the result (S77).
   bool requester_gone = false;
 };
 
-/// What a successful reply tells.
+/// The result of a successful reply.
 struct Replied {
-  /// Of the reply.
+  /// The id of the reply message.
   MessageId id = {};
-  /// The session that asked has ended, and its reply queue with it: nothing was sent (S77).
+  /// Nothing was sent, because the requester's session has ended and its reply queue was deleted (S77).
   bool requester_gone = false;
 };
 
-/// What a successful nack or release tells.
+/// The result of a successful nack or release.
 struct Returned {
-  /// The lease had ended and the message was back already (S36).
+  /// The lease had ended, and the message was already back in the queue (S36).
   bool already_returned = false;
 };
 
-/// What a successful extend tells.
+/// The result of a successful extend.
 struct Extended {
-  /// The lease ends this long after the call; may be less than asked for (`max_lease_time`, S35).
+  /// Time from the call to the end of the lease. `max_lease_time` can make it less than requested (S35).
   Milliseconds granted{0};
 };
 
 struct NackOptions {
-  /// 0 to 10 years. Left out: the queue's retry policy.
+  /// Time until redelivery: 0 to 10 years. Defaults to the queue's retry policy.
   std::optional<Milliseconds> delay = {};
-  /// Kept with the message and shown in the dead-letter queue; cut at 1 KiB.
+  /// Stored with the message, also in the dead-letter queue. Truncated to 1 KiB.
   std::string reason = {};
 };
 
-/// One received message. A cheap handle to shared state: copies are the same delivery.
+/// A cheap handle to one received message. Copies refer to the same delivery.
 ///
-/// It owns its bytes: it may outlive queue, lease and node. Destroying it does nothing; the lease then
-/// lapses. Calls that settle it block until the outcome is durable; use `Queue`'s batch forms to settle many
-/// at once.
+/// A delivery owns its bytes, so it may outlive the queue, the lease and the node. Destroying it does not
+/// settle the message; the lease then expires. Calls that settle it block until the change is durable; use
+/// the batch forms in `Queue` to settle many at once.
 /// **Thread** any.
 class PEERQ_API Delivery {
  public:
-  /// The body's bytes. **Ownership** the delivery's.
+  /// Returns the body. The view is valid as long as the delivery exists.
   std::string_view body() const noexcept;
   Bytes bytes() const noexcept;
-  /// All attributes; empty when there are none.
+  /// Returns all attributes.
   Attributes attributes() const;
   std::string reply_to() const;
   std::string correlation_id() const;
 
   MessageId id() const noexcept;
-  /// Number of this lease: rises with every lease of the message, never falls; the fencing token.
+  /// Returns the number of this lease. It rises with every lease of the message, so it is a fencing token.
   std::uint32_t attempt() const noexcept;
-  /// Receives that counted, this one included: 1 on the first delivery (S20).
+  /// Returns the number of attempts that count towards `max_receives`: 1 on the first delivery (S20).
   std::uint32_t receive_count() const noexcept;
-  /// When it was first sent.
+  /// Returns when the message was first sent.
   std::chrono::system_clock::time_point sent_at() const noexcept;
-  /// Token of this lease for another process or a later time: at most 128 printable characters (S59).
+  /// Returns a token for settling the message later or from another process: up to 128 printable characters
+  /// (S59).
   std::string receipt() const;
-  /// The group that it was sent with; empty if none. **Ownership** the delivery's.
+  /// Returns the group id, or an empty view. The view is valid as long as the delivery exists.
   std::string_view group_id() const noexcept;
-  /// 0 to 9, as it was sent.
+  /// Returns the priority that the message was sent with, 0 to 9.
   int priority() const noexcept;
-  /// Name of the queue it came from.
+  /// Returns the name of the queue that delivered the message.
   const std::string& queue_name() const noexcept;
-  /// How long the lease still lasts, by this process's clock: never more than it really does; 0 when it ended
+  /// Returns the time left on the lease by this process's clock, or 0 if it has ended. It never overestimates
   /// (S65).
   std::chrono::milliseconds lease_left() const noexcept;
-  /// What went wrong with it before.
+  /// Returns the message's earlier failures.
   const Failure& failure() const noexcept;
 
-  /// Done: removes the message. **Errors** stale_receipt, queue_deleted, outcome_unknown, closed, ...
+  /// Deletes the processed message. **Errors** stale_receipt, and those of every `Queue` call.
   Result<Deleted> erase() const;
   /// The same as `erase`.
   Result<Deleted> ack() const { return erase(); }
-  /// Done, with a result for who waits for the outcome of the request (S77). Body and attributes of the
-  /// result count together up to 16 MiB.
+  /// Deletes the message and passes a result to the requester (S77). `result` and `attributes` are limited to
+  /// 16 MiB together.
   Result<Deleted> done(std::string_view result, const Attributes& attributes = {}) const;
-  /// Sends a message to the queue that `reply_to` names, under this message's correlation id unless `options`
-  /// has one. This message stays as it is. **Errors** invalid_argument: it has no reply_to; queue_not_found;
-  /// those of `Queue::send`.
+  /// Sends a message to the queue named by `reply_to`, with this message's correlation id unless `options`
+  /// has one. It does not settle this message.
+  /// **Errors** as `Queue::send`; invalid_argument: the message has no `reply_to`; queue_not_found.
   Result<Replied> reply(std::string_view body, const SendOptions& options = {}) const;
-  /// Gives it back, counted (S36). **Errors** stale_receipt, message_not_found, ...
+  /// Returns the message to the queue and counts the attempt (S36). **Errors** stale_receipt,
+  /// message_not_found, and those of every `Queue` call.
   Result<Returned> nack(const NackOptions& options = {}) const;
-  /// Gives it back, not counted.
+  /// Returns the message to the queue without counting the attempt.
   Result<Returned> release() const;
-  /// To the dead-letter queue now, or parked without one.
+  /// Moves the message to the dead-letter queue now, or parks it if there is none.
   Result<Deleted> reject(std::string_view reason = {}) const;
-  /// The lease ends `duration` from now (S35). **Errors** lease_expired, stale_receipt, message_not_found,
-  /// ...
+  /// Sets the lease to end `duration` from now (S35). **Errors** lease_expired, stale_receipt,
+  /// message_not_found, and those of every `Queue` call.
   Result<Extended> extend(Milliseconds duration) const;
 
  private:

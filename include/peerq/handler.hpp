@@ -1,5 +1,5 @@
 #pragma once
-// What a consumer's handler returns, and what that means for its message.
+// The values that a consumer's handler can return, and their effect on the message.
 
 #include <cstdint>
 #include <string>
@@ -29,7 +29,7 @@ namespace peerq {
 struct Outcome {
   enum class Kind : std::uint8_t { done, retry, reject, release };
   Kind kind = Kind::done;
-  /// For `retry`: how long to wait. Negative: see `retry()`.
+  /// For `retry`: the delay. If negative, the delay is chosen as described at `retry()`.
   Milliseconds delay{-1};
   std::string reason = {};
   /// For `done`: the result for a caller that waits for the outcome of the request (S77).

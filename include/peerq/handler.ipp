@@ -202,8 +202,8 @@ class HandlerRunner {
   virtual std::shared_ptr<CoroutineHost> host() const { return nullptr; }
 };
 
-/// Says how a handler is called: `decode` makes its argument, and `call` passes it on together with the stop
-/// token if `takes_token`. This form is for handlers of deliveries; peerq/typed.hpp has another.
+/// Defines how a handler is called: `decode` makes its argument, and `call` passes it on, with the stop token
+/// if `takes_token`. This form is for handlers of deliveries; peerq/typed.hpp has another.
 template <class F>
 struct DeliveryForm {
   static constexpr bool takes_token = std::is_invocable_v<F&, const Delivery&, std::stop_token>;

@@ -1,4 +1,4 @@
 #pragma once
-// The interface of a host that lends its threads to a node (see `HostExecutor`).
+// `HostExecutor`, the interface for running a node on the application's threads.
 
 #include "peerq/port/host_executor.hpp"  // IWYU pragma: export

@@ -1,5 +1,5 @@
 #pragma once
-// What a producer sends, and how messages are named.
+// Messages to send, their options and their ids.
 
 #include <chrono>
 #include <cstdint>
@@ -16,59 +16,58 @@
 
 namespace peerq {
 
-/// Keys printable ASCII, 1 to 128 B; values any bytes; at most 64.
+/// Up to 64 attributes. Keys are 1 to 128 B of printable ASCII; values are any bytes.
 using Attributes = std::map<std::string, std::string, std::less<>>;
 
-/// How one message is sent. Every field may be left out.
+/// Options for sending one message. Every field is optional.
 struct SendOptions {
-  /// How long it stays invisible: 0 to 10 years, precise to the millisecond. Left out: the queue's delay.
+  /// Time until the message becomes ready: 0 to 10 years, in milliseconds. Defaults to the queue's delay.
   std::optional<Milliseconds> delay = {};
-  /// Instead of `delay`: when it becomes visible; the past means now (S16).
+  /// When the message becomes ready, instead of `delay`. A past time means now (S16).
   std::optional<std::chrono::system_clock::time_point> deliver_at = {};
-  /// 1 ms to 10 years, counted from when it becomes visible. Left out: the queue's.
+  /// Time from becoming ready to expiry: 1 ms to 10 years. Defaults to the queue's time-to-live.
   std::optional<Milliseconds> time_to_live = {};
   Attributes attributes = {};
-  /// Name of a queue for answers; carried, not interpreted.
+  /// Name of a queue for replies; passed on unchanged.
   std::string reply_to = {};
-  /// Up to 128 bytes; carried, not interpreted.
+  /// Up to 128 bytes; passed on unchanged.
   std::string correlation_id = {};
-  /// 0-9; 9 is handed out first (S26).
+  /// 0 to 9; 9 is delivered first (S26).
   std::uint8_t priority = limits::priority_default;
-  /// Up to 128 bytes of any value; empty = none. A FIFO queue needs one (S62): order is kept inside a group
-  /// (S42). In a standard queue, groups share the deliveries fairly (S29).
+  /// Up to 128 arbitrary bytes, or empty for no group. A FIFO queue requires one (S62) and keeps order within
+  /// each group (S42). In a standard queue, groups share the deliveries fairly (S29).
   std::string group_id = {};
-  /// Up to 128 bytes of any value; empty = none, or made of the body where the queue says so. A message sent
-  /// with the same id inside the queue's window is not sent again (S17).
+  /// Up to 128 arbitrary bytes. A send that repeats an id within the queue's deduplication window is not
+  /// stored again (S17). If empty, the message has no id, unless the queue derives one from the body.
   std::string deduplication_id = {};
-  /// How long the call may take. At least 1 ms. Left out: as the handle says (`Queue::within`).
+  /// Timeout of the call, at least 1 ms. Defaults to the handle's (`Queue::within`).
   std::optional<Milliseconds> timeout = {};
 };
 
-/// One message of a batch: any bytes (S13), and how it is sent (`timeout` of the batch counts, not this
-/// one's).
+/// One message of a batch. The body is any bytes (S13). `options.timeout` is ignored in favor of the batch's.
 struct Message {
   std::string body = {};
   SendOptions options = {};
 };
 
-/// How a batch is sent.
+/// Options for sending a batch.
 struct BatchOptions {
-  /// All messages or none (S14).
+  /// Stores all messages or none (S14).
   bool atomic = false;
   /// As in `SendOptions`.
   std::optional<Milliseconds> timeout = {};
 };
 
-/// What an acknowledged send got.
+/// The result of an acknowledged send.
 struct Sent {
   MessageId id = {};
-  /// A message with this deduplication id was there already; `id` is its (S17).
+  /// The send was a duplicate, and `id` is the id of the first message (S17).
   bool deduplicated = false;
 };
 
-/// 32 hex digits.
+/// Formats the id as 32 hex digits.
 PEERQ_API std::string to_string(const MessageId& id);
-/// **Errors** invalid_argument.
+/// Parses the output of `to_string`. **Errors** invalid_argument.
 PEERQ_API Result<MessageId> parse_message_id(std::string_view text);
 
 }  // namespace peerq

@@ -1,5 +1,5 @@
 #pragma once
-// A node: the durable queues of one data directory, inside this process.
+// A node: the durable queues of one data directory, embedded in this process.
 
 #include <cstdint>
 #include <memory>
@@ -18,54 +18,57 @@
 namespace peerq {
 
 struct NodeOptions {
-  /// Directory of the queues' data; created when missing. One node at a time may have it open.
+  /// The data directory; created if missing. Only one node can have it open at a time.
   std::string data_dir = {};
-  /// Most bytes of disk, both files counted; 0 = what the disk has. At least 1 MiB. A reserve of it is kept
-  /// for deletes and checkpoints: sends get `storage_full` before it is used up.
+  /// Disk limit in bytes for both data files: at least 1 MiB, or 0 for no limit. Part of it is reserved for
+  /// deletes and checkpoints, so sends get `storage_full` before the limit is reached.
   std::uint64_t max_disk_bytes = 0;
-  /// Memory for state that is not checkpointed yet. 4 MiB or more; what does not fit is on disk only.
+  /// Bytes of memory for changes that are not yet checkpointed; at least 4 MiB. The rest is kept only on
+  /// disk.
   std::size_t memory_budget = limits::memory_budget_default;
-  /// Most bytes of messages that were sent without blocking and wait: to be written, or for room in a full
-  /// queue. What is sent beyond it gets `limit_exceeded`; wait for some answers, then go on. 1 MiB or more.
+  /// Limit on the bytes of asynchronous sends that are waiting to be written or for space in a full queue; at
+  /// least 1 MiB. Further sends get `limit_exceeded` until some of the pending ones complete.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  /// Told about events and log lines; may be null.
+  /// Receives log lines, events and counters; may be null.
   std::shared_ptr<Observer> observer = {};
-  /// Runs the node's work; null = threads of its own. A Consumer makes threads for its handlers all the same,
-  /// unless `ConsumerOptions::executor` is set.
+  /// Runs the node's work. If null, the node starts its own threads. A `Consumer` starts threads for its
+  /// handlers in either case, unless `ConsumerOptions::executor` is set.
   std::shared_ptr<HostExecutor> executor = {};
-  /// How long a call may take that is given no other time; at least 1 ms. See `Queue::within`.
+  /// Timeout of calls that have none of their own; at least 1 ms. See `Queue::within`.
   Milliseconds call_timeout = limits::timeout_default;
-  /// Makes it a peer of a cluster; none: it is alone.
+  /// If set, the node is a peer of a cluster; otherwise it is a single node.
   std::optional<ClusterOptions> cluster = {};
 };
 
-/// Owns the directory. Movable; must outlive neither its queues nor their deliveries (those then get
-/// `closed`).
+/// An open data directory. A node is movable. Its queue handles and deliveries may outlive it; their calls
+/// then get `closed`.
 ///
-/// Destroying it without `close` is like a crash that loses nothing acknowledged: it returns within 100 ms,
-/// also in a completion handler. A write or a handler that is still under way then keeps the directory until
-/// it ends.
+/// Destroying a node without `close` is like a crash that loses no acknowledged data. The destructor returns
+/// within 100 ms, even in a completion handler. If a write or a handler is still running, the directory stays
+/// locked until it ends.
 /// **Thread** any.
 class PEERQ_API Node : public QueueService {
  public:
-  /// Opens or creates the directory and recovers what it holds. Blocks on the disk; a new peer also until all
-  /// others are there that begin the cluster with it.
+  /// Opens or creates the data directory and recovers its contents. Blocks on disk I/O; a peer of a new
+  /// cluster also waits for all the other initial members.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
-  /// version_mismatch, node_failed. Of a peer also in_use, config_insecure; timeout: the detail says who is
-  /// missing, or that it was not let in; peer_rejected: the cluster was formed without this directory.
+  /// version_mismatch, node_failed. For a peer also in_use; config_insecure; timeout: the detail names the
+  /// missing members, or says that this peer was not added; peer_rejected: the cluster was formed without
+  /// this directory.
   static Result<Node> open(const NodeOptions& options);
 
-  /// The calendar jumped by more than a day, and that is right: time-to-live and retention go on (S64).
+  /// Confirms that a wall clock jump of more than a day was correct, so that time-to-live and retention
+  /// resume (S64).
   void confirm_clock();
 
-  /// Makes `directory` a backup of this node while it goes on: of one moment after the call began, so that
-  /// everything acknowledged before the call is in it, in queues of `sync` and `interval` durability. Nobody
-  /// who sends or receives waits for it. `restore` makes a data directory out of it.
-  /// **Errors** invalid_argument: there is something in the directory; data_dir_unsupported; storage_full: no
-  /// room there, or the node's own files grew too much meanwhile; corrupt: what was copied is damaged;
-  /// cancelled, closed, timeout, node_failed; not_supported: of a cluster, another peer serves
-  /// (`cluster_status`), which can make one. What was copied is then removed. **Durable** on return.
-  /// **Thread** blocks on the disks: not for a handler.
+  /// Writes a backup to `directory` while the node keeps running; senders and receivers do not wait for it.
+  /// The backup is a snapshot taken after the call began, so it contains everything that `sync` and
+  /// `interval` queues acknowledged before the call. `restore` turns it into a data directory.
+  /// **Errors** invalid_argument: `directory` is not empty; data_dir_unsupported; storage_full: the target
+  /// has no space, or the node's own files grew too much during the backup; corrupt: the copied data is
+  /// corrupt; not_supported: this peer is not the active leader (`cluster_status` shows which one is);
+  /// cancelled, closed, timeout, node_failed. After an error the partial copy is removed.
+  /// **Durable** on return. **Thread** blocks on disk I/O; do not call it from a handler.
   Result<BackupSummary> backup(const std::string& directory, const BackupOptions& options = {});
 
  private:

@@ -1,4 +1,4 @@
 #pragma once
-// What the host sees of the inside: see port/observer.hpp.
+// `Observer`, the interface for receiving log lines, events and counters; see port/observer.hpp.
 
 #include "peerq/port/observer.hpp"

@@ -1,5 +1,6 @@
 #pragma once
-// Everything of the core: `#include <peerq/peerq.hpp>`. Asio's completion tokens are in peerq/asio.hpp.
+// The whole embedded API. Separate headers add Asio completion tokens (peerq/asio.hpp) and printing
+// (peerq/ostream.hpp, peerq/fmt.hpp).
 
 #include "peerq/backup.hpp"
 #include "peerq/consumer.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// A queue: send, receive under a visibility timeout, settle, look.
+// A queue handle: send, receive under a visibility timeout, settle, inspect and manage.
 
 #include <cstdint>
 #include <memory>
@@ -32,69 +32,64 @@ struct Access;
 
 /// Where a completion handler runs.
 enum class RunOn : std::uint8_t {
-  callback_lane,  ///< One after the other on the node's callback thread, or the host's executor; may block.
-  any_thread,     ///< On whatever thread finished the call; must be short, must not block, must not call the
-                  ///< node.
+  callback_lane,  ///< Serially on the node's callback thread or the host's executor. It may block.
+  any_thread,     ///< On the thread that finished the call. It must be short and not block or call the node.
 };
 
-/// A durable queue. A cheap handle: copies name the same incarnation of the same queue.
+/// A cheap handle to a durable queue. Copies refer to the same incarnation of the queue.
 ///
-/// Blocking calls return when the outcome is known: durable, refused, or unknown (`outcome_unknown`). Every
-/// call may end with `closed` (the node was closed), `queue_deleted` (this incarnation is gone),
-/// `node_failed`, `forked`. The `*_async` forms never block and call back exactly once, on the node's
-/// callback lane, also when they refuse an argument. Inside the call itself they call back only where no lane
-/// is left: in a fork, and when the node is closed.
+/// A blocking call returns when its change is durable or refused, or with `outcome_unknown`. Any call can
+/// fail with `closed`, `queue_deleted` (this incarnation was deleted), `node_failed` or `forked`. The
+/// `*_async` forms never block. They call `answer` exactly once, where `RunOn` says, even for an invalid
+/// argument. With `callback_lane`, they call it inline only in a forked process or after the node was closed.
 /// **Thread** any.
 class PEERQ_API Queue {
  public:
   const std::string& name() const noexcept;
-  /// A handle for one request of a session (S18): the call made on it that changes something (send, receive,
-  /// settling by receipt or in a batch, cancel, kick, purge, a word on a group) is made once, however often
-  /// it is repeated under this number. Deliveries that it receives are settled as usual. `pause` and `resume`
-  /// of the queue are the same when repeated, and carry no request.
+  /// Returns a handle for one session request (S18). A mutating call on it (send, receive, settling by
+  /// receipt or in a batch, cancel, kick, purge, a group operation) is applied once, however often it is
+  /// repeated. Its deliveries are settled as usual. `pause` and `resume` are idempotent and ignore the
+  /// request.
   Queue in(const RequestId& request) const;
-  /// A handle whose calls may take so long, at least 1 ms, where their options say nothing else; a receive
-  /// that long beyond its wait. So may the calls of deliveries that are received with it. What reads page
-  /// after page (list, peek, schedules, redrive_dry_run) may take it for each.
+  /// Returns a handle whose calls and deliveries have this timeout (at least 1 ms), unless their options give
+  /// one. A receive gets it in addition to its `wait`. Calls that read several pages (`list`, `peek`,
+  /// `schedules`, `redrive_dry_run`) may take that long for each page.
   Queue within(Milliseconds timeout) const;
-  /// Its parameters as they are now.
+  /// Returns the queue's current options.
   Result<QueueOptions> options() const;
 
-  // Send. Durable when the call returns (S12), unless the queue's durability says otherwise.
+  // Sending. A send is durable on return (S12), unless the queue's durability is `interval` or `memory`.
 
-  /// **Errors** invalid_argument (also: no group_id in a FIFO queue, S62), message_too_large, queue_full,
-  /// storage_full, timeout, outcome_unknown; without blocking also limit_exceeded.
+  /// Sends one message. **Errors** invalid_argument (also for a FIFO send without `group_id`, S62),
+  /// message_too_large, queue_full, storage_full, timeout, outcome_unknown; limit_exceeded (`send_async`).
   Result<Sent> send(std::string_view body, const SendOptions& options = {}) const;
-  /// A result for each message, in order; in a FIFO queue, those of a group after one that failed fail with
-  /// its code (S14). **Errors** of the whole: batch_too_large (1,000 messages, 16 MiB), invalid_argument (no
-  /// message); with `atomic` also those of single messages, and cross_shard (they are of several
-  /// partitions).
+  /// Sends a batch and returns a result per message, in order. In a FIFO queue, after a message fails, the
+  /// rest of its group gets the same error (S14). **Errors** batch_too_large (1,000 messages, 16 MiB),
+  /// invalid_argument (empty); with `atomic` also any message's error, and cross_shard (several partitions).
   Result<std::vector<Result<Sent>>> send(std::span<const Message> messages,
                                          const BatchOptions& options = {}) const;
 
-  /// Sends and waits for what becomes of the message (S77). **Errors** those of send; cancelled: stopped
-  /// before the message was sent; outcome_unknown: it was sent, and there is no outcome within `timeout`, or
-  /// before the call was stopped or the node closed; ask again with `outcome`. It is `send_request` and
-  /// `outcome` in one; who wants the message's id at once takes the two.
+  /// Sends a message and waits for its outcome (S77). To get the id at once, call `send_request` and then
+  /// `outcome`. **Errors** as `send`; cancelled: stopped before the send; outcome_unknown: it was sent, but
+  /// the call timed out, was stopped or the node closed before there was an outcome; ask again with
+  /// `outcome`.
   Result<RequestOutcome> request(std::string_view body, const RequestOptions& options = {}) const;
-  /// Sends a request and does not wait for its outcome, which is kept for `options.timeout`: ask for it with
-  /// `outcome` and the id, as often as wanted, also in another life of the process. **Errors** those of send;
-  /// cancelled.
+  /// Sends a request without waiting for its outcome. The outcome is kept for `options.timeout`, and
+  /// `outcome` can read it any number of times, even after a restart. **Errors** as `send`; cancelled.
   Result<Sent> send_request(std::string_view body, const RequestOptions& options = {}) const;
-  /// Waits for the outcome of an earlier request, also of another life of the process.
-  /// **Errors** timeout: there is none yet; cancelled; message_not_found: it was no request, or nobody waits
-  /// for it any longer.
+  /// Waits for the outcome of an earlier request, even one from before a restart. **Errors** timeout: no
+  /// outcome yet; cancelled; message_not_found: it was not a request, or its outcome is no longer kept.
   Result<RequestOutcome> outcome(const MessageId& id, const OutcomeOptions& options = {}) const;
 
-  // Receive.
+  // Receiving.
 
-  /// Messages that nobody else gets until their visibility timeout ends; empty when there is none.
+  /// Leases messages, hiding them from other receivers for the visibility timeout. The result may be empty.
   Result<std::vector<Delivery>> receive(const ReceiveOptions& options = {}) const;
-  /// Hands out and removes in one step: at most once (S69). A lost answer is `outcome_unknown`, the message
-  /// is gone.
+  /// Receives and deletes in one step, so delivery is at most once (S69). If the reply is lost, the call gets
+  /// `outcome_unknown` and the messages are gone.
   Result<std::vector<Delivery>> receive_and_delete(const ReceiveOptions& options = {}) const;
 
-  // Settle many at once: a result each, in order. At most 1,000; empty is invalid_argument.
+  // Settling 1 to 1,000 deliveries, with a result for each, in order. An empty batch is invalid_argument.
 
   Result<std::vector<Result<Deleted>>> erase(std::span<const Delivery> deliveries) const;
   Result<std::vector<Result<Returned>>> nack(std::span<const Delivery> deliveries,
@@ -105,85 +100,88 @@ class PEERQ_API Queue {
   Result<std::vector<Result<Extended>>> extend(std::span<const Delivery> deliveries,
                                                Milliseconds duration) const;
 
-  // Settle by receipt, from another process or time. **Errors** invalid_receipt besides those of `Delivery`.
+  // Settling by receipt, later or from another process. **Errors** as in `Delivery`, and invalid_receipt.
 
   Result<Deleted> erase(std::string_view receipt) const;
   Result<Returned> nack(std::string_view receipt, const NackOptions& options = {}) const;
   Result<Returned> release(std::string_view receipt) const;
   Result<Deleted> reject(std::string_view receipt, std::string_view reason = {}) const;
   Result<Extended> extend(std::string_view receipt, Milliseconds duration) const;
-  /// As `Delivery::done`, for a worker in another process or time.
+  /// Like `Delivery::done`.
   Result<Deleted> done(std::string_view receipt, std::string_view result,
                        const Attributes& attributes = {}) const;
 
-  // Look, without lease or count.
+  // Inspecting. These calls neither lease messages nor count as receives.
 
+  /// Returns the queue's current counters.
   Result<QueueStatistics> statistics() const;
-  /// Ready messages: those of groups in the order of their sends, whatever holds their group; then those
-  /// without a group as they would be handed out next. Reads on until it has as many as asked for; so does
-  /// `list`.
+  /// Returns ready messages: grouped ones in send order, even if held, then ungrouped ones in delivery order.
+  /// Like `list`, it keeps reading until it has the requested number.
   Result<std::vector<MessageSummary>> peek(std::size_t max_messages = 1) const;
-  /// The same in pages.
+  /// The same, in pages.
   Result<ListPage> peek(const PeekOptions& options) const;
+  /// Lists messages in pages, optionally only those in one state.
   Result<ListPage> list(const ListOptions& options = {}) const;
-  /// **Errors** message_not_found.
+  /// Returns one message. **Errors** message_not_found.
   Result<MessageSummary> get(const MessageId& id, const GetOptions& options = {}) const;
-  /// What keeps a message from being handed out now. **Errors** message_not_found.
+  /// Returns the reasons why a message cannot be delivered now. **Errors** message_not_found.
   Result<Explanation> explain(const MessageId& id) const;
-  /// By name: groups that have messages, or are paused or parked. Reads on until it has as many as asked for.
+  /// Lists by name the groups that have messages or are paused or parked. Reads until the page is full.
   Result<GroupPage> list_groups(const ListGroupsOptions& options = {}) const;
 
-  // Operate.
+  // Managing.
 
-  /// Everything sent before is gone (S8). How many messages.
+  /// Removes every message sent before the call (S8) and returns their number.
   Result<std::uint64_t> purge() const;
-  /// Stops deliveries only; durable (S10).
+  /// Stops deliveries, but not sends. The pause is durable (S10).
   Result<void> pause() const;
   Result<void> resume() const;
-  /// Parked to ready with a fresh count (S67). How many were parked. Ids that are not parked are skipped.
+  /// Makes parked messages ready with receive count 0 (S67) and returns their number. Other ids are skipped.
   Result<std::uint64_t> kick(std::span<const MessageId> ids) const;
+  /// Kicks up to `max_messages` (1 to 1,000) parked messages and returns their number.
   Result<std::uint64_t> kick_all(std::uint32_t max_messages = 1'000) const;
-  /// Takes out a message that is delayed, ready or parked; its deduplication id is forgotten (S66).
-  /// **Errors** lease_held: it is in flight.
+  /// Removes a delayed, ready or parked message and forgets its deduplication id (S66).
+  /// **Errors** lease_held: the message is in flight.
   Result<Deleted> cancel(const MessageId& id) const;
-  /// A result each, in order. At most 1,000; empty is invalid_argument.
+  /// Cancels 1 to 1,000 messages, with a result for each, in order. An empty batch is invalid_argument.
   Result<std::vector<Result<Deleted>>> cancel(std::span<const MessageId> ids) const;
 
-  // Of a dead-letter queue.
+  // Redriving a dead-letter queue.
 
-  /// Moves its ready messages back, in the background; durable, one at a time (S39). **Errors** in_use: one
-  /// is under way; queue_not_found, invalid_argument.
+  /// Starts a durable background job that moves the ready messages back (S39).
+  /// **Errors** in_use: a redrive of this queue is already running; queue_not_found, invalid_argument.
   Result<void> redrive(const RedriveOptions& options = {}) const;
-  /// How many messages `redrive` would move now; not those whose source is deleted, unless a target is named.
+  /// Counts what `redrive` would move now. Without a target, messages of a deleted source do not count.
   Result<std::uint64_t> redrive_dry_run(const RedriveOptions& options = {}) const;
-  /// None: there never was one.
+  /// Returns the status of the running or last redrive, or nothing if there never was one.
   Result<std::optional<RedriveStatus>> redrive_status() const;
+  /// Stops the running redrive at once.
   Result<void> stop_redrive() const;
 
-  // Recurring schedules (S79): durable, and gone with their queue. Those of a `memory` queue are gone after a
-  // restart, as its messages are (S82).
+  // Recurring schedules (S79). They are deleted with the queue, and durable unless it is a `memory` queue
+  // (S82).
 
-  /// Sets the schedule of this name, or replaces one that is different. **Errors** invalid_name,
-  /// invalid_argument, limit_exceeded, message_too_large, storage_full.
+  /// Creates the schedule, or replaces a different one of this name.
+  /// **Errors** invalid_name, invalid_argument, limit_exceeded, message_too_large, storage_full.
   Result<void> put_schedule(std::string_view name, const ScheduleOptions& options) const;
-  /// By name.
+  /// Lists the schedules by name.
   Result<std::vector<ScheduleSummary>> schedules() const;
-  /// Whether there was one.
+  /// Removes the schedule and returns whether it existed.
   Result<bool> remove_schedule(std::string_view name) const;
 
-  // One group, 1 to 128 bytes; it need not have messages. Durable, but a `memory` queue has no paused and no
-  // parked groups after a restart (S82). What is so already is so again.
+  // Group operations. A group id has 1 to 128 bytes, and the group may be empty. They are idempotent and
+  // durable, except that a `memory` queue has no paused or parked groups after a restart (S82).
 
   /// Stops deliveries of this group only.
   Result<void> pause_group(std::string_view group_id) const;
   Result<void> resume_group(std::string_view group_id) const;
-  /// As if its first message had used up its attempts under `Poison::park_group` (S45).
+  /// Parks the group, as if its first message had used up its attempts under `Poison::park_group` (S45).
   /// **Errors** not_supported: the queue is not FIFO.
   Result<void> park_group(std::string_view group_id) const;
-  /// The receive count of its first message starts anew.
+  /// Unparks the group and resets the receive count of its first message.
   Result<void> resume_parked_group(std::string_view group_id) const;
 
-  // Without blocking: the same, `answer` is called exactly once.
+  // Non-blocking forms of the calls above. `answer` is called exactly once.
 
   void send_async(std::string_view body, const SendOptions& options,
                   UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const;

@@ -1,5 +1,5 @@
 #pragma once
-// Back out of a dead-letter queue (S39, S72-S74).
+// Redrive: moving messages out of a dead-letter queue (S39, S72-S74).
 
 #include <chrono>
 #include <cstdint>
@@ -11,29 +11,29 @@
 
 namespace peerq {
 
-/// Which messages of a dead-letter queue go back, and where to.
+/// Which messages a redrive moves, and where to.
 struct RedriveOptions {
-  /// A queue of the same type; empty = each message's own source.
+  /// The destination, a queue of the same type. If empty, each message returns to its source.
   std::string target = {};
-  /// Only what a queue of this name dead-lettered, which may be deleted; empty = all.
+  /// Moves only messages dead-lettered by a queue of this name, even a deleted one. Empty matches all.
   std::string source = {};
-  /// Only what was dead-lettered for one of these; empty = all.
+  /// Moves only messages dead-lettered for one of these causes. Empty matches all.
   std::vector<FailureCause> causes = {};
-  /// Messages moved per second at most; 0 = no limit. Skipped and failed messages do not count.
+  /// Limit on the messages moved per second; 0 means no limit. Skipped and failed messages do not count.
   std::uint32_t rate = 0;
-  /// Messages moved at most; 0 = all that are there now. Skipped and failed messages do not count.
+  /// Limit on the messages moved; 0 means all that are present now. Skipped and failed messages do not count.
   std::uint64_t max_messages = 0;
 };
 
-/// A redrive that is under way, or the last one of its queue.
+/// The status of a queue's running or most recent redrive.
 struct RedriveStatus {
   std::uint64_t moved = 0;
-  /// Not asked for, or sent straight to this queue (S73).
+  /// Messages that did not match the filters, or were sent directly to this queue (S73).
   std::uint64_t skipped = 0;
-  /// Their source is deleted, or does not take them: they stay.
+  /// Messages that stay because their destination was deleted or refused them.
   std::uint64_t failed = 0;
-  /// Why the last of these did: queue_deleted (name a `target`), not_supported (a FIFO queue takes messages
-  /// of groups only), queue_full (it was stopped while it waited for room); `ok` if none did.
+  /// Why the last message failed, or `ok`: queue_deleted (name a `target`), not_supported (a FIFO queue
+  /// accepts only grouped messages), or queue_full (the redrive was stopped while waiting for space).
   errc last_error = errc::ok;
   bool finished = false;
   std::chrono::system_clock::time_point started = {};

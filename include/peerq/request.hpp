@@ -1,5 +1,5 @@
 #pragma once
-// Request and reply: what became of a message (S77).
+// Request and reply: waiting for the outcome of a message (S77).
 
 #include <cstdint>
 #include <optional>
@@ -13,31 +13,32 @@
 namespace peerq {
 
 struct RequestOptions {
-  /// Its time-to-live is cut to `timeout`; its own `timeout` does not count. With a deduplication id the
-  /// request may be repeated, also by another life of the process: the message is sent once, and its outcome
-  /// told again.
+  /// Options of the message. Its time-to-live is capped at `timeout`, and its own `timeout` is ignored. With
+  /// a deduplication id the request can be repeated, even after a restart: the message is sent once, and the
+  /// repeat gets the same outcome.
   SendOptions message = {};
-  /// How long to wait for the outcome, and how long it is kept. 1 ms to 7 days. Left out:
-  /// as the handle says.
+  /// How long to wait for the outcome, and how long it is kept: 1 ms to 7 days. Defaults to the handle's
+  /// timeout.
   std::optional<Milliseconds> timeout = {};
-  /// Ends the call: with `cancelled` before the message was sent, also while the queue is full, which then is
-  /// not sent; with `outcome_unknown` after that: the message is worked on all the same.
+  /// Ends the call. Before the message is stored, including while it waits at a full queue, the call gets
+  /// `cancelled` and nothing is sent. After that it gets `outcome_unknown`, and the message is still
+  /// processed.
   std::stop_token stop = {};
 };
 
-/// How to wait for the outcome of a request that was sent before.
+/// Options for waiting for the outcome of an earlier request.
 struct OutcomeOptions {
-  /// At least 1 ms. Left out: as the handle says.
+  /// How long to wait, at least 1 ms. Defaults to the handle's timeout.
   std::optional<Milliseconds> timeout = {};
-  /// Ends the waiting with `cancelled`.
+  /// Ends the wait with `cancelled`.
   std::stop_token stop = {};
 };
 
 enum class OutcomeKind : std::uint8_t {
-  done,      ///< the worker deleted it; `result` is what it gave with `Delivery::done`
-  failed,    ///< dead-lettered or parked: `cause`, `error`
-  expired,   ///< its time was over
-  cancelled  ///< cancelled, purged, dropped, or its queue was deleted
+  done,      ///< The worker deleted the message; `result` is what it passed to `Delivery::done`.
+  failed,    ///< The message was dead-lettered or parked; see `cause` and `error`.
+  expired,   ///< The message expired.
+  cancelled  ///< The message was cancelled, purged or dropped, or its queue was deleted.
 };
 
 struct RequestOutcome {

@@ -11,32 +11,32 @@
 
 namespace peerq {
 
-/// What is sent, and when.
+/// What a schedule sends, and when.
 struct ScheduleOptions {
-  /// `every 90s` (s, m, h, d; from when the schedule is set), a cron expression of five fields
-  /// (`0 3 * * MON-FRI`), or `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`.
+  /// An interval such as `every 90s` (s, m, h or d, counted from when the schedule is set), a five-field cron
+  /// expression such as `0 3 * * MON-FRI`, or `@hourly`, `@daily`, `@weekly`, `@monthly` or `@yearly`.
   std::string specification = {};
-  /// Name in the IANA database in whose time a cron expression is meant, e.g. "Europe/Berlin".
+  /// IANA time zone of a cron expression, such as "Europe/Berlin".
   std::string zone = "UTC";
-  /// What becomes of runs for which no process was there.
+  /// Which runs to send after missing some in an outage.
   MissedRuns missed = MissedRuns::one;
   std::string body = {};
-  /// Without delay, deliver_at and deduplication_id.
+  /// Options of each message; `delay`, `deliver_at` and `deduplication_id` are not allowed.
   SendOptions message = {};
 };
 
-/// A schedule as it stands.
+/// The current state of a schedule.
 struct ScheduleSummary {
   std::string name = {};
   std::string specification = {};
   std::string zone = {};
   MissedRuns missed = MissedRuns::one;
-  /// None: it never runs again.
+  /// The time of the next run; empty if there is none.
   std::optional<std::chrono::system_clock::time_point> next = {};
   std::uint64_t sent = 0;
-  /// The queue was full or did not take the message.
+  /// Runs that the queue refused, for example because it was full.
   std::uint64_t lost = 0;
-  /// Passed over because no process was there.
+  /// Runs that were skipped because of an outage.
   std::uint64_t missed_runs = 0;
 };
 

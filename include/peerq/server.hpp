@@ -1,5 +1,5 @@
 #pragma once
-// Lets other threads, processes and machines use a node's queues.
+// A server makes a node's queues available to other threads, processes and machines.
 
 #include <cstddef>
 #include <memory>
@@ -19,31 +19,32 @@ class ServerState;
 }  // namespace detail
 
 struct ServerOptions {
-  /// Of `tls://`: the server's certificate and key; the authority of its clients' certificates, if they need
-  /// some.
+  /// For `tls://`: the server's certificate and key and, if clients use certificates, the CA that signs them.
   TlsOptions tls = {};
-  /// Users that may connect over `shm://` besides the one that runs this process, by numeric id. They log in
-  /// as everybody else does.
+  /// For `shm://`: the system users that may connect, besides this process's user. They must still log in.
   ShmOptions shm = {};
-  /// `tcp://` may listen where others than this machine reach it: everybody on the way can read and change
-  /// what is sent. Who comes logs in, with a key.
+  /// Allows unencrypted `tcp://` to listen beyond this machine. Anyone on the network can read or alter the
+  /// traffic. Clients must still log in, with a key.
   bool plain_tcp = false;
-  /// Said in so many words: everybody who reaches an address may do everything, and `tcp://` may listen where
-  /// others than this machine reach it.
+  /// Like `plain_tcp`, but anyone can connect without logging in and then has every right. Passwords are
+  /// accepted over `tcp://`.
   bool insecure = false;
-  /// What carries the connections; empty = all that this library has.
+  /// The available transports; if empty, shm, TCP and TLS.
   std::vector<std::shared_ptr<port::Transport>> transports = {};
 };
 
-/// Serves clients until it is closed or destroyed; the node goes on, and must be closed after it. A client
-/// whose connection ends finds its calls again at the next server of the same directory (S18).
+/// Serves clients until it is closed or destroyed. The node keeps running, and must be closed after the
+/// server. A client that loses its connection resumes its calls at the next server of the same directory
+/// (S18).
 ///
-/// Who a client is: this process and this user may do everything; everybody else logs in, and may do what the
-/// node's users were granted (`peerq/users.hpp`).
+/// Clients in this process, or on `shm://` as this process's system user, have every right. All others log in
+/// and have the rights granted to their user (peerq/users.hpp).
 /// **Thread** any.
 class PEERQ_API Server {
  public:
-  /// **Errors** invalid_argument: no transport for an address, or it is malformed; in_use; config_insecure.
+  /// Starts listening on all of `addresses`.
+  /// **Errors** invalid_argument: an address is malformed or has no transport; in_use: an address is taken;
+  /// config_insecure.
   static Result<Server> start(const Node& node, const std::vector<std::string>& addresses,
                               ServerOptions options = {}) {
     if (options.transports.empty()) {
@@ -57,10 +58,11 @@ class PEERQ_API Server {
   Server& operator=(Server&&) noexcept;
   ~Server();
 
-  /// Where it listens, as clients take it: with the port that the system chose for port 0.
+  /// Returns the addresses for clients to connect to. Port 0 is replaced by the port that the system chose.
   const std::vector<std::string>& addresses() const noexcept;
+  /// Returns the number of open connections.
   std::size_t connections() const;
-  /// Ends the listeners and the connections.
+  /// Closes the listeners and all connections.
   void close();
 
  private:

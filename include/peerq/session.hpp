@@ -1,5 +1,5 @@
 #pragma once
-// Sessions: requests that are applied once, however often they are made (S18).
+// Sessions: each request is applied once, however often it is repeated (S18).
 
 #include <cstdint>
 #include <memory>
@@ -22,54 +22,55 @@ struct Access;
 }  // namespace detail
 
 struct SessionOptions {
-  /// How long after its last request it ends. 10 s to 24 h.
+  /// The session expires this long after its last request: 10 s to 24 h.
   Milliseconds idle = limits::session_idle_default;
 };
 
-/// One request of a session. A default one is none: the call is made as often as it is made.
+/// Identifies one request of a session. The default value means no session, so every repeat is applied.
 struct RequestId {
   SessionId session = {};
-  /// 1 to 2^63 - 1; the caller's choice, and another for every request. Rising ones are remembered longest.
+  /// 1 to 2^63 - 1, chosen by the caller and different for each request. Rising numbers are remembered
+  /// longest.
   std::uint64_t number = 0;
 
   friend bool operator==(const RequestId&, const RequestId&) = default;
 };
 
-/// A session: its requests are remembered in the log with their outcomes, the last 1,024 of each durability,
-/// so that a caller who does not know what became of one makes it again: under the same number, also after
-/// its process was killed and the node opened anew, and gets the first outcome.
+/// A session stores the results of its last 1,024 requests of each durability in the log. A caller that does
+/// not know the outcome of a request repeats it under the same number and gets the original result, even
+/// after a crash and restart.
 ///
-///   auto session = node.open_session().value();          // keep to_string(session.id()) and the numbers
-///   queue.in(session.request(7)).send("order 7");        // as often as it takes
+///   auto session = node.open_session().value();    // save to_string(session.id()) and the numbers
+///   queue.in(session.request(7)).send("order 7");  // safe to repeat
 ///
-/// The number names the request, not what it says: a second request under a number of the first gets the
-/// first one's outcome, or invalid_argument where that cannot be told in its terms. Calls to the queues of
-/// one session are applied in call order (S61).
+/// Only the number identifies a request. A different call under a used number gets the first call's result,
+/// or invalid_argument if that result does not fit the call. Sends of one session to one queue are applied in
+/// call order (S61).
 ///
-/// Remembered are outcomes of calls that changed something, and refusals. Not remembered: a receive that got
-/// nothing, and a send that a queue with `Overflow::block` had no room for: made again, they are made anew.
-/// A receive that got messages gives them again as far as their leases live; a receive_and_delete cannot:
-/// `outcome_unknown`.
+/// The results of changes and refusals are stored. An empty receive, and a send that found no space under
+/// `Overflow::block`, are not stored, so repeating them runs them again. A repeated receive returns the
+/// messages whose leases are still live; a repeated `receive_and_delete` gets `outcome_unknown`.
 ///
-/// A session is kept by each durability for itself: in its log, with the queues' messages. So after a crash
-/// an `interval` queue's requests are forgotten with the messages that they sent, and a `memory` queue's
-/// always; a session that an `interval` log lost answers `session_expired` there. It ends
-/// `SessionOptions::idle` after its last request or `keep_alive`, in time in which the node runs; requests of
-/// one durability keep it alive for all, to a tenth of that. A request of a session that has ended gets
-/// `session_expired` and is not made.
-/// **Thread** any. A cheap handle: copies are the same session. Letting go of it does not end the session.
+/// Each durability stores the session in its own log, with its queues' messages. A crash that loses an
+/// `interval` queue's messages therefore loses the requests that sent them, and a `memory` queue always loses
+/// its requests. If the `interval` log lost the session itself, calls to its queues get `session_expired`.
+///
+/// A session expires `SessionOptions::idle` after its last request or `keep_alive`, counting only time in
+/// which the node runs. Requests of one durability keep it alive in the others, to within a tenth of that
+/// time. A request in an ended session gets `session_expired` and is not applied.
+/// **Thread** any. A cheap handle: copies refer to the same session, and destroying them does not end it.
 class PEERQ_API Session {
  public:
   SessionId id() const noexcept { return id_; }
-  /// The request of this number, for `Queue::in`, `TransactOptions` and `ReceiveOptions`.
+  /// Returns the id of the request with this number, for `Queue::in`, `TransactOptions` and `ReceiveOptions`.
   RequestId request(std::uint64_t number) const noexcept { return {id_, number}; }
-  /// Puts off its end. **Errors** session_expired.
+  /// Restarts the idle timer. **Errors** session_expired.
   Result<void> keep_alive() const;
-  /// A queue of the session's own, for replies: its name goes into `SendOptions::reply_to`, and
-  /// `Delivery::reply` sends there. Made when it is first asked for; durable; deleted, with what it holds,
-  /// when the session ends (S77). **Errors** session_expired, limit_exceeded, storage_full.
+  /// Returns the session's durable reply queue, creating it on first use. Put its name in
+  /// `SendOptions::reply_to`, and `Delivery::reply` sends to it. It is deleted with its messages when the
+  /// session ends (S77). **Errors** session_expired, limit_exceeded, storage_full.
   Result<Queue> reply_queue() const;
-  /// Ends it: what it remembers is forgotten, leases bound to it end as nacks without delay (S70).
+  /// Ends the session: discards its stored results, and nacks the leases bound to it without delay (S70).
   Result<void> close() const;
 
  private:
@@ -80,9 +81,9 @@ class PEERQ_API Session {
   SessionId id_;
 };
 
-/// 16 hex digits.
+/// Formats the id as 16 hex digits.
 PEERQ_API std::string to_string(SessionId id);
-/// **Errors** invalid_argument.
+/// Parses the output of `to_string`. **Errors** invalid_argument.
 PEERQ_API Result<SessionId> parse_session_id(std::string_view text);
 
 }  // namespace peerq

@@ -1,5 +1,5 @@
 #pragma once
-// Deletes and sends that happen together or not at all (S76).
+// Transactions: deletes and sends that are applied together or not at all (S76).
 
 #include <optional>
 #include <string>
@@ -11,21 +11,22 @@
 
 namespace peerq {
 
-/// What `Node::transact` is to do: finished work is deleted and what follows from it is sent, in one step of
-/// the log. All queues must have the same durability. Filled by one thread; using it changes nothing in it.
+/// The deletes and sends that `QueueService::transact` applies in one log entry, typically a processed
+/// message and its follow-up messages. All queues must have the same durability.
+/// **Thread** build it on one thread; `transact` does not modify it.
 class Transaction {
  public:
-  /// Deletes a delivery, whose lease must still live.
+  /// Adds the delete of a delivery. Its lease must still be live when the transaction is applied.
   Transaction& erase(Delivery delivery) {
     erases_.push_back({std::move(delivery), std::nullopt});
     return *this;
   }
-  /// The same, with a result for who waits for the outcome of the request, as by `Delivery::done` (S77).
+  /// Like `erase`, and passes a result to the requester as `Delivery::done` does (S77).
   Transaction& done(Delivery delivery, std::string result, Attributes attributes = {}) {
     erases_.push_back({std::move(delivery), WorkResult{std::move(result), std::move(attributes)}});
     return *this;
   }
-  /// Sends a message; `options.timeout` counts for nothing here.
+  /// Adds a send. `options.timeout` is ignored.
   Transaction& send(Queue queue, std::string body, SendOptions options = {}) {
     sends_.push_back({std::move(queue), {std::move(body), std::move(options)}});
     return *this;
@@ -52,9 +53,9 @@ class Transaction {
 };
 
 struct TransactOptions {
-  /// Makes it once, however often it is asked for (S18).
+  /// Makes the transaction a session request, which is applied once however often it is repeated (S18).
   RequestId request = {};
-  /// At least 1 ms. Left out: `call_timeout` of the node or client.
+  /// Timeout of the call, at least 1 ms. Defaults to `call_timeout` of the node or client.
   std::optional<Milliseconds> timeout = {};
 };
 

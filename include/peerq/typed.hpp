@@ -1,5 +1,5 @@
 #pragma once
-// A queue of values of one type: a codec turns them into bytes and back. Header only, over the public API.
+// A queue of values of one type, which a codec converts to and from bytes. Header only; uses the public API.
 
 #include <concepts>
 #include <functional>
@@ -14,20 +14,20 @@
 
 namespace peerq {
 
-/// Turns a `T` into a body and back. `decode` returns none for bytes that are no `T`.
+/// Converts a `T` to a message body and back. `decode` returns `std::nullopt` for bytes that are not a `T`.
 template <class Codec, class T>
 concept MessageCodec = requires(const T& value, std::string_view body) {
   { Codec::encode(value) } -> std::convertible_to<std::string>;
   { Codec::decode(body) } -> std::same_as<std::optional<T>>;
 };
 
-/// Strings as they are.
+/// Passes strings through unchanged.
 struct StringCodec {
   static std::string encode(const std::string& value) { return value; }
   static std::optional<std::string> decode(std::string_view body) { return std::string(body); }
 };
 
-/// A delivery with its value. **Thread** as `Delivery`.
+/// A delivery and its decoded value. **Thread** as `Delivery`.
 template <class T>
 struct TypedDelivery {
   T value;
@@ -59,7 +59,8 @@ struct TypedForm {
 
 }  // namespace detail
 
-/// A queue whose bodies are `T`s. What cannot be decoded is rejected (dead-lettered, or parked), never shown.
+/// A queue whose bodies are encoded `T`s. A message that cannot be decoded is rejected (dead-lettered or
+/// parked) and never reaches the caller.
 /// **Thread** any.
 template <class T, MessageCodec<T> Codec>
 class TypedQueue {
@@ -68,16 +69,16 @@ class TypedQueue {
 
   explicit TypedQueue(Queue queue) : queue_(std::move(queue)) {}
 
-  /// The queue below. **Ownership** this object's.
+  /// Returns the underlying queue. The reference is valid as long as this object exists.
   const Queue& queue() const noexcept { return queue_; }
 
-  /// **Errors** as `Queue::send`.
+  /// Encodes and sends `value`. **Errors** as `Queue::send`.
   Result<Sent> send(const T& value, const SendOptions& options = {}) const {
     return queue_.send(Codec::encode(value), options);
   }
 
-  /// **Errors** as `Queue::receive`. May be shorter than what was received: undecodable messages were
-  /// rejected.
+  /// Receives and decodes messages. Undecodable ones are rejected and left out of the result.
+  /// **Errors** as `Queue::receive`.
   Result<std::vector<TypedDelivery<T>>> receive(const ReceiveOptions& options = {}) const {
     auto deliveries = queue_.receive(options);
     if (!deliveries) return std::move(deliveries).error();
@@ -87,15 +88,15 @@ class TypedQueue {
       if (auto value = Codec::decode(delivery.body())) {
         out.push_back({std::move(*value), std::move(delivery)});
       } else {
-        // When that fails, somebody else will see it again; the others' leases must not be lost for it.
+        // A failed reject only causes a redelivery, and must not lose the other deliveries.
         (void)delivery.reject(undecodable);
       }
     }
     return out;
   }
 
-  /// A consumer whose handler takes (const T&, const Delivery&, std::stop_token) or (const T&). It may return
-  /// whatever the handler of a `Consumer` may.
+  /// Starts a consumer whose handler takes (const T&, const Delivery&, std::stop_token) or (const T&). The
+  /// handler may return anything that the handler of a `Consumer` may.
   template <class F>
     requires detail::HandlerOf<F, detail::TypedForm<T, Codec, F>>
   Consumer consume(ConsumerOptions options, F handler) const {

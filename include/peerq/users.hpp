@@ -1,5 +1,5 @@
 #pragma once
-// Users of a node's queues who are not the process that has opened it: how they log in, and what they may do.
+// Users who connect to a node as clients: their credentials and rights.
 
 #include <cstddef>
 #include <map>
@@ -16,18 +16,18 @@
 namespace peerq {
 
 struct UserOptions {
-  /// 1 to 1,024 bytes; empty = no password lets him in. What is kept of it is made here (Argon2id, some 50
-  /// ms): it never leaves this process.
+  /// 1 to 1,024 bytes, or empty for no password login. The password is hashed in this process (Argon2id,
+  /// about 50 ms), and only the hash is passed on and stored.
   std::string_view password = {};
-  /// Up to 4 public keys, as `create_login_key` gives them.
+  /// Up to 4 public keys, as returned by `create_login_key`.
   std::vector<std::string> keys = {};
-  /// May do everything, with users too.
+  /// An administrator has every right, including managing users.
   bool administrator = false;
 };
 
-/// What is not set stays as it is.
+/// Changes to a user. A field that is not set keeps its value.
 struct UserChanges {
-  /// Empty = no password lets him in any more.
+  /// An empty password disables password login.
   std::optional<std::string_view> password = {};
   std::optional<std::vector<std::string>> keys = {};
   std::optional<bool> administrator = {};
@@ -38,23 +38,23 @@ struct UserDescription {
   bool administrator = false;
   bool has_password = false;
   std::vector<std::string> keys = {};
-  /// By pattern.
+  /// The granted rights, by queue name pattern.
   std::map<std::string, Rights> rights = {};
 };
 
 struct ListUsersOptions {
-  /// Go on after this name. A page may be short; an empty one is the last.
+  /// Lists only names after this one. A page may be short; only an empty page marks the end.
   std::string after = {};
   /// 1 to 1,000.
   std::size_t max_users = limits::page_max;
 };
 
-/// Makes an Ed25519 key pair for a client: the private key in a new file that only this user can read, the
-/// public one as text, for `UserOptions::keys`. **Errors** invalid_argument: the file exists, or cannot be
-/// made.
+/// Creates an Ed25519 key pair for a client. Writes the private key to a new file that only this system user
+/// can read, and returns the public key as text for `UserOptions::keys`.
+/// **Errors** invalid_argument: the file exists or cannot be created.
 PEERQ_API Result<std::string> create_login_key(const std::string& path);
-/// The public key that belongs to such a file. **Errors** invalid_argument; config_insecure: others can use
-/// the file.
+/// Returns the public key of a private key file.
+/// **Errors** invalid_argument; config_insecure: other system users have access to the file.
 PEERQ_API Result<std::string> public_key_of(const std::string& path);
 
 }  // namespace peerq

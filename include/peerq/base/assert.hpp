@@ -1,6 +1,6 @@
 #pragma once
-// Assertions that stay on in every build: a broken invariant stops the process before it can write.
-// Must not be used for anything that data, a user or another process can cause: those are errors.
+// Assertions that are enabled in every build, so a broken invariant stops the process before it can write.
+// Never assert a condition that data, a user or another process can cause; return an error instead.
 
 #include <cstdio>
 #include <cstdlib>

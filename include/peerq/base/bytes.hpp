@@ -1,5 +1,5 @@
 #pragma once
-// Bytes that are looked at (`Bytes`) and bytes that are shared (`SharedBytes`).
+// Non-owning (`Bytes`) and reference-counted (`SharedBytes`) byte ranges.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,15 +13,15 @@
 
 namespace peerq {
 
-/// A view of bytes owned by somebody else.
+/// A non-owning view of bytes.
 using Bytes = std::span<const std::byte>;
 
-/// The bytes of a text. **Ownership** the text's.
+/// Views a string as bytes, without copying.
 inline Bytes as_bytes(std::string_view text) noexcept {
   return std::as_bytes(std::span<const char>(text.data(), text.size()));
 }
 
-/// The text made of these bytes. **Ownership** the bytes' owner's.
+/// Views bytes as a string, without copying.
 inline std::string_view as_text(Bytes bytes) noexcept {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -30,10 +30,10 @@ inline bool equal(Bytes a, Bytes b) noexcept {
   return a.size() == b.size() && (a.empty() || std::memcmp(a.data(), b.data(), a.size()) == 0);
 }
 
-/// An immutable range inside a counted buffer; copies share the buffer and never copy bytes.
+/// An immutable range within a reference-counted buffer. Copies share the buffer and never copy bytes.
 ///
-/// A buffer made by `allocate` is 8-byte aligned, as Cap'n Proto needs.
-/// **Thread** distinct copies may be used from distinct threads.
+/// A buffer from `allocate` is 8-byte aligned, as Cap'n Proto requires.
+/// **Thread** different copies may be used from different threads.
 class SharedBytes {
  public:
   SharedBytes() = default;
@@ -41,7 +41,7 @@ class SharedBytes {
   SharedBytes(std::shared_ptr<const void> owner, Bytes view) noexcept
       : owner_(std::move(owner)), view_(view) {}
 
-  /// A new buffer of `size` bytes and the place to fill it; nobody else may hold a copy while it is filled.
+  /// Returns a new buffer of `size` bytes and a writable view of it. Fill the buffer before sharing it.
   static std::pair<SharedBytes, std::span<std::byte>> allocate(std::size_t size) {
     auto words = std::make_shared_for_overwrite<std::uint64_t[]>((size + 7) / 8);
     auto* data = reinterpret_cast<std::byte*>(words.get());
@@ -58,10 +58,10 @@ class SharedBytes {
   std::size_t size() const noexcept { return view_.size(); }
   bool empty() const noexcept { return view_.empty(); }
 
-  /// The same buffer, seen through `part`, which must lie inside it.
+  /// Returns the range `part`, which must lie within the buffer, sharing ownership.
   SharedBytes slice(Bytes part) const noexcept { return {owner_, part}; }
 
-  /// How many owners share the buffer; an estimate when other threads copy.
+  /// Returns the number of owners of the buffer; approximate while other threads copy it.
   long use_count() const noexcept { return owner_.use_count(); }
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Distinct types for every kind of number that names something, so that none is passed for another.
+// A distinct type for each kind of id, so that one cannot be passed for another.
 
 #include <array>
 #include <compare>
@@ -10,7 +10,7 @@
 
 namespace peerq {
 
-/// A number that names one kind of thing. Ordered, cheap to copy, not convertible to another kind.
+/// A numeric id. It is ordered, cheap to copy, and not convertible to an id of another kind.
 template <class Tag, class Representation = std::uint64_t>
 struct StrongId {
   Representation value{};
@@ -21,34 +21,32 @@ struct StrongId {
   friend constexpr auto operator<=>(StrongId, StrongId) = default;
 };
 
-/// One replicated state machine with its own log.
+/// A shard: a state machine with its own log.
 using ShardId = StrongId<struct ShardTag, std::uint32_t>;
-/// One creation of a queue (its *incarnation*); never used again, so a name that is created anew gets
-/// another.
+/// One creation (incarnation) of a queue. It is never reused: recreating a name gives a new id.
 using QueueId = StrongId<struct QueueTag>;
-/// Position in a shard's log; the first entry has index 1.
+/// A position in a shard's log; the first entry has index 1.
 using LogIndex = StrongId<struct LogIndexTag>;
-/// Raft term; a single peer stays in term 1.
+/// A Raft term. A single node stays in term 1.
 using Term = StrongId<struct TermTag>;
-/// A peer of a cluster; 0 is nobody.
+/// A peer of a cluster; 0 means none.
 using PeerId = StrongId<struct PeerTag>;
-/// A client's session (S18); 0 is none.
+/// A session (S18); 0 means none.
 using SessionId = StrongId<struct SessionTag>;
-/// Who asks: 0 is the embedding process itself.
+/// The user who makes a request; 0 is the owner, the embedding process itself.
 using PrincipalId = StrongId<struct PrincipalTag>;
 
 constexpr LogIndex next(LogIndex index) noexcept { return LogIndex(index.value + 1); }
 
-/// The shards that every data directory has. **Source** docs/architecture.md, shards.
+/// The shards of every data directory; see docs/architecture.md.
 inline constexpr ShardId catalog_shard{0};
 inline constexpr ShardId data_shard{1};
 inline constexpr ShardId interval_shard{2};
 inline constexpr ShardId memory_shard{3};
 inline constexpr std::uint32_t shard_count = 4;
 
-/// A message's place in its queue: the lane (priority 0-9) in the top 4 bits, then a number dense in the
-/// lane.
-/// **Source** docs/decisions.md, lanes.
+/// A message's position in its queue. The top 4 bits are the lane (priority 0 to 9, or 10 for grouped
+/// messages), and the rest is a consecutive number within the lane.
 struct Sequence {
   std::uint64_t value = 0;
 
@@ -65,7 +63,7 @@ struct Sequence {
   friend constexpr auto operator<=>(Sequence, Sequence) = default;
 };
 
-/// A message's name for life, kept through dead-lettering and redrive (S58).
+/// The permanent id of a message, which dead-lettering and redrive preserve (S58).
 struct MessageId {
   QueueId incarnation;
   Sequence sequence;
@@ -73,7 +71,7 @@ struct MessageId {
   friend constexpr auto operator<=>(const MessageId&, const MessageId&) = default;
 };
 
-/// What tells apart two states of a shard that should be one: of all changes that its entries made.
+/// A digest of all changes made by a shard's entries, used to detect replicas that have diverged.
 struct StateDigest {
   std::uint64_t high = 0;
   std::uint64_t low = 0;
@@ -81,7 +79,7 @@ struct StateDigest {
   friend constexpr bool operator==(const StateDigest&, const StateDigest&) = default;
 };
 
-/// 128 random bits that name a cluster; made with the directory.
+/// 128 random bits that identify a cluster, chosen when the directory is created.
 struct ClusterId {
   std::array<std::byte, 16> bytes{};
 

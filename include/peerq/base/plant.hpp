@@ -1,11 +1,11 @@
 #pragma once
-// Planted bugs: faults put in on purpose, to see whether the tests find them. Compiled in only with
-// the CMake option PEERQ_PLANTS; in every other build `PEERQ_PLANTED(name)` is the constant false.
+// Planted bugs: deliberate faults that check whether the tests find them. They are compiled in only with the
+// CMake option PEERQ_PLANTS; otherwise `PEERQ_PLANTED(name)` is the constant false.
 
 #include <cstdlib>
 #include <string_view>
 
-/// X(name, what goes wrong when it is on)
+/// X(name, the fault that it causes)
 #define PEERQ_PLANT_LIST(X)                                                                        \
   X(ack_before_sync, "a send is acknowledged before its log record is durable")                    \
   X(ack_before_quorum, "a leader acknowledges what is on its own disk alone")                      \
@@ -54,7 +54,7 @@
 
 namespace peerq {
 
-/// Whether a planted bug of this name exists in this version.
+/// Returns whether this version has a planted bug of this name.
 constexpr bool plant_known(std::string_view name) noexcept {
 #define PEERQ_X(plant, text) \
   if (name == #plant) return true;

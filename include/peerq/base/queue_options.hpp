@@ -1,5 +1,5 @@
 #pragma once
-// The parameters of a queue, as the user gives them and the catalog keeps them.
+// The options of a queue, as the user sets them and the catalog stores them.
 
 #include <array>
 #include <chrono>
@@ -15,137 +15,139 @@
 namespace peerq {
 
 enum class QueueType : std::uint8_t { standard, fifo };
-/// `sync`: acknowledged means on stable storage. `interval`: written within `sync_interval`. `memory`: never
-/// (S82).
+/// When a change reaches stable storage: before it is acknowledged (`sync`), within `sync_interval`
+/// (`interval`), or never (`memory`). See S82.
 enum class Durability : std::uint8_t { sync, interval, memory };
 enum class Overflow : std::uint8_t { reject, drop_oldest, block };
 enum class Poison : std::uint8_t { block, park_group };
 enum class PriorityMode : std::uint8_t { strict, weighted };
-/// What a deduplication id is compared with: those of the whole queue, or of its message's group.
+/// Whether a deduplication id is compared within the whole queue or within the message's group.
 enum class DeduplicationScope : std::uint8_t { queue, group };
 
-/// How long a message waits after a nack without an explicit delay: min(cap, base*factor^(n-1))*(1-jitter*h)
-/// (S36).
+/// The delay after a nack that gives none: min(cap, base * factor^(n-1)) * (1 - jitter * h), where n is the
+/// receive count and h a hash in [0, 1) (S36).
 struct RetryPolicy {
-  /// 0 (ready at once) to 12 h.
+  /// The first delay: 0 (ready at once) to 12 h.
   Milliseconds base{0};
-  /// Up to 30 days.
+  /// The longest delay, up to 30 days.
   Milliseconds cap{limits::retry_cap_default};
-  /// 1 to 10, in thousandths: 2000 is a factor of 2.
+  /// Growth per attempt in thousandths, 1,000 to 10,000; 2,000 doubles the delay.
   std::uint32_t factor_thousandths = 2000;
-  /// 0 to 1, in thousandths: 200 takes off up to a fifth.
+  /// Largest random reduction in thousandths, 0 to 1,000; 200 shortens a delay by up to 20%.
   std::uint32_t jitter_thousandths = 200;
 
   friend bool operator==(const RetryPolicy&, const RetryPolicy&) = default;
 };
 
-/// A token bucket (S30): a delivery costs a token.
+/// A token bucket (S30). Each delivery costs one token.
 struct RateLimit {
-  /// Tokens gained in a second, in thousandths; 0 = no limit.
+  /// Tokens added per second, times 1,000; 0 means no limit.
   std::uint64_t per_second_thousandths = 0;
-  /// Tokens that it holds at most, up to 10^7. 0 = the larger of 1 and whole tokens per second.
+  /// Size of the bucket, up to 10^7. 0 means one second's worth of whole tokens, and at least 1.
   std::uint32_t burst = 0;
 
   friend bool operator==(const RateLimit&, const RateLimit&) = default;
 };
 
-/// When a queue hands out: every day of `days`, from `from` to `to` in the zone's own time; `to` at or before
-/// `from` means the next day.
+/// A period in which a queue delivers: on each of `days`, from `from` to `to`, in minutes after local
+/// midnight. If `to` is not after `from`, the window ends on the next day.
 struct DeliveryWindow {
-  /// Name in the IANA database, e.g. "Europe/Berlin".
+  /// IANA time zone, such as "Europe/Berlin".
   std::string zone = "UTC";
   std::chrono::minutes from{0};
   std::chrono::minutes to{0};
-  /// Bit 0 = Monday ... bit 6 = Sunday: of the day on which the window opens.
+  /// The days on which the window opens: bit 0 is Monday, bit 6 is Sunday.
   std::uint8_t days = 0x7f;
 
   friend bool operator==(const DeliveryWindow&, const DeliveryWindow&) = default;
 };
 
-/// What keeps a group back until an operator says otherwise: a poison message or `park_group`, or
+/// Why a group waits for an operator: it is `parked` by a poison message or `park_group`, or `paused` by
 /// `pause_group`.
 enum class GroupState : std::uint8_t { parked = 0, paused = 1 };
 
-/// What a recurring schedule does about runs that nobody was there for (S79).
+/// Which runs a schedule sends after missing some in an outage: one for all of them, none or all (S79).
 enum class MissedRuns : std::uint8_t { one = 0, none = 1, all = 2 };
 
-/// The parameters of a queue. Every field has a default; limits stand beside it and in docs/semantics.md.
+/// The options of a queue. Every field has a default; docs/reference.md lists all defaults and limits.
 struct QueueOptions {
-  /// Fixed at creation.
+  /// `fifo` keeps order within each group. Fixed at creation.
   QueueType type = QueueType::standard;
   /// Fixed at creation.
   Durability durability = Durability::sync;
-  /// For `interval`: how old the written state may be at most. 1 ms to 10 s.
+  /// For `interval` queues: the longest span of changes that a crash can lose, 1 ms to 10 s.
   Milliseconds sync_interval{limits::sync_interval_default};
-  /// Of `interval` and `memory` in a cluster: the id of the peer that alone has the queue (S82), fixed at
-  /// creation. 0 = any: a new queue lives on the peer that is asked for it. Without meaning in a node that is
-  /// alone.
+  /// For `interval` and `memory` queues in a cluster: the id of the only peer that stores the queue (S82). 0
+  /// means the peer that is asked to create it. Fixed at creation; it has no effect on a single node.
   std::uint64_t home = 0;
-  /// Fixed at creation, 1 to 64: into so many parts a later version may spread the queue over shards. With
-  /// more than one, only the order inside a group is promised, and messages that are sent together must be of
-  /// one partition, else they get `cross_shard` (S80): that of their group id, without one of their
-  /// deduplication id; messages that have neither go with the others. In this version all partitions share a
-  /// shard, so more of them bring no more speed.
+  /// Number of partitions, 1 to 64, which a later version may spread over shards. Fixed at creation. With
+  /// more than one, order is guaranteed only within a group, and messages that are sent atomically must be in
+  /// one partition or get `cross_shard` (S80). A message's partition follows from its group id, else its
+  /// deduplication id, else the rest of its batch. All partitions currently share a shard, so they add no
+  /// speed.
   std::uint32_t partitions = 1;
 
-  /// Largest message in bytes, attributes counted. 1 B to 16 MiB.
+  /// Largest message in bytes, including attributes: 1 B to 16 MiB.
   std::uint64_t max_message_size = limits::max_message_size_default;
-  /// Most messages that the queue holds, whatever their state; none = no limit.
+  /// Limit on the number of messages, counting every state. Unlimited by default.
   std::optional<std::uint64_t> max_messages = {};
-  /// Most bytes of messages; at least max_message_size; none = no limit.
+  /// Limit on the total bytes of messages, at least `max_message_size`. Unlimited by default.
   std::optional<std::uint64_t> max_bytes = {};
-  /// What a send to a full queue gets (S15): `queue_full` at once; room that the oldest ready messages of the
-  /// lowest priority make for it; or a place in line until there is room or its timeout ends.
+  /// What a send to a full queue does (S15): `reject` fails with `queue_full`, `drop_oldest` drops the oldest
+  /// ready messages of the lowest priority, and `block` waits in order until there is space or it times out.
   Overflow overflow = Overflow::reject;
 
-  /// How long a received message stays invisible. 1 ms to 12 h.
+  /// How long a received message is hidden from other receivers: 1 ms to 12 h.
   Milliseconds visibility_timeout{limits::visibility_timeout_default};
-  /// How far a lease can be extended in all. visibility_timeout to 7 d.
+  /// Longest lease including all extensions: `visibility_timeout` to 7 days.
   Milliseconds max_lease_time{limits::max_lease_time_default};
-  /// Delay of a send that names none. 0 to 10 years.
+  /// Default delay of a send: 0 to 10 years.
   Milliseconds delay{0};
-  /// Time-to-live of a send that names none. 1 ms to 10 years.
+  /// Default time-to-live of a send: 1 ms to 10 years.
   std::optional<Milliseconds> time_to_live = {};
-  /// How long a message is kept. 1 s to 10 years.
+  /// How long a message is kept: 1 s to 10 years. Unlimited by default.
   std::optional<Milliseconds> retention = {};
 
-  /// Attempts after which a message is dead-lettered, or parked without a dead-letter queue. 0 = no limit.
+  /// Number of attempts after which a message is dead-lettered, or parked if there is no dead-letter queue. 0
+  /// means no limit.
   std::uint32_t max_receives = 0;
-  /// Name of the dead-letter queue; created with defaults when missing. Empty = none.
+  /// Name of the dead-letter queue, or empty for none. It is created with defaults if missing.
   std::string dead_letter_queue = {};
-  /// Whether expired messages go to the dead-letter queue too.
+  /// Whether expired messages are dead-lettered too.
   bool dead_letter_expired = true;
   RetryPolicy retry = {};
 
-  /// Most messages in flight at once. 0 = no limit.
+  /// Limit on the messages in flight at once; 0 means no limit.
   std::uint32_t max_in_flight = 0;
 
-  /// Most messages of one group in flight at once. 0 = no limit.
+  /// Limit on the messages of one group in flight at once; 0 means no limit.
   std::uint32_t max_in_flight_per_group = 0;
-  /// What a FIFO queue does with a group whose first message used up its attempts (S45). Without effect in a
-  /// standard queue, whose groups do not wait for a message.
+  /// What a FIFO group does when its first message has used up its attempts (S45): `block` dead-letters or
+  /// parks that message and continues, and `park_group` waits for an operator. It has no effect in a standard
+  /// queue, whose groups never wait for a message.
   Poison poison = Poison::block;
+  /// `strict` delivers higher priorities first; `weighted` shares deliveries by `weights` (S26).
   PriorityMode priority_mode = PriorityMode::strict;
-  /// `weighted`: the share of each level, 1 to 1,000. Without effect under `strict`.
+  /// For `weighted` mode only: the shares of priorities 0 to 9, each 1 to 1,000.
   std::array<std::uint16_t, limits::priority_count> weights = limits::weights_default;
-  /// `strict`: a message rises by one level for each such interval waited. 1 s to 30 d; 0 = off. Without
-  /// effect under `weighted`, where no level waits for ever.
+  /// For `strict` mode only: a message gains one priority level for each such interval that it waits. 1 s to
+  /// 30 days, or 0 for off. In `weighted` mode no level can starve.
   Milliseconds priority_aging{0};
-  /// Deliveries of the queue, and of each of its groups.
+  /// Delivery rate limits of the whole queue and of each group.
   RateLimit rate = {};
   RateLimit group_rate = {};
 
-  /// How long a deduplication id is remembered after the send that was accepted under it (S17). Up to 7 d;
-  /// 0 = ids count for nothing.
+  /// How long a deduplication id is remembered after the first accepted send (S17). Up to 7 days; 0 turns
+  /// deduplication off.
   Milliseconds deduplication_window{limits::deduplication_window_default};
   /// Fixed at creation.
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
-  /// A send without a deduplication id gets one made of its body: BLAKE2b-256.
+  /// Gives a send without a deduplication id the BLAKE2b-256 hash of its body as its id.
   bool content_based_deduplication = false;
 
-  /// Times of delivery (S78); none = always. At most 32.
+  /// When the queue delivers (S78): up to 32 windows, or none for always.
   std::vector<DeliveryWindow> windows = {};
-  /// Free text of the owner: at most 50, key 128 B, value 256 B.
+  /// Your own labels: up to 50, with keys up to 128 B and values up to 256 B.
   std::map<std::string, std::string> tags = {};
 
   friend bool operator==(const QueueOptions&, const QueueOptions&) = default;

@@ -1,5 +1,5 @@
 #pragma once
-// A value or an error, shaped as a subset of std::expected.
+// A value or an error, with a subset of the interface of std::expected.
 
 #include <concepts>
 #include <cstddef>
@@ -91,7 +91,7 @@ class [[nodiscard]] Result {
 
   T& value() & { return check(), value_; }
   const T& value() const& { return check(), value_; }
-  /// On an rvalue the value is returned, not referred to: `for (auto& d : queue.receive().value())` is safe.
+  /// An rvalue returns the value, not a reference, so `for (auto& d : queue.receive().value())` is safe.
   T value() && { return check(), std::move(value_); }
 
   T& operator*() & noexcept { return need(), value_; }
@@ -124,7 +124,7 @@ class [[nodiscard]] Result {
     }
   }
 
-  // Before the union: behind it, GCC assumes that copying a short string may overwrite the flag, and warns.
+  // Declared before the union; otherwise GCC warns that copying a short string may overwrite the flag.
   bool has_value_ = false;
   // Not a std::variant, which instantiates about a hundred functions for each T.
   union {

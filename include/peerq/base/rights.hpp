@@ -1,6 +1,6 @@
 #pragma once
-// What a user may do to a queue, and the public half of a key that he logs in with.
-// **Source** docs/semantics.md, users and rights.
+// A user's rights on a queue, and the public key with which a user logs in. See "Users and rights" in
+// docs/semantics.md.
 
 #include <array>
 #include <cstddef>
@@ -10,10 +10,10 @@
 
 namespace peerq {
 
-/// One thing that may be done. Numbers are bytes on disk: never change or reuse one.
+/// One right on a queue. The values are stored on disk: never change or reuse one.
 enum class Right : std::uint8_t {
   send = 1,
-  receive = 2,  ///< and settle what was received
+  receive = 2,  ///< receive and settle
   manage = 4,   ///< create, update, delete, purge, pause, kick, redrive, cancel, groups, schedules
   look = 8      ///< peek, list, statistics, explain
 };
@@ -32,10 +32,11 @@ constexpr std::string_view name_of(Right right) noexcept {
 class Rights {
  public:
   constexpr Rights() noexcept = default;
-  constexpr Rights(Right one) noexcept : bits_(static_cast<std::uint8_t>(one)) {}  // NOLINT: one is a set
+  constexpr Rights(Right one) noexcept
+      : bits_(static_cast<std::uint8_t>(one)) {}  // NOLINT: converts to a set
 
   static constexpr Rights all() noexcept { return of_bits(0x0f); }
-  /// Bits that no right has are dropped.
+  /// Builds a set from a bit mask, ignoring unknown bits.
   static constexpr Rights of_bits(std::uint8_t bits) noexcept {
     Rights out;
     out.bits_ = bits & 0x0f;
@@ -59,7 +60,7 @@ class Rights {
 
 constexpr Rights operator|(Right a, Right b) noexcept { return Rights(a) | Rights(b); }
 
-/// As `send, look`; empty when there are none.
+/// Returns the names separated by commas, such as `send, look`; empty for no rights.
 inline std::string to_string(Rights rights) {
   std::string out;
   for (const Right right : {Right::send, Right::receive, Right::manage, Right::look}) {
@@ -68,7 +69,7 @@ inline std::string to_string(Rights rights) {
   return out;
 }
 
-/// Of an Ed25519 key pair.
+/// An Ed25519 public key.
 using PublicKey = std::array<std::byte, 32>;
 
 }  // namespace peerq

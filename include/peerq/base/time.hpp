@@ -1,5 +1,5 @@
 #pragma once
-// The two clocks of a log entry (S1-S4) and the process's own monotonic clock.
+// The two timestamps of a log entry (S1-S4), and the process's monotonic time.
 
 #include <chrono>
 #include <compare>
@@ -11,8 +11,8 @@ namespace peerq {
 using Milliseconds = std::chrono::milliseconds;
 using Microseconds = std::chrono::microseconds;
 
-/// Monotonic time of a shard in microseconds; stands still while the shard has no leader. Lease deadlines use
-/// it.
+/// A shard's monotonic time in microseconds, used for lease deadlines. It stops while the shard has no
+/// leader.
 struct LeaseTime {
   std::int64_t us = 0;
 
@@ -24,8 +24,8 @@ struct LeaseTime {
   }
 };
 
-/// Calendar time in milliseconds since 1970-01-01 UTC, never backwards inside one log.
-/// Delay, time-to-live, retention and schedules use it.
+/// Wall-clock time in milliseconds since 1970-01-01 UTC, used for delays, time-to-live, retention and
+/// schedules. It never goes back within one log.
 struct WallTime {
   std::int64_t ms = 0;
 
@@ -37,7 +37,7 @@ struct WallTime {
   }
 };
 
-/// The stamps of one log entry.
+/// The timestamps of one log entry.
 struct Stamps {
   LeaseTime lease;
   WallTime wall;
@@ -45,7 +45,7 @@ struct Stamps {
   friend constexpr bool operator==(const Stamps&, const Stamps&) = default;
 };
 
-/// Monotonic time of this process in nanoseconds, from the `Clock` port; never written to disk.
+/// The process's monotonic time in nanoseconds, from the `Clock` port. It is never stored on disk.
 struct SteadyTime {
   std::int64_t ns = 0;
 

@@ -1,5 +1,5 @@
 #pragma once
-// A callable that is moved, not copied: std::move_only_function of C++23, as far as the library needs it.
+// A move-only callable: the subset of C++23's std::move_only_function that the library needs.
 
 #include <memory>
 #include <type_traits>
@@ -12,7 +12,7 @@ namespace peerq {
 template <class Signature>
 class UniqueFunction;
 
-/// Owns one callable. Calling an empty one is a bug. **Thread** as the callable.
+/// Owns one callable. Calling an empty one fails an assertion. **Thread** as the callable.
 template <class R, class... Arguments>
 class UniqueFunction<R(Arguments...)> {
  public:
@@ -20,7 +20,7 @@ class UniqueFunction<R(Arguments...)> {
 
   template <class F>
     requires(!std::is_same_v<std::decay_t<F>, UniqueFunction> && std::is_invocable_r_v<R, F&, Arguments...>)
-  // Implicit as in std::function; what is required above keeps it from hiding the move constructor.
+  // Implicit, as in std::function. The constraint keeps it from hiding the move constructor.
   // NOLINTNEXTLINE(google-explicit-constructor, bugprone-forwarding-reference-overload)
   UniqueFunction(F&& f) : callable_(std::make_unique<Holder<std::decay_t<F>>>(std::forward<F>(f))) {}
 
@@ -47,7 +47,7 @@ class UniqueFunction<R(Arguments...)> {
   std::unique_ptr<Base> callable_;
 };
 
-/// Work to be run once.
+/// A function that is run once.
 using Task = UniqueFunction<void()>;
 
 }  // namespace peerq

@@ -1,5 +1,5 @@
 #pragma once
-// Every transport that this library has, for who links peerq::peerq.
+// All built-in transports. Requires linking peerq::peerq.
 
 #include <memory>
 #include <vector>
@@ -9,7 +9,8 @@
 
 namespace peerq {
 
-/// `shm://`, `tcp://` and `tls://`. `inproc://` is not among them: both sides need the same object.
+/// Returns the transports for `shm://`, `tcp://` and `tls://`. `inproc://` is not included, because both
+/// sides must share one transport object.
 inline std::vector<std::shared_ptr<port::Transport>> all_transports(const TcpOptions& tcp = {},
                                                                     const ShmOptions& shm = {}) {
   return {make_shm_transport(shm), make_tcp_transport(tcp)};

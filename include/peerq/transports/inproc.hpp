@@ -1,5 +1,5 @@
 #pragma once
-// The transport inside one process: `inproc://name`. Buffers are handed over, not copied.
+// The transport within one process, `inproc://name`. It passes buffers without copying them.
 
 #include <memory>
 
@@ -10,12 +10,12 @@
 namespace peerq {
 
 struct InprocOptions {
-  /// Runs the handlers, on its core lane: the test kit's makes all of it deterministic. Null = a thread of
-  /// its own.
+  /// Runs the handlers, on its core queue. The test kit's executor makes the transport deterministic. If
+  /// null, the transport starts its own thread.
   std::shared_ptr<port::Executor> executor = {};
 };
 
-/// Addresses of one object are unknown to all others: who dials needs the object that listens.
+/// Creates a transport with its own set of addresses, so the client and the server must use the same object.
 PEERQ_API std::shared_ptr<port::Transport> make_inproc_transport(const InprocOptions& options = {});
 
 }  // namespace peerq

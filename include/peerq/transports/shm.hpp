@@ -1,6 +1,6 @@
 #pragma once
-// The transport between processes of one machine: `shm:///path/of/a/socket`. Frames go through memory that
-// both processes share; the socket is only for finding each other.
+// The transport between processes on one machine, `shm:///path/to/socket`. Frames travel through shared
+// memory; the socket only sets up the connection.
 
 #include <cstdint>
 #include <memory>
@@ -12,16 +12,16 @@
 namespace peerq {
 
 struct ShmOptions {
-  /// How much fits between the processes, in each direction of a connection: a power of two from 4 KiB to
-  /// 1 GiB. Memory is taken as it is used. A frame may be larger. The listener's counts.
+  /// Buffer size per direction of a connection: a power of two from 4 KiB to 1 GiB. The listener's value
+  /// applies. Memory is committed as it is used, and a frame may be larger than the buffer.
   std::size_t ring_bytes = 1024 * 1024;
-  /// Who may be at the other end besides the user that this process runs as, by numeric id. A listener with
-  /// such users lets the folder's rights decide who finds its socket; without, it is this user's alone.
+  /// Numeric ids of the system users allowed at the other end, besides this process's user. If a listener has
+  /// any, the directory's permissions control access to its socket; otherwise only its own user has access.
   std::vector<std::uint32_t> allowed_uids = {};
 };
 
-/// Throws std::system_error when the system has no descriptors left; so does the first `listen` or `dial`
-/// when there can be no thread.
+/// Creates the transport. Throws std::system_error if no file descriptors are left; the first `listen` or
+/// `dial` throws it if no thread can be started.
 PEERQ_API std::shared_ptr<port::Transport> make_shm_transport(const ShmOptions& options = {});
 
 }  // namespace peerq

@@ -1,8 +1,8 @@
 #pragma once
-// The transports between machines: `tcp://host:port`, and `tls://host:port` with certificates.
+// The network transports: `tcp://host:port`, and `tls://host:port` with certificates.
 //
-// IPv6 addresses stand in brackets, `tcp://[::1]:7400`; a listener takes an address in numbers or
-// `localhost`, and port 0 for any free one.
+// IPv6 addresses go in brackets, as in `tcp://[::1]:7400`. A listener needs a numeric address or `localhost`;
+// port 0 picks a free port.
 
 #include <chrono>
 #include <functional>
@@ -15,51 +15,51 @@
 
 namespace peerq {
 
-/// TLS 1.3. Files are in PEM form, and are read again for new connections when they have changed; while they
-/// cannot be used, what they held before is. A private key must be readable by its owner alone
-/// (`config_insecure`) and have no password.
+/// TLS 1.3 settings. The files are in PEM format. Changed files are reloaded for new connections; while they
+/// are unusable, the previous contents stay in use. A private key must be unencrypted and readable only by
+/// its owner (otherwise `config_insecure`).
 struct TlsOptions {
-  /// Certificate chain and key that this side shows. A listener needs them.
+  /// This side's certificate chain and private key. Required for a listener.
   std::string certificate_file = {};
   std::string key_file = {};
-  /// Whom this side trusts. Who dials trusts the system's authorities when it is empty; a listener then asks
-  /// for no certificate.
+  /// The trusted certificate authority (CA). If empty, a client trusts the system's CAs, and a listener asks
+  /// for no client certificate.
   std::string authority_file = {};
-  /// A listener refuses who shows no certificate of its authority.
+  /// Makes a listener refuse clients that have no certificate from its CA.
   bool require_client_certificate = false;
 };
 
 struct TcpOptions {
   TlsOptions tls = {};
-  /// Lets `tcp://` listen on addresses that others than this machine can reach, without protection: everybody
-  /// on the way can read and change what is sent.
+  /// Allows unencrypted `tcp://` to listen beyond this machine. Anyone on the network can read or alter the
+  /// traffic.
   bool insecure = false;
 
-  /// For who was accepted: until its first byte, and from there to the end of the TLS handshake. 0 = for
-  /// ever.
+  /// Time limits for an accepted connection: until its first byte, and from then until the end of the TLS
+  /// handshake. 0 means no limit.
   std::chrono::milliseconds first_byte_time = std::chrono::seconds(2);
   std::chrono::milliseconds handshake_time = std::chrono::seconds(5);
-  /// `Connection::close` takes no longer.
+  /// Time limit for `Connection::close`.
   std::chrono::milliseconds closing_time = std::chrono::seconds(5);
 
-  /// A peer that says nothing for so long is asked whether it is still there, and is gone when it does not
-  /// answer three times, a third of this time apart. Whole seconds. That covers silence only: while frames
-  /// are on their way, the system goes on trying for a quarter of an hour; who must know sooner asks for an
-  /// answer.
+  /// Idle time before TCP keepalive probes, in whole seconds. The connection is closed after three unanswered
+  /// probes, sent a third of this time apart. This applies only to idle connections: the system retransmits
+  /// unacknowledged data for about 15 minutes, so use request timeouts to detect a failure sooner.
   std::chrono::seconds keepalive_time = std::chrono::seconds(15);
 
-  /// Finds the addresses of a name, in numbers, the best first. Called on threads of its own, where it may
-  /// block; several at once. Empty = as the system does it.
+  /// Resolves a host name to numeric addresses, best first; if empty, the system's resolver is used. It is
+  /// called on separate threads, possibly several at once, and may block.
   std::function<Result<std::vector<std::string>>(const std::string& name)> look_up = {};
 };
 
-/// `PeerIdentity::certificate_name` is the first DNS name among the certificate's alternative names, without
-/// one its common name. Who dials `tls://` has checked that the certificate is for the host it dialled.
+/// Creates the transport for `tcp://` and `tls://`. A `tls://` client verifies that the server's certificate
+/// matches the host that it dialled. `PeerIdentity::certificate_name` is the certificate's first DNS
+/// alternative name or, if it has none, its common name.
 ///
-/// Who dials is told `on_open` when its part of the handshake is done. That the other side does not accept
-/// its certificate comes after that, as `peer_rejected`.
-/// **Errors** those of `listen`: config_insecure: `tcp://` on an address that others can reach without
-/// `insecure`, a key that others can read.
+/// A client gets `on_open` when its side of the handshake is done. If the server refuses its certificate,
+/// `peer_rejected` follows later.
+/// **Errors** from `listen`: config_insecure, if `tcp://` would listen beyond this machine without
+/// `insecure`, or other users can read the key.
 PEERQ_API std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions& options = {});
 
 }  // namespace peerq
