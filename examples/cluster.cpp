@@ -57,7 +57,7 @@ void serve(std::size_t number, const Addresses& peers) {
   service.close();
 }
 
-void show() {
+void run_in_one_process() {
   Addresses peers;
   for (const char* name : {"one", "two", "three"})
     peers.push_back("shm://" + std::filesystem::absolute(name).string() + ".socket");
@@ -82,7 +82,7 @@ void show() {
 
 int main(int argc, char** argv) try {
   const std::vector<std::string> arguments(argv + 1, argv + argc);
-  if (arguments.empty()) return show(), 0;
+  if (arguments.empty()) return run_in_one_process(), 0;
   serve(std::stoul(arguments.front()), {arguments.begin() + 1, arguments.end()});
 } catch (const std::exception& error) {
   fmt::print(stderr, "cluster: {}\n", error.what());

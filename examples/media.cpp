@@ -101,34 +101,36 @@ peerq::Outcome make_thumbnail(const peerq::Delivery& job) {
 }
 
 /// Daily, from so long from now to so long from now.
-peerq::DeliveryWindow hours(std::chrono::hours begin, std::chrono::hours end) {
+peerq::DeliveryWindow window_from_now(std::chrono::hours begin, std::chrono::hours end) {
   const auto now =
       std::chrono::floor<std::chrono::minutes>(std::chrono::system_clock::now()).time_since_epoch();
   return {.zone = "UTC", .from = (now + begin) % 24h, .to = (now + end) % 24h};
 }
 
 /// The queue with these options, also if it is there with others.
-peerq::Queue set_queue(peerq::Node& node, const std::string& name, const peerq::QueueOptions& options) {
+peerq::Queue create_or_update(peerq::Node& node, const std::string& name,
+                              const peerq::QueueOptions& options) {
   auto queue = node.create_queue(name, options);
   if (queue || queue.error().code != peerq::errc::queue_exists) return queue.value();
   node.update_queue(name, options).value();
   return node.open_queue(name).value();
 }
 
-struct Asked {
+struct PendingRequest {
   fs::path thumbnail;
   std::future<peerq::RequestOutcome> outcome;
 };
 
 /// Like a web server's threads: each asks for one thumbnail and waits for it.
-Asked ask(const peerq::Queue& queue, const fs::path& image, const fs::path& thumbnail) {
+PendingRequest request_thumbnail(const peerq::Queue& queue, const fs::path& image,
+                                 const fs::path& thumbnail) {
   const peerq::RequestOptions options{.message = {.attributes = {{"thumbnail", thumbnail}}}, .timeout = 60s};
   return {thumbnail,
           std::async(std::launch::async, [=] { return queue.request(image.string(), options).value(); })};
 }
 
 /// How many were made; what the worker told must be true.
-std::size_t count_thumbnails(std::vector<Asked>& all) {
+std::size_t count_thumbnails(std::vector<PendingRequest>& all) {
   std::size_t count = 0;
   for (auto& [thumbnail, future] : all) {
     const auto outcome = future.get();
@@ -143,12 +145,12 @@ std::size_t count_thumbnails(std::vector<Asked>& all) {
 }
 
 /// Whether a job waits for the hours of its queue, tells why, and is done when the hours are lifted.
-bool show_waiting(peerq::Node& node, const peerq::Queue& nightly, const peerq::MessageId& job) {
-  const auto why = nightly.explain(job).value();
-  fmt::print("the nightly job: {}\n", to_string(why));
-  set_queue(node, nightly.name(), {.dead_letter_queue = "refused"});
+bool show_closed_window(peerq::Node& node, const peerq::Queue& nightly, const peerq::MessageId& job) {
+  const auto explanation = nightly.explain(job).value();
+  fmt::print("the nightly job: {}\n", to_string(explanation));
+  create_or_update(node, nightly.name(), {.dead_letter_queue = "refused"});
   while (nightly.get(job)) std::this_thread::sleep_for(10ms);
-  return std::ranges::any_of(why.holds,
+  return std::ranges::any_of(explanation.holds,
                              [](const auto& hold) { return hold.kind == peerq::HoldKind::window_closed; });
 }
 
@@ -162,21 +164,23 @@ int run(const std::string& directory, const fs::path& folder) {
   fs::resize_file(broken, 50);
 
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto now = set_queue(node, "now", {.dead_letter_queue = "refused", .windows = {hours(-1h, 1h)}});
-  auto nightly = set_queue(node, "nightly", {.dead_letter_queue = "refused", .windows = {hours(2h, 3h)}});
+  auto now =
+      create_or_update(node, "now", {.dead_letter_queue = "refused", .windows = {window_from_now(-1h, 1h)}});
+  auto nightly = create_or_update(node, "nightly",
+                                  {.dead_letter_queue = "refused", .windows = {window_from_now(2h, 3h)}});
   peerq::Consumer worker(now, {.concurrency = 2}, make_thumbnail);
   peerq::Consumer night_worker(nightly, make_thumbnail);
 
   const auto job =
       nightly.send(images.front().string(), {.attributes = {{"thumbnail", target / "nightly.png"}}}).value();
-  std::vector<Asked> asked;
+  std::vector<PendingRequest> requests;
   for (const auto& image : images)
-    asked.push_back(
-        ask(now, image, target / fmt::format("{} {}", asked.size() + 1, image.filename().string())));
-  const std::size_t written = count_thumbnails(asked);
-  const auto refused = ask(now, broken, target / "never.png").outcome.get();
+    requests.push_back(request_thumbnail(
+        now, image, target / fmt::format("{} {}", requests.size() + 1, image.filename().string())));
+  const std::size_t written = count_thumbnails(requests);
+  const auto refused = request_thumbnail(now, broken, target / "never.png").outcome.get();
   fmt::print("a broken file: {}\n", refused.error);
-  const bool waited = show_waiting(node, nightly, job.id);
+  const bool waited = show_closed_window(node, nightly, job.id);
 
   node.open_queue("refused").value().purge().value();
   node.close().value();

@@ -24,29 +24,29 @@ using namespace peerq;
 using Clock = std::chrono::steady_clock;
 
 /// One end of a pair. Whatever happens on it happens in `run`, which others wake.
-class Side final : public port::Connection {
+class PairConnection final : public port::Connection {
  public:
-  Side(int socket, const port::ConnectionLimits& limits, const std::string& address)
+  PairConnection(int socket, const port::ConnectionLimits& limits, const std::string& address)
       : socket_(socket), limits_(limits), frame_bytes_max_(limits.frame_bytes_max) {
     peer_.same_process = peer_.is_private = true;
     peer_.address = address;
   }
-  Side(const Side&) = delete;
-  Side& operator=(const Side&) = delete;
-  ~Side() override { ::close(socket_), ::close(wake_); }
+  PairConnection(const PairConnection&) = delete;
+  PairConnection& operator=(const PairConnection&) = delete;
+  ~PairConnection() override { ::close(socket_), ::close(wake_); }
 
   Result<void> send(std::span<const SharedBytes> parts) override {
     std::size_t size = 0;
     for (const auto& part : parts) size += part.size();
     if (size == 0) return errc::invalid_argument;
     const std::lock_guard lock(mutex_);
-    if (end_ || closes_at_) return errc::closed;
-    if (unsent_ + size > limits_.unsent_bytes_max) return wake(), *(end_ = errc::slow_consumer);
+    if (end_reason_ || close_deadline_) return errc::closed;
+    if (unsent_ + size > limits_.unsent_bytes_max) return wake(), *(end_reason_ = errc::slow_consumer);
     outgoing_.push_back(SharedBytes::copy(port::frame_head(size)));
     outgoing_.insert(outgoing_.end(), parts.begin(), parts.end());
     outgoing_.push_back(SharedBytes::copy(std::vector<std::byte>(port::padding_of(size))));
     unsent_ += size + port::frame_head_size + port::padding_of(size);
-    pressed_ = pressed_ || unsent_ > limits_.unsent_bytes_low;
+    backpressured_ = backpressured_ || unsent_ > limits_.unsent_bytes_low;
     return wake(), Result<void>();
   }
   std::size_t unsent_bytes() const noexcept override { return unsent_; }
@@ -56,15 +56,15 @@ class Side final : public port::Connection {
   const port::PeerIdentity& peer() const noexcept override { return peer_; }
   void close() override {
     const std::lock_guard lock(mutex_);
-    if (!closes_at_) closes_at_ = Clock::now() + std::chrono::seconds(5);
+    if (!close_deadline_) close_deadline_ = Clock::now() + std::chrono::seconds(5);
     wake();
   }
   void cancel() override { end(errc::closed); }
 
   /// The first reason counts.
-  void end(const Error& why) {
+  void end(const Error& reason) {
     const std::lock_guard lock(mutex_);
-    if (!end_) end_ = why;
+    if (!end_reason_) end_reason_ = reason;
     wake();
   }
 
@@ -77,7 +77,7 @@ class Side final : public port::Connection {
     }
     ::shutdown(socket_, SHUT_RDWR);
     unsent_ = 0;
-    handler.on_end(*end_);
+    handler.on_end(*end_reason_);
   }
 
  private:
@@ -85,15 +85,15 @@ class Side final : public port::Connection {
 
   bool ended() {
     const std::lock_guard lock(mutex_);
-    if (!end_ && closes_at_ && Clock::now() > *closes_at_) end_ = errc::closed;
-    return end_.has_value();
+    if (!end_reason_ && close_deadline_ && Clock::now() > *close_deadline_) end_reason_ = errc::closed;
+    return end_reason_.has_value();
   }
 
   void sleep() {
     std::unique_lock lock(mutex_);
-    const bool reads = !paused_ || closes_at_;
+    const bool reads = !paused_ || close_deadline_;
     const int events = (reads ? POLLIN : 0) | (outgoing_.empty() ? 0 : POLLOUT);
-    const int timeout_ms = closes_at_ ? 100 : -1;
+    const int timeout_ms = close_deadline_ ? 100 : -1;
     lock.unlock();
     pollfd polled[] = {{events == 0 ? -1 : socket_, static_cast<short>(events), 0}, {wake_, POLLIN, 0}};
     ::poll(polled, 2, timeout_ms);
@@ -104,16 +104,16 @@ class Side final : public port::Connection {
   /// Gives the system one piece. Whether it took any of it.
   bool write(port::ConnectionHandler& handler) {
     std::unique_lock lock(mutex_);
-    if (outgoing_.empty()) return closes_at_ && ::shutdown(socket_, SHUT_WR), false;
-    const auto piece = outgoing_.front().bytes().subspan(written_);
-    const ssize_t count = ::send(socket_, piece.data(), piece.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (outgoing_.empty()) return close_deadline_ && ::shutdown(socket_, SHUT_WR), false;
+    const auto part = outgoing_.front().bytes().subspan(written_);
+    const ssize_t count = ::send(socket_, part.data(), part.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (count < 0 && errno == EAGAIN) return false;
     if (count < 0) return outgoing_.clear(), written_ = unsent_ = 0, false;  // `read` finds out why
     written_ += static_cast<std::size_t>(count);
     unsent_ -= static_cast<std::size_t>(count);
     if (written_ == outgoing_.front().size()) outgoing_.pop_front(), written_ = 0;
-    if (!pressed_ || unsent_ > limits_.unsent_bytes_low) return true;
-    pressed_ = false;
+    if (!backpressured_ || unsent_ > limits_.unsent_bytes_low) return true;
+    backpressured_ = false;
     lock.unlock();
     handler.on_writable();
     return true;
@@ -121,7 +121,7 @@ class Side final : public port::Connection {
 
   /// Gives the handler what has come, then reads more. Whether there was more.
   bool read(port::ConnectionHandler& handler) {
-    const auto closing = [this] { return std::lock_guard(mutex_), closes_at_.has_value(); };
+    const auto closing = [this] { return std::lock_guard(mutex_), close_deadline_.has_value(); };
     while (!paused_ && !closing() && !ended()) {
       splitter_.allow_frames(frame_bytes_max_);
       auto frame = splitter_.next();
@@ -129,14 +129,14 @@ class Side final : public port::Connection {
       if (!*frame) break;
       handler.on_frame(std::move(**frame));
     }
-    const bool drops = closing();
-    if (paused_ && !drops) return false;
-    const auto room = splitter_.room();
-    const ssize_t count = ::recv(socket_, room.data(), room.size(), MSG_DONTWAIT);
+    const bool discard = closing();
+    if (paused_ && !discard) return false;
+    const auto buffer = splitter_.buffer();
+    const ssize_t count = ::recv(socket_, buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (count < 0 && errno == EAGAIN) return false;
     const bool complete = count == 0 && !splitter_.is_inside_frame();
-    if (count <= 0) return end(drops || complete ? errc::closed : errc::unreachable), false;
-    if (!drops) splitter_.filled(static_cast<std::size_t>(count));
+    if (count <= 0) return end(discard || complete ? errc::closed : errc::unreachable), false;
+    if (!discard) splitter_.filled(static_cast<std::size_t>(count));
     return true;
   }
 
@@ -152,13 +152,13 @@ class Side final : public port::Connection {
   std::mutex mutex_;  // guards what follows
   std::deque<SharedBytes> outgoing_;
   std::size_t written_ = 0;  // of the first piece
-  bool pressed_ = false;
-  std::optional<Clock::time_point> closes_at_;
-  std::optional<Error> end_;
+  bool backpressured_ = false;
+  std::optional<Clock::time_point> close_deadline_;
+  std::optional<Error> end_reason_;
 };
 
 /// Who listens at a name.
-struct Host {
+struct Binding {
   std::mutex accepting;
   port::Acceptor acceptor;
   port::ListenOptions options;
@@ -174,23 +174,23 @@ struct Host {
   }
 };
 
-struct Names {
+struct Registry {
   std::mutex mutex;
-  std::map<std::string, std::shared_ptr<Host>> hosts;
+  std::map<std::string, std::shared_ptr<Binding>> bindings;
 };
 
 struct PairListener final : port::Listener {
-  PairListener(std::shared_ptr<Names> in, std::string at) : names(std::move(in)), name(std::move(at)) {}
+  PairListener(std::shared_ptr<Registry> in, std::string at) : registry(std::move(in)), name(std::move(at)) {}
   ~PairListener() override {
-    std::unique_lock lock(names->mutex);
-    const auto host = names->hosts.extract(name).mapped();
+    std::unique_lock lock(registry->mutex);
+    const auto binding = registry->bindings.extract(name).mapped();
     lock.unlock();
-    const std::lock_guard waits(host->accepting);
-    host->acceptor = {};
+    const std::lock_guard accepting(binding->accepting);
+    binding->acceptor = {};
   }
   const std::string& address() const noexcept override { return name; }
 
-  std::shared_ptr<Names> names;
+  std::shared_ptr<Registry> registry;
   std::string name;
 };
 
@@ -198,8 +198,8 @@ class PairTransport final : public port::Transport {
  public:
   ~PairTransport() override {
     std::unique_lock lock(mutex_);
-    for (const auto& side : sides_) side->cancel();
-    changed_.wait(lock, [this] { return sides_.empty(); });
+    for (const auto& connection : connections_) connection->cancel();
+    changed_.wait(lock, [this] { return connections_.empty(); });
   }
 
   bool has_scheme(std::string_view scheme) const noexcept override { return scheme == "pair"; }
@@ -208,62 +208,64 @@ class PairTransport final : public port::Transport {
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
     if (!address.starts_with("pair://")) return errc::invalid_argument;
-    const std::lock_guard lock(names_->mutex);
-    auto& host = names_->hosts[address];
-    if (host != nullptr) return errc::in_use;
-    host = std::make_shared<Host>();
-    host->options = options;
-    host->acceptor = std::move(acceptor);
-    return std::unique_ptr<port::Listener>(std::make_unique<PairListener>(names_, address));
+    const std::lock_guard lock(registry_->mutex);
+    auto& binding = registry_->bindings[address];
+    if (binding != nullptr) return errc::in_use;
+    binding = std::make_shared<Binding>();
+    binding->options = options;
+    binding->acceptor = std::move(acceptor);
+    return std::unique_ptr<port::Listener>(std::make_unique<PairListener>(registry_, address));
   }
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
                                          std::shared_ptr<port::ConnectionHandler> handler) override {
     const int socket = connect(address);
-    const auto side = std::make_shared<Side>(socket, options.limits, address);
-    if (socket < 0) side->end(address.starts_with("pair://") ? errc::unreachable : errc::invalid_argument);
-    start(side, [handler = std::move(handler)](const auto&) { return handler; });
-    return user_of(side);
+    const auto connection = std::make_shared<PairConnection>(socket, options.limits, address);
+    if (socket < 0)
+      connection->end(address.starts_with("pair://") ? errc::unreachable : errc::invalid_argument);
+    start(connection, [handler = std::move(handler)](const auto&) { return handler; });
+    return make_handle(connection);
   }
 
   /// A new pair: one end for who listens there, the other one is returned. Below 0 when nobody does.
   int connect(const std::string& address) {
-    std::unique_lock lock(names_->mutex);
-    const auto found = names_->hosts.find(address);
+    std::unique_lock lock(registry_->mutex);
+    const auto found = registry_->bindings.find(address);
     int ends[2];
-    if (found == names_->hosts.end() || ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+    if (found == registry_->bindings.end() || ::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
       return -1;
-    const auto host = found->second;
+    const auto binding = found->second;
     lock.unlock();
-    start(std::make_shared<Side>(ends[1], host->options.limits, address),
-          [host](const auto& side) { return host->accept(user_of(side)); });
+    start(std::make_shared<PairConnection>(ends[1], binding->options.limits, address),
+          [binding](const auto& connection) { return binding->accept(make_handle(connection)); });
     return ends[0];
   }
 
  private:
   /// What the user holds: the connection ends when the last pointer goes.
-  static std::shared_ptr<port::Connection> user_of(const std::shared_ptr<Side>& side) {
-    return {side.get(), [side = side](auto*) mutable { std::exchange(side, nullptr)->cancel(); }};
+  static std::shared_ptr<port::Connection> make_handle(const std::shared_ptr<PairConnection>& connection) {
+    return {connection.get(),
+            [connection = connection](auto*) mutable { std::exchange(connection, nullptr)->cancel(); }};
   }
 
   /// Begins a thread that lives as long as the connection.
   template <class GetHandler>
-  void start(const std::shared_ptr<Side>& side, GetHandler get_handler) {
+  void start(const std::shared_ptr<PairConnection>& connection, GetHandler get_handler) {
     const std::lock_guard lock(mutex_);
-    sides_.insert(side);
-    std::thread([this, side, get_handler = std::move(get_handler)]() mutable {
-      if (auto handler = get_handler(side)) side->run(*handler);
+    connections_.insert(connection);
+    std::thread([this, connection, get_handler = std::move(get_handler)]() mutable {
+      if (auto handler = get_handler(connection)) connection->run(*handler);
       { auto done = std::move(get_handler); }  // lets go of the handler
-      const std::lock_guard ending(mutex_);
-      sides_.erase(side);
+      const std::lock_guard exit_lock(mutex_);
+      connections_.erase(connection);
       changed_.notify_all();
     }).detach();
   }
 
-  const std::shared_ptr<Names> names_ = std::make_shared<Names>();
+  const std::shared_ptr<Registry> registry_ = std::make_shared<Registry>();
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::set<std::shared_ptr<Side>> sides_;
+  std::set<std::shared_ptr<PairConnection>> connections_;
 };
 
 /// How the suite writes to a listener what no transport would.
@@ -271,8 +273,8 @@ struct Raw final : testkit::RawStream {
   explicit Raw(int end) : socket(end) {}
   ~Raw() override { ::close(socket); }
   bool write(Bytes bytes) override { return ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL) >= 0; }
-  std::size_t read(std::span<std::byte> room) override {
-    return static_cast<std::size_t>(std::max<ssize_t>(::recv(socket, room.data(), room.size(), 0), 0));
+  std::size_t read(std::span<std::byte> buffer) override {
+    return static_cast<std::size_t>(std::max<ssize_t>(::recv(socket, buffer.data(), buffer.size(), 0), 0));
   }
   int socket;
 };
@@ -292,10 +294,10 @@ struct Subject final : testkit::TransportSubject {
 
 int main() {
   int failed = 0;
-  for (const auto& one : testkit::transport_cases()) {
-    const auto wrong = one.run([] { return std::make_unique<Subject>(); });
-    if (!wrong) continue;
-    fmt::print("failed: {}: {}\n", one.name, *wrong);
+  for (const auto& test : testkit::transport_cases()) {
+    const auto failure = test.run([] { return std::make_unique<Subject>(); });
+    if (!failure) continue;
+    fmt::print("failed: {}: {}\n", test.name, *failure);
     ++failed;
   }
   fmt::print("{} cases, {} failed\n", testkit::transport_cases().size(), failed);

@@ -102,7 +102,7 @@ void send_all(const peerq::Queue& queue, std::span<const peerq::Message> message
 
 /// Counts all events, a batch at a time; asks for the recommendations that each batch made stale.
 int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model) {
-  std::set<std::string> asked;
+  std::set<std::string> scheduled;
   for (int batches = 0;; ++batches) {
     const auto batch = events.receive({.max_messages = 100}).value();
     if (batch.empty()) return batches;
@@ -111,7 +111,7 @@ int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model
       const auto names = split(event.body());
       model.count({names.begin(), names.end()});
       for (const auto& name : names) {
-        if (asked.insert(name).second) stale.push_back({name, {.priority = background_priority}});
+        if (scheduled.insert(name).second) stale.push_back({name, {.priority = background_priority}});
       }
     }
     send_all(work, stale);  // before the events are gone: a crash between makes work twice and loses none
@@ -119,14 +119,14 @@ int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model
   }
 }
 
-struct Worked {
+struct WorkResult {
   std::size_t recomputed_before_queries = 0;
   std::map<std::string, Names> recommendations = {};
 };
 
 /// Does all that waits, a batch at a time.
-Worked work_off(const peerq::Queue& work, const Model& model) {
-  Worked done;
+WorkResult drain(const peerq::Queue& work, const Model& model) {
+  WorkResult done;
   for (;;) {
     const auto batch = work.receive({.max_messages = 50}).value();
     if (batch.empty()) return done;
@@ -160,31 +160,31 @@ int run(const std::string& directory, const std::string& file) {
   const int batches = aggregate(events, work, model);
   const auto waiting = work.statistics().value().ready;
 
-  const Names questions{"libstdc++6", "cmake", "git"};
+  const Names queries{"libstdc++6", "cmake", "git"};
   std::map<std::string, std::future<peerq::RequestOutcome>> answers;
-  for (const auto& package : questions) {
+  for (const auto& package : queries) {
     answers[package] = std::async(std::launch::async, [=] {
       return work.request(package, {.message = {.attributes = {{"query", ""}}, .priority = user_priority}})
           .value();
     });
   }
-  while (work.statistics().value().ready < waiting + questions.size()) std::this_thread::sleep_for(1ms);
-  const Worked worked = work_off(work, model);
+  while (work.statistics().value().ready < waiting + queries.size()) std::this_thread::sleep_for(1ms);
+  const WorkResult result = drain(work, model);
 
-  bool right = model.events() == static_cast<int>(baskets.size()) && worked.recomputed_before_queries == 0;
+  bool correct = model.events() == static_cast<int>(baskets.size()) && result.recomputed_before_queries == 0;
   for (auto& [package, answer] : answers) {
     const auto names = split(answer.get().result);
     fmt::print("with {} go: {}\n", package, fmt::join(names, ", "));
-    right =
-        right && (!worked.recommendations.contains(package) || worked.recommendations.at(package) == names);
+    correct =
+        correct && (!result.recommendations.contains(package) || result.recommendations.at(package) == names);
     // What is written in C++ needs both of these.
-    if (package == "libstdc++6") right = right && std::ranges::count(names, "libgcc-s1") == 1;
+    if (package == "libstdc++6") correct = correct && std::ranges::count(names, "libgcc-s1") == 1;
   }
   node.close().value();
   fmt::print("{} events counted in {} batches, {} queries answered before {} recomputations\n",
              model.events(), batches, answers.size(),
-             worked.recommendations.size() - worked.recomputed_before_queries);
-  return right ? 0 : 1;
+             result.recommendations.size() - result.recomputed_before_queries);
+  return correct ? 0 : 1;
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ bool is_empty(const peerq::Queue& queue) {
 }
 
 /// Shows and removes what could not be done; returns how many.
-int take_dead_letters(const peerq::Queue& dead) {
+int drain_dead_letters(const peerq::Queue& dead) {
   int count = 0;
   for (const auto& order : dead.receive({.max_messages = 100}).value()) {
     fmt::print("dead letter: {} after {} attempts: {}\n", order.body(), order.failure().attempts,
@@ -66,7 +66,7 @@ int run(const std::string& directory) {
   }
   worker.stop();
 
-  const int dead = take_dead_letters(node.open_queue("orders.dead").value());
+  const int dead = drain_dead_letters(node.open_queue("orders.dead").value());
   const auto [handled, failed, leases_lost] = worker.statistics();
   fmt::print("{} orders shipped, {} dead-lettered, {} failed attempts\n", handled - failed, dead, failed);
   node.close().value();

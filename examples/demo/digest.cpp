@@ -41,8 +41,8 @@ class Digest {
 };
 
 bool is_regular(int descriptor) {
-  struct stat facts {};
-  return ::fstat(descriptor, &facts) == 0 && S_ISREG(facts.st_mode);
+  struct stat status {};
+  return ::fstat(descriptor, &status) == 0 && S_ISREG(status.st_mode);
 }
 
 /// Whether all of the file was read.

@@ -17,8 +17,8 @@
 
 #include "digest.hpp"
 #include "journal.hpp"
-#include "plan.hpp"
 #include "records.hpp"
+#include "settings.hpp"
 
 namespace demo {
 
@@ -43,7 +43,7 @@ RecordNumber number_of(const peerq::Delivery& delivery) {
 /// How long nothing happened, at most. **Thread** any.
 class LongestGap {
  public:
-  void note() {
+  void record() {
     const std::lock_guard lock(mutex_);
     const auto now = Clock::now();
     if (last_) longest_ = std::max(longest_, now - *last_);
@@ -61,12 +61,12 @@ class LongestGap {
 /// Sends what no earlier worker got an acknowledgement for. **Thread** any.
 class Producer {
  public:
-  Producer(const peerq::Queue& queue, const Workplace& place, std::chrono::milliseconds time)
+  Producer(const peerq::Queue& queue, const Workspace& workspace, std::chrono::milliseconds time)
       : queue_(queue),
-        names_(read_records(place.records())),
-        acknowledged_(place.acknowledged(), number_line_size) {
+        names_(read_records(workspace.records())),
+        acknowledged_(workspace.acknowledged(), number_line_size) {
     std::vector<bool> done(names_.size());
-    for (const auto number : read_numbers(place.acknowledged())) done.at(number) = true;
+    for (const auto number : read_numbers(workspace.acknowledged())) done.at(number) = true;
     for (RecordNumber number = 0; number < names_.size(); ++number) {
       if (!done[number]) unsent_.push_back(number);
     }
@@ -94,7 +94,7 @@ class Producer {
       lines += number_line(number);
     }
     for (;;) {
-      const auto sent = queue_.send(messages, {.atomic = true, .timeout = room_timeout});
+      const auto sent = queue_.send(messages, {.atomic = true, .timeout = send_timeout});
       // Of a server that is gone nobody knows what it has: sent again, the numbers keep them from coming
       // twice.
       if (!sent && sent.error() == peerq::errc::outcome_unknown) continue;
@@ -102,7 +102,7 @@ class Producer {
       break;
     }
     acknowledged_.append(lines);  // only now: the messages are on disk
-    gap_.note();
+    gap_.record();
   }
 
   peerq::Queue queue_;
@@ -118,8 +118,9 @@ class Producer {
 /// What happens to a received message. Returning `done` deletes it. **Thread** any.
 class Handler {
  public:
-  explicit Handler(const Workplace& place)
-      : received_(place.received(), received_line_size), processed_(place.processed(), digested_line_size) {}
+  explicit Handler(const Workspace& workspace)
+      : received_(workspace.received(), received_line_size),
+        processed_(workspace.processed(), digested_line_size) {}
 
   peerq::Outcome operator()(const peerq::Delivery& delivery) const {
     const RecordNumber number = number_of(delivery);
@@ -143,8 +144,8 @@ bool is_empty(const peerq::Queue& queue) {
 }
 
 /// Notes what is in the dead-letter queue and deletes it. An operator would look at it, and at `failure()`.
-void take_dead_letters(const peerq::Queue& dead, const Workplace& place) {
-  const Journal dead_lettered(place.dead_lettered(), number_line_size);
+void drain_dead_letters(const peerq::Queue& dead, const Workspace& workspace) {
+  const Journal dead_lettered(workspace.dead_lettered(), number_line_size);
   while (!is_empty(dead)) {
     const auto deliveries = dead.receive({.max_messages = 100, .wait = 1s}).value();
     if (deliveries.empty()) continue;
@@ -158,16 +159,16 @@ void take_dead_letters(const peerq::Queue& dead, const Workplace& place) {
 }  // namespace
 
 peerq::QueueOptions queue_options() {
-  return {.max_messages = waiting_max,
+  return {.max_messages = queue_capacity,
           .overflow = peerq::Overflow::block,
           .visibility_timeout = visibility_timeout,
           .max_receives = attempts_max,
           .dead_letter_queue = dead_letter_queue_name};
 }
 
-std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workplace& place,
+std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workspace& workspace,
                                        std::chrono::milliseconds time) {
-  Producer producer(queue, place, time);
+  Producer producer(queue, workspace, time);
   std::vector<std::future<void>> running;
   for (std::size_t i = 0; i < producers; ++i) {
     running.push_back(std::async(std::launch::async, [&] { producer.run(); }));
@@ -176,27 +177,27 @@ std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workplac
   return producer.longest_gap();
 }
 
-peerq::Consumer start_processing(const peerq::Queue& queue, const Workplace& place) {
+peerq::Consumer start_processing(const peerq::Queue& queue, const Workspace& workspace) {
   return {queue,
           {.concurrency = consumers, .prefetch = 2 * consumers},
-          [handler = std::make_shared<Handler>(place)](const peerq::Delivery& delivery) {
+          [handler = std::make_shared<Handler>(workspace)](const peerq::Delivery& delivery) {
             return (*handler)(delivery);
           }};
 }
 
 void finish_processing(peerq::Consumer& consumer, const peerq::Queue& queue, const peerq::Queue& dead,
-                       const Workplace& place) {
+                       const Workspace& workspace) {
   while (!is_empty(queue)) {
     consumer.status().value();  // throws what ended the consumer
     std::this_thread::sleep_for(20ms);
   }
   consumer.stop();
-  take_dead_letters(dead, place);
+  drain_dead_letters(dead, workspace);
 }
 
-void await_processing(const peerq::Queue& queue, const peerq::Queue& dead, const Workplace& place) {
+void await_processing(const peerq::Queue& queue, const peerq::Queue& dead, const Workspace& workspace) {
   while (!is_empty(queue)) std::this_thread::sleep_for(20ms);
-  take_dead_letters(dead, place);
+  drain_dead_letters(dead, workspace);
 }
 
 }  // namespace demo

@@ -18,10 +18,10 @@ namespace {
   throw std::system_error(errno, std::generic_category(), what);
 }
 
-void cut_unfinished_line(int descriptor, std::size_t line_size) {
-  struct stat facts {};
-  if (::fstat(descriptor, &facts) != 0) fail("journal: fstat");
-  const auto size = static_cast<std::size_t>(facts.st_size);
+void truncate_partial_line(int descriptor, std::size_t line_size) {
+  struct stat status {};
+  if (::fstat(descriptor, &status) != 0) fail("journal: fstat");
+  const auto size = static_cast<std::size_t>(status.st_size);
   if (size % line_size == 0) return;  // others may be writing on
   if (::ftruncate(descriptor, static_cast<off_t>(size - size % line_size)) != 0) fail("journal: ftruncate");
 }
@@ -53,7 +53,7 @@ void for_each_line(const std::filesystem::path& path, std::size_t line_size, Tak
 Journal::Journal(const std::filesystem::path& path, std::size_t line_size)
     : descriptor_(::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600)) {
   if (descriptor_ < 0) fail(path.string());
-  cut_unfinished_line(descriptor_, line_size);
+  truncate_partial_line(descriptor_, line_size);
 }
 
 Journal::~Journal() { ::close(descriptor_); }

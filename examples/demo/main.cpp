@@ -18,19 +18,19 @@
 #include <utility>
 #include <vector>
 
+#include "audit.hpp"
+#include "cluster_scenario.hpp"
 #include "options.hpp"
-#include "proof.hpp"
 #include "records.hpp"
 #include "report.hpp"
 #include "roles.hpp"
 #include "supervisor.hpp"
-#include "third_act.hpp"
-#include "workplace.hpp"
+#include "workspace.hpp"
 
 namespace demo {
 namespace {
 
-constexpr int exit_broken = 1;
+constexpr int exit_failure = 1;
 constexpr int exit_usage = 2;
 
 void describe(CLI::App& app, Options& options) {
@@ -47,29 +47,33 @@ void describe(CLI::App& app, Options& options) {
   app.add_option("--role", options.role)->group("");  // not shown: the supervisor uses it
 }
 
-Act play(Plot plot, const Options& options, const Workplace& stage, std::size_t records) {
-  if (plot == Plot::clustered) return play_third_act(stage, records);
-  const Run run = supervise(plot, options, stage, records);
-  auto node = peerq::Node::open({.data_dir = stage.queues()}).value();
-  Act act{plot, run, prove(stage, records, node)};
+ScenarioResult run_scenario(Scenario scenario, const Options& options, const Workspace& subdirectory,
+                            std::size_t records) {
+  if (scenario == Scenario::clustered) return run_cluster_scenario(subdirectory, records);
+  const Run run = supervise(scenario, options, subdirectory, records);
+  auto node = peerq::Node::open({.data_dir = subdirectory.queues()}).value();
+  ScenarioResult result{scenario, run, run_audit(subdirectory, records, node)};
   node.close().value();
-  return act;
+  return result;
 }
 
-int supervise_and_prove(const Options& options, const Records& records, const Workplace& place) {
-  print_introduction(options, records, place);
-  std::vector<Act> acts;
-  for (const auto& [plot, name] :
-       {std::pair(Plot::embedded, "first"), {Plot::served, "second"}, {Plot::clustered, "third"}}) {
-    const Workplace stage{place.root / name};
-    create_directory(stage.root);
-    write_records(stage.records(), records.names);
-    print_act(plot);
-    acts.push_back(play(plot, options, stage, records.names.size()));
-    print_summary(acts.back());
+int run_all_scenarios(const Options& options, const Records& records, const Workspace& workspace) {
+  print_introduction(options, records, workspace);
+  std::vector<ScenarioResult> results;
+  for (const auto& [scenario, name] : {std::pair(Scenario::embedded, "first"),
+                                       {Scenario::served, "second"},
+                                       {Scenario::clustered, "third"}}) {
+    const Workspace subdirectory{workspace.root / name};
+    create_directory(subdirectory.root);
+    write_records(subdirectory.records(), records.names);
+    print_scenario(scenario);
+    results.push_back(run_scenario(scenario, options, subdirectory, records.names.size()));
+    print_summary(results.back());
   }
-  print_pairs(acts);
-  return std::ranges::all_of(acts, [](const Act& act) { return act.proof.holds(); }) ? 0 : exit_broken;
+  print_totals(results);
+  return std::ranges::all_of(results, [](const ScenarioResult& result) { return result.audit.passed(); })
+             ? 0
+             : exit_failure;
 }
 
 int usage_error(const CLI::App& app, const std::string& what) {
@@ -92,14 +96,14 @@ int run(int argc, char** argv) {
   }
   if (!options.role.empty()) return run_role(options.role, {options.data_dir});
   Records records;
-  std::optional<OwnedWorkplace> owned;
+  std::optional<OwnedWorkspace> owned;
   try {
     records = gather_records(options);
     owned.emplace(options.data_dir, options.keep);
   } catch (const std::exception& error) {
     return usage_error(app, error.what());
   }
-  return supervise_and_prove(options, records, owned->place());
+  return run_all_scenarios(options, records, owned->workspace());
 }
 
 }  // namespace
@@ -110,6 +114,6 @@ int main(int argc, char** argv) {
     return demo::run(argc, argv);
   } catch (const std::exception& error) {
     fmt::print(stderr, "demo: {}\n", error.what());
-    return demo::exit_broken;
+    return demo::exit_failure;
   }
 }

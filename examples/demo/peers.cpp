@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "jobs.hpp"
-#include "plan.hpp"
+#include "settings.hpp"
 
 namespace demo {
 
@@ -18,7 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* operator_name = "operator";
-constexpr auto patience = 30s;
+constexpr auto connect_timeout = 30s;
 
 /// Where nobody listens. The system chose the ports, and gives them to nobody else soon.
 std::vector<std::string> free_addresses(std::size_t count) {
@@ -34,66 +34,67 @@ std::vector<std::string> free_addresses(std::size_t count) {
 }
 
 /// A new one names the others, who have to add it.
-peerq::ClusterOptions cluster_options(const Workplace& place, std::size_t number) {
-  std::vector<std::string> addresses = peer_addresses(place);
+peerq::ClusterOptions cluster_options(const Workspace& workspace, std::size_t number) {
+  std::vector<std::string> addresses = peer_addresses(workspace);
   const std::string own = addresses.at(number - 1);
   // The first two talk over shared memory.
-  const std::map<std::string, std::string> local{{addresses.at(0), "shm://" + (place.root / "one").string()},
-                                                 {addresses.at(1), "shm://" + (place.root / "two").string()}};
-  addresses.resize(founders);
-  peerq::ClusterOptions out{.address = own, .peers = addresses, .key_file = place.cluster_key()};
+  const std::map<std::string, std::string> local{
+      {addresses.at(0), "shm://" + (workspace.root / "one").string()},
+      {addresses.at(1), "shm://" + (workspace.root / "two").string()}};
+  addresses.resize(initial_peers);
+  peerq::ClusterOptions out{.address = own, .peers = addresses, .key_file = workspace.cluster_key()};
   if (number <= local.size()) out.local_addresses = local;
   return out;
 }
 
 }  // namespace
 
-void prepare_peers(const Workplace& place) {
-  std::ofstream file(place.peers());
-  for (const std::string& address : free_addresses(founders + 1)) file << address << "\n";
+void prepare_peers(const Workspace& workspace) {
+  std::ofstream file(workspace.peers());
+  for (const std::string& address : free_addresses(initial_peers + 1)) file << address << "\n";
   file.close();
-  peerq::create_login_key(place.cluster_key()).value();
-  peerq::create_login_key(place.key()).value();
+  peerq::create_login_key(workspace.cluster_key()).value();
+  peerq::create_login_key(workspace.key()).value();
 }
 
-std::vector<std::string> peer_addresses(const Workplace& place) {
+std::vector<std::string> peer_addresses(const Workspace& workspace) {
   std::vector<std::string> out;
-  std::ifstream file(place.peers());
+  std::ifstream file(workspace.peers());
   for (std::string address; file >> address;) out.push_back(address);
   return out;
 }
 
 /// Nobody lets it in before the cluster is there and knows the user.
-peerq::Client connect_to_peers(const Workplace& place) {
-  const peerq::ClientOptions options{.credentials = {.user = operator_name, .key_file = place.key()}};
-  const auto until = std::chrono::steady_clock::now() + patience;
+peerq::Client connect_to_peers(const Workspace& workspace) {
+  const peerq::ClientOptions options{.credentials = {.user = operator_name, .key_file = workspace.key()}};
+  const auto until = std::chrono::steady_clock::now() + connect_timeout;
   for (;;) {
-    auto client = peerq::Client::connect(peer_addresses(place), options);
+    auto client = peerq::Client::connect(peer_addresses(workspace), options);
     if (client || std::chrono::steady_clock::now() >= until) return std::move(client).value();
     std::this_thread::sleep_for(50ms);
   }
 }
 
-void work_as_peer(const Workplace& place, std::size_t number) {
-  auto node =
-      peerq::Node::open({.data_dir = place.queues_of(number), .cluster = cluster_options(place, number)})
-          .value();
+void work_as_peer(const Workspace& workspace, std::size_t number) {
+  auto node = peerq::Node::open(
+                  {.data_dir = workspace.queues_of(number), .cluster = cluster_options(workspace, number)})
+                  .value();
   const auto queue = node.create_queue(queue_name, queue_options()).value();
   const auto added = node.add_user(
-      operator_name, {.keys = {peerq::public_key_of(place.key()).value()}, .administrator = true});
+      operator_name, {.keys = {peerq::public_key_of(workspace.key()).value()}, .administrator = true});
   // Another peer may be as fast, or begin to lead meanwhile.
-  const bool is_there = added || added.error() == peerq::errc::user_exists;
-  if (!is_there && added.error() != peerq::errc::outcome_unknown) added.value();
-  const auto consumer = start_processing(queue, place);
+  const bool exists_now = added || added.error() == peerq::errc::user_exists;
+  if (!exists_now && added.error() != peerq::errc::outcome_unknown) added.value();
+  const auto consumer = start_processing(queue, workspace);
   for (;; std::this_thread::sleep_for(50ms)) consumer.status().value();
 }
 
-void produce_for_peers(const Workplace& place) {
-  auto client = connect_to_peers(place);
+void produce_for_peers(const Workspace& workspace) {
+  auto client = connect_to_peers(workspace);
   const auto queue = client.open_queue(queue_name).value();
-  const auto longest_gap = send_records(queue, place, sending_time);
-  await_processing(queue, client.open_queue(dead_letter_queue_name).value(), place);
-  std::ofstream(place.longest_gap()) << longest_gap.count() << "\n";
+  const auto longest_gap = send_records(queue, workspace, sending_time);
+  await_processing(queue, client.open_queue(dead_letter_queue_name).value(), workspace);
+  std::ofstream(workspace.longest_gap()) << longest_gap.count() << "\n";
   client.close().value();
 }
 

@@ -5,7 +5,7 @@
 
 #include <cstdio>
 
-#include "words.hpp"
+#include "number_format.hpp"
 
 namespace demo {
 
@@ -16,7 +16,7 @@ void Progress::show(const Counts& counts) {
   if (!terminal_ && quarters <= quarters_shown_) return;
   quarters_shown_ = quarters;
   fmt::print("{}  {:>9} of {} sent and acknowledged, {:>9} processed{}", terminal_ ? "\r" : "",
-             grouped(counts.acknowledged), grouped(records_), grouped(counts.processed),
+             with_commas(counts.acknowledged), with_commas(records_), with_commas(counts.processed),
              terminal_ ? "" : "\n");
   line_open_ = terminal_;
   std::fflush(stdout);

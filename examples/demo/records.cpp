@@ -7,7 +7,7 @@
 #include <limits>
 #include <stdexcept>
 
-#include "words.hpp"
+#include "number_format.hpp"
 
 namespace demo {
 
@@ -34,19 +34,19 @@ bool names_a_file(const std::string& line) {
 
 /// Appends the lines of a file that are wanted, until there are `most`.
 template <class Wanted>
-void take_lines(const fs::path& path, std::size_t most, Wanted wanted, std::vector<std::string>& out) {
+void read_lines(const fs::path& path, std::size_t limit, Wanted wanted, std::vector<std::string>& out) {
   std::ifstream file(path);
   if (!file) throw std::runtime_error("cannot read " + path.string());
-  for (std::string line; out.size() < most && std::getline(file, line);) {
+  for (std::string line; out.size() < limit && std::getline(file, line);) {
     if (!line.empty() && wanted(line)) out.push_back(line);
   }
 }
 
 /// Goes over the lines again until there are enough.
-void repeat_until(std::size_t enough, std::vector<std::string>& names) {
+void repeat_until(std::size_t target, std::vector<std::string>& names) {
   const std::size_t lines = names.size();
-  names.reserve(std::max(enough, lines));
-  while (names.size() < enough) names.push_back(names[names.size() % lines]);
+  names.reserve(std::max(target, lines));
+  while (names.size() < target) names.push_back(names[names.size() % lines]);
 }
 
 }  // namespace
@@ -54,14 +54,14 @@ void repeat_until(std::size_t enough, std::vector<std::string>& names) {
 Records gather_records(const Options& options) {
   Records out;
   const bool given = !options.files.empty();
-  const std::size_t most = options.records.value_or(given ? records_max : records_default);
+  const std::size_t limit = options.records.value_or(given ? records_max : records_default);
   if (given) {
     for (const auto& file : options.files)
-      take_lines(
-          file, most, [](const auto&) { return true; }, out.names);
+      read_lines(
+          file, limit, [](const auto&) { return true; }, out.names);
     out.origin = fmt::format("lines of {}", counted(options.files.size(), "file"));
   } else {
-    for (const auto& list : find_package_lists()) take_lines(list, most, names_a_file, out.names);
+    for (const auto& list : find_package_lists()) read_lines(list, limit, names_a_file, out.names);
     out.origin = fmt::format("lines of the package file lists in {} that name a file", package_lists);
   }
   if (out.names.empty()) {
@@ -72,7 +72,7 @@ Records gather_records(const Options& options) {
   const std::size_t lines = out.names.size();
   repeat_until(options.records.value_or(records_min), out.names);
   if (out.names.size() > lines)
-    out.origin += fmt::format(" (there are {}; taken again and again)", grouped(lines));
+    out.origin += fmt::format(" (there are {}; taken again and again)", with_commas(lines));
   return out;
 }
 
@@ -84,7 +84,7 @@ void write_records(const fs::path& path, const std::vector<std::string>& names) 
 
 std::vector<std::string> read_records(const fs::path& path) {
   std::vector<std::string> out;
-  take_lines(
+  read_lines(
       path, std::numeric_limits<std::size_t>::max(), [](const auto&) { return true; }, out);
   return out;
 }

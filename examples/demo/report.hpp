@@ -4,26 +4,26 @@
 #include <string>
 #include <vector>
 
+#include "audit.hpp"
 #include "options.hpp"
-#include "proof.hpp"
 #include "records.hpp"
 #include "supervisor.hpp"
 
 namespace demo {
 
-struct Act {
-  Plot plot;
+struct ScenarioResult {
+  Scenario scenario;
   Run run;
-  Proof proof;
+  Audit audit;
 };
 
-void print_introduction(const Options& options, const Records& records, const Workplace& place);
-void print_act(Plot plot);
-void print_kill(Plot plot, const Counts& counts);
+void print_introduction(const Options& options, const Records& records, const Workspace& workspace);
+void print_scenario(Scenario scenario);
+void print_kill(Scenario scenario, const Counts& counts);
 /// Of the third act.
 void print_step(const std::string& what, const Counts& counts);
-void print_summary(const Act& act);
+void print_summary(const ScenarioResult& result);
 /// Of all acts together, as pairs of a word and a number.
-void print_pairs(const std::vector<Act>& acts);
+void print_totals(const std::vector<ScenarioResult>& results);
 
 }  // namespace demo

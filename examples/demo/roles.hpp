@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "workplace.hpp"
+#include "workspace.hpp"
 
 namespace demo {
 
@@ -19,6 +19,6 @@ inline constexpr const char* role_cluster_producer = "cluster-producer";
 
 /// Goes on where an earlier process of this role stopped. Returns the exit status; says on stderr what went
 /// wrong.
-int run_role(const std::string& role, const Workplace& place);
+int run_role(const std::string& role, const Workspace& workspace);
 
 }  // namespace demo

@@ -6,77 +6,77 @@
 #include <stdexcept>
 #include <string>
 
+#include "monitor.hpp"
 #include "process.hpp"
 #include "report.hpp"
 #include "roles.hpp"
-#include "watch.hpp"
 
 namespace demo {
 
 namespace {
 
 /// The processes of an act, the one that has the queues first.
-class Cast {
+class ProcessGroup {
  public:
-  Cast(Plot plot, const Workplace& place) : place_(place) {
-    enter(plot == Plot::embedded ? role_worker : role_server);
-    if (plot == Plot::embedded) return;
-    enter(role_producer);
-    enter(role_consumer);
+  ProcessGroup(Scenario scenario, const Workspace& workspace) : workspace_(workspace) {
+    add(scenario == Scenario::embedded ? role_worker : role_server);
+    if (scenario == Scenario::embedded) return;
+    add(role_producer);
+    add(role_consumer);
   }
 
   /// Kills who has the queues. False when it had ended.
-  bool kill_first() { return players_.front().process->kill(); }
-  void replace_first() { players_.front().process = start(players_.front().role); }
+  bool kill_queue_owner() { return members_.front().process->kill(); }
+  void restart_queue_owner() { members_.front().process = start(members_.front().role); }
 
   /// Whether all who can end have done so. Throws when one failed.
   bool has_ended() {
     bool all = true;
-    for (const Player& player : players_) {
-      const auto status = player.process->ended();
+    for (const Member& member : members_) {
+      const auto status = member.process->ended();
       if (status.value_or(0) != 0)
-        throw std::runtime_error(fmt::format("the {} ended with status {}", player.role, *status));
-      all = all && (status || player.role == role_server);
+        throw std::runtime_error(fmt::format("the {} ended with status {}", member.role, *status));
+      all = all && (status || member.role == role_server);
     }
     return all;
   }
 
  private:
-  struct Player {
+  struct Member {
     std::string role;
     std::unique_ptr<ChildProcess> process;
   };
 
   std::unique_ptr<ChildProcess> start(const std::string& role) const {
     return std::make_unique<ChildProcess>(
-        std::vector<std::string>{"--role", role, "--data-dir", place_.root});
+        std::vector<std::string>{"--role", role, "--data-dir", workspace_.root});
   }
-  void enter(const std::string& role) { players_.push_back({role, start(role)}); }
+  void add(const std::string& role) { members_.push_back({role, start(role)}); }
 
-  Workplace place_;
-  std::vector<Player> players_;
+  Workspace workspace_;
+  std::vector<Member> members_;
 };
 
 }  // namespace
 
-Run supervise(Plot plot, const Options& options, const Workplace& place, std::size_t records) {
+Run supervise(Scenario scenario, const Options& options, const Workspace& workspace, std::size_t records) {
   using Clock = std::chrono::steady_clock;
   Run run;
-  Watch watch(place, records);
+  Monitor monitor(workspace, records);
   const auto begin = Clock::now();
-  Cast cast(plot, place);
-  const auto has_ended = [&] { return cast.has_ended(); };
+  ProcessGroup processes(scenario, workspace);
+  const auto has_ended = [&] { return processes.has_ended(); };
   while (run.kills.size() < options.kills) {
-    const std::uint64_t enough = records * (run.kills.size() + 1) / (options.kills + 1);
-    const bool killed = watch.until(enough, has_ended) && cast.kill_first();
-    watch.pause();
+    const std::uint64_t target = records * (run.kills.size() + 1) / (options.kills + 1);
+    const bool killed = monitor.until(target, has_ended) && processes.kill_queue_owner();
+    monitor.pause();
     if (!killed) throw std::runtime_error("all was done before anybody could be killed");
-    run.kills.push_back(watch.counts());
-    print_kill(plot, run.kills.back());
-    cast.replace_first();
+    run.kills.push_back(monitor.counts());
+    print_kill(scenario, run.kills.back());
+    processes.restart_queue_owner();
   }
-  watch.until(records + 1, has_ended);
-  watch.pause();
+  monitor.until(records + 1, has_ended);
+  monitor.pause();
   run.time = Clock::now() - begin;
   return run;
 }

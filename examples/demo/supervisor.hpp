@@ -7,13 +7,13 @@
 
 #include "options.hpp"
 #include "progress.hpp"
-#include "workplace.hpp"
+#include "workspace.hpp"
 
 namespace demo {
 
 /// Who has the queues: the application itself; a server, whose clients others are; or applications that are
 /// peers of one cluster.
-enum class Plot { embedded, served, clustered };
+enum class Scenario { embedded, served, clustered };
 
 struct Run {
   /// What had been acknowledged and processed at each kill.
@@ -26,6 +26,6 @@ struct Run {
 
 /// Plays the first or the second act. Returns when all work is done. Throws std::runtime_error when a process
 /// fails, stands still, or ends before it could be killed.
-Run supervise(Plot plot, const Options& options, const Workplace& place, std::size_t records);
+Run supervise(Scenario scenario, const Options& options, const Workspace& workspace, std::size_t records);
 
 }  // namespace demo

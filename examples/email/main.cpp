@@ -28,14 +28,14 @@ struct MailServer {
   /// Ends it; "RECIPIENT MESSAGE-ID" of each mail that it has taken, in order.
   std::vector<std::string> stop() const {
     ::kill(process, SIGTERM);
-    std::vector<std::string> taken;
-    for (char line[200]; std::fgets(line, sizeof line, output.get()) != nullptr;) taken.emplace_back(line);
-    return taken;
+    std::vector<std::string> accepted;
+    for (char line[200]; std::fgets(line, sizeof line, output.get()) != nullptr;) accepted.emplace_back(line);
+    return accepted;
   }
 };
 
 /// Called with each line from the server.
-size_t keep_refusal(char* bytes, size_t, size_t size, void* refusal) {
+size_t store_refusal(char* bytes, size_t, size_t size, void* refusal) {
   const std::string_view line(bytes, size);
   if (line.starts_with('4') || line.starts_with('5'))
     *static_cast<std::string*>(refusal) = line.substr(0, line.find_first_of("\r\n"));
@@ -62,7 +62,7 @@ std::string deliver(const std::string& url, const std::string& recipient, std::s
   set(CURLOPT_TIMEOUT, 20L);  // less than the lease
   set(CURLOPT_MAIL_FROM, "shop@shop.example");
   set(CURLOPT_MAIL_RCPT, recipients.get());
-  set(CURLOPT_HEADERFUNCTION, &keep_refusal);
+  set(CURLOPT_HEADERFUNCTION, &store_refusal);
   set(CURLOPT_HEADERDATA, &refusal);
   set(CURLOPT_READFUNCTION, &read_mail);
   set(CURLOPT_READDATA, &mail);
@@ -77,7 +77,7 @@ struct Mail {
 };
 
 /// 22 mails to five domains. The ids are new in each run, as those of a shop's new mails would be.
-std::vector<Mail> write_mails() {
+std::vector<Mail> make_mails() {
   const auto run = std::chrono::system_clock::now().time_since_epoch() / 1us;
   std::vector<Mail> mails;
   for (const auto& [domain, count] :
@@ -108,7 +108,7 @@ int run(const std::string& directory) {
                                              .retry = {.base = 100ms, .cap = 1min},
                                              .group_rate = {.per_second_thousandths = 5'000, .burst = 2}})
                     .value();
-  const auto mails = write_mails();
+  const auto mails = make_mails();
   for (const auto& mail : mails) send(outbox, mail);
   // A shop that does not know whether its send succeeded does it again.
   const bool skipped = send(outbox, mails.front()).deduplicated;
@@ -128,19 +128,19 @@ int run(const std::string& directory) {
   worker.stop();
 
   // Each mail that can be delivered was, once; and the big domain's slowness was its own only.
-  const auto taken = server.stop();
-  bool right = skipped && !taken.empty() && taken.back().find("@big.example ") != std::string::npos;
+  const auto accepted = server.stop();
+  bool correct = skipped && !accepted.empty() && accepted.back().find("@big.example ") != std::string::npos;
   for (const auto& mail : mails) {
-    const auto times = std::ranges::count(taken, mail.recipient + " " + mail.message_id + "\n");
-    right = right && times == (mail.domain == "refused" ? 0 : 1);
+    const auto times = std::ranges::count(accepted, mail.recipient + " " + mail.message_id + "\n");
+    correct = correct && times == (mail.domain == "refused" ? 0 : 1);
   }
   const auto dead = node.open_queue("outbox.dead").value().receive_and_delete({.max_messages = 100}).value();
   for (const auto& mail : dead)
     fmt::print("dead letter to {}: {}\n", mail.attributes().at("recipient"), mail.failure().last_error);
   node.close().value();
-  fmt::print("{} mails delivered, {} duplicate skipped, {} dead-lettered: {}\n", taken.size(),
+  fmt::print("{} mails delivered, {} duplicate skipped, {} dead-lettered: {}\n", accepted.size(),
              skipped ? 1 : 0, dead.size(), dead.empty() ? "" : dead.front().failure().last_error);
-  return right && dead.size() >= 2 ? 0 : 1;
+  return correct && dead.size() >= 2 ? 0 : 1;
 }
 
 }  // namespace

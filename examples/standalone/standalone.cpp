@@ -78,7 +78,7 @@ int run(const Jobs& jobs) {
   return done_count;
 }
 
-int take_dead(const Jobs& jobs) {
+int drain_dead_letters(const Jobs& jobs) {
   int count = 0;
   for (const auto& job : jobs.dead.receive({.max_messages = 1'000}).value()) {
     std::cout << "dead: " << to_string(job.id()) << ": " << job.failure().last_error << '\n';
@@ -93,7 +93,7 @@ int sample(const Jobs& jobs) {
   texts.emplace_back("");
   if (!add(jobs, texts)) return 1;
   const int done_count = run(jobs);
-  const int dead_count = take_dead(jobs);
+  const int dead_count = drain_dead_letters(jobs);
   std::cout << done_count << " jobs done, " << dead_count << " dead-lettered, " << left(jobs.todo)
             << " left\n";
   return 0;
@@ -114,7 +114,7 @@ int main(int argc, char** argv) try {
   else if (command == "run")
     std::cout << run(*jobs) << " jobs done\n";
   else if (command == "dead")
-    std::cout << take_dead(*jobs) << " dead jobs\n";
+    std::cout << drain_dead_letters(*jobs) << " dead jobs\n";
   else if (command == "sample")
     status = sample(*jobs);
   else

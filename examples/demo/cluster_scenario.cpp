@@ -1,4 +1,4 @@
-#include "third_act.hpp"
+#include "cluster_scenario.hpp"
 
 #include <fmt/format.h>
 
@@ -12,11 +12,11 @@
 #include <string>
 #include <thread>
 
+#include "monitor.hpp"
 #include "peers.hpp"
-#include "plan.hpp"
 #include "process.hpp"
 #include "roles.hpp"
-#include "watch.hpp"
+#include "settings.hpp"
 
 namespace demo {
 
@@ -25,13 +25,14 @@ namespace {
 using namespace std::chrono_literals;
 
 /// For a change among the peers.
-constexpr auto change_time = 30s;
+constexpr auto change_timeout = 30s;
 
 /// The processes of the act: peers by their numbers, and their client.
-class Troupe {
+class ClusterProcesses {
  public:
-  explicit Troupe(const Workplace& place) : place_(place), addresses_(peer_addresses(place)) {
-    for (std::size_t number = 1; number <= founders; ++number) start(number);
+  explicit ClusterProcesses(const Workspace& workspace)
+      : workspace_(workspace), addresses_(peer_addresses(workspace)) {
+    for (std::size_t number = 1; number <= initial_peers; ++number) start(number);
     producer_ = start_role(role_cluster_producer);
   }
 
@@ -40,7 +41,7 @@ class Troupe {
     if (!peers_.at(number)->kill()) throw std::runtime_error(fmt::format("peer {} had ended", number));
   }
   /// It is no longer minded if it ends.
-  std::unique_ptr<ChildProcess> let_go(std::size_t number) {
+  std::unique_ptr<ChildProcess> detach(std::size_t number) {
     auto process = std::move(peers_.at(number));
     peers_.erase(number);
     return process;
@@ -66,10 +67,10 @@ class Troupe {
  private:
   std::unique_ptr<ChildProcess> start_role(const std::string& role) const {
     return std::make_unique<ChildProcess>(
-        std::vector<std::string>{"--role", role, "--data-dir", place_.root});
+        std::vector<std::string>{"--role", role, "--data-dir", workspace_.root});
   }
 
-  Workplace place_;
+  Workspace workspace_;
   std::vector<std::string> addresses_;
   std::map<std::size_t, std::unique_ptr<ChildProcess>> peers_;
   std::unique_ptr<ChildProcess> producer_;
@@ -77,43 +78,43 @@ class Troupe {
 
 /// Asks until the peers are as they are to be. While the leader changes there may be no answer.
 peerq::ClusterStatus await_status(peerq::Client& client, const std::string& what,
-                                  const std::function<bool(const peerq::ClusterStatus&)>& is_so) {
-  const auto until = std::chrono::steady_clock::now() + change_time;
+                                  const std::function<bool(const peerq::ClusterStatus&)>& condition) {
+  const auto until = std::chrono::steady_clock::now() + change_timeout;
   for (;; std::this_thread::sleep_for(20ms)) {
     auto status = client.cluster_status();
-    if (status && is_so(*status)) return std::move(*status);
+    if (status && condition(*status)) return std::move(*status);
     if (std::chrono::steady_clock::now() >= until)
       throw std::runtime_error("the peers took too long: " + what);
   }
 }
 
 /// What happens in the act, in this order.
-class Script {
+class ClusterSteps {
  public:
-  Script(Troupe& troupe, peerq::Client& client) : troupe_(troupe), client_(client) {}
+  ClusterSteps(ClusterProcesses& processes, peerq::Client& client) : processes_(processes), client_(client) {}
 
   std::string kill_leader() {
-    const std::size_t leader = troupe_.number_at(find_peer(true).address);
-    troupe_.kill(leader);
-    troupe_.start(leader);
+    const std::size_t leader = processes_.number_at(find_peer(true).address);
+    processes_.kill(leader);
+    processes_.start(leader);
     return fmt::format("kill -9: peer {}, which led, is dead, and started again; the others go on", leader);
   }
 
   std::string add_peer() {
-    const std::size_t number = founders + 1;
-    client_.add_peer(troupe_.address(number)).value();
-    troupe_.start(number);
+    const std::size_t number = initial_peers + 1;
+    client_.add_peer(processes_.address(number)).value();
+    processes_.start(number);
     return fmt::format("peer {} is added; it gets all that the others have, while they go on", number);
   }
 
   std::string remove_peer() {
-    await_settled(founders + 1);
-    const peerq::PeerStatus leaver = find_peer(false);
-    const std::size_t number = troupe_.number_at(leaver.address);
-    const auto process = troupe_.let_go(number);
-    client_.remove_peer(leaver.id).value();
+    await_settled(initial_peers + 1);
+    const peerq::PeerStatus follower = find_peer(false);
+    const std::size_t number = processes_.number_at(follower.address);
+    const auto process = processes_.detach(number);
+    client_.remove_peer(follower.id).value();
     process->kill();  // what it hears of the others ends with that, and the client may have asked it
-    await_settled(founders);
+    await_settled(initial_peers);
     return fmt::format("peer {} is removed for good, and its process ended", number);
   }
 
@@ -125,9 +126,9 @@ class Script {
   }
 
   /// Who leads, or one of the first who does not.
-  peerq::PeerStatus find_peer(bool leads) {
+  peerq::PeerStatus find_peer(bool leader) {
     const auto is_wanted = [&](const peerq::PeerStatus& peer) {
-      return peer.serves == leads && (leads || troupe_.number_at(peer.address) <= founders);
+      return peer.serves == leader && (leader || processes_.number_at(peer.address) <= initial_peers);
     };
     const auto status = await_status(client_, "nobody leads", [](const peerq::ClusterStatus& now) {
       return std::ranges::any_of(now.peers, &peerq::PeerStatus::serves);
@@ -135,39 +136,39 @@ class Script {
     return *std::ranges::find_if(status.peers, is_wanted);
   }
 
-  Troupe& troupe_;
+  ClusterProcesses& processes_;
   peerq::Client& client_;
 };
 
 }  // namespace
 
-Act play_third_act(const Workplace& place, std::size_t records) {
-  prepare_peers(place);
-  Act act{.plot = Plot::clustered, .run = {}, .proof = {}};
-  Watch watch(place, records);
+ScenarioResult run_cluster_scenario(const Workspace& workspace, std::size_t records) {
+  prepare_peers(workspace);
+  ScenarioResult result{.scenario = Scenario::clustered, .run = {}, .audit = {}};
+  Monitor monitor(workspace, records);
   const auto begin = std::chrono::steady_clock::now();
-  Troupe troupe(place);
-  peerq::Client client = connect_to_peers(place);
-  Script script(troupe, client);
-  const auto has_ended = [&] { return troupe.has_ended(); };
+  ClusterProcesses processes(workspace);
+  peerq::Client client = connect_to_peers(workspace);
+  ClusterSteps steps(processes, client);
+  const auto has_ended = [&] { return processes.has_ended(); };
   std::size_t part = 0;
-  for (const auto step :
-       {&Script::kill_leader, &Script::add_peer, &Script::remove_peer, &Script::kill_leader}) {
-    const bool has_load = watch.until(records * ++part / 5, has_ended);
-    watch.pause();
-    if (!has_load) throw std::runtime_error("all was done before the peers had changed");
-    const Counts counts = watch.counts();
-    if (step == &Script::kill_leader) act.run.kills.push_back(counts);
-    print_step((script.*step)(), counts);
+  for (const auto step : {&ClusterSteps::kill_leader, &ClusterSteps::add_peer, &ClusterSteps::remove_peer,
+                          &ClusterSteps::kill_leader}) {
+    const bool in_progress = monitor.until(records * ++part / 5, has_ended);
+    monitor.pause();
+    if (!in_progress) throw std::runtime_error("all was done before the peers had changed");
+    const Counts counts = monitor.counts();
+    if (step == &ClusterSteps::kill_leader) result.run.kills.push_back(counts);
+    print_step((steps.*step)(), counts);
   }
-  watch.until(records + 1, has_ended);
-  watch.pause();
-  act.run.time = std::chrono::steady_clock::now() - begin;
+  monitor.until(records + 1, has_ended);
+  monitor.pause();
+  result.run.time = std::chrono::steady_clock::now() - begin;
   std::int64_t longest_gap = 0;
-  std::ifstream(place.longest_gap()) >> longest_gap;
-  act.run.longest_gap = std::chrono::milliseconds(longest_gap);
-  act.proof = prove(place, records, client);
-  return act;
+  std::ifstream(workspace.longest_gap()) >> longest_gap;
+  result.run.longest_gap = std::chrono::milliseconds(longest_gap);
+  result.audit = run_audit(workspace, records, client);
+  return result;
 }
 
 }  // namespace demo

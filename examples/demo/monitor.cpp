@@ -1,4 +1,4 @@
-#include "watch.hpp"
+#include "monitor.hpp"
 
 #include <signal.h>
 
@@ -14,13 +14,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto look_every = 5ms;
-constexpr auto standstill = 60s;
+constexpr auto poll_interval = 5ms;
+constexpr auto stall_timeout = 60s;
 
 volatile sig_atomic_t interrupted = 0;
 
 /// Ctrl-C ends the demo in good order: the others are gone and the directory removed.
-void heed_interrupts() {
+void install_signal_handlers() {
   struct sigaction action {};
   action.sa_handler = [](int) { interrupted = 1; };
   ::sigaction(SIGINT, &action, nullptr);
@@ -29,28 +29,29 @@ void heed_interrupts() {
 
 }  // namespace
 
-Watch::Watch(const Workplace& place, std::uint64_t records) : place_(place), progress_(records) {
-  heed_interrupts();
+Monitor::Monitor(const Workspace& workspace, std::uint64_t records)
+    : workspace_(workspace), progress_(records) {
+  install_signal_handlers();
 }
 
-Counts Watch::counts() const {
-  return {.acknowledged = count_lines(place_.acknowledged(), number_line_size),
-          .processed = count_lines(place_.processed(), digested_line_size)};
+Counts Monitor::counts() const {
+  return {.acknowledged = count_lines(workspace_.acknowledged(), number_line_size),
+          .processed = count_lines(workspace_.processed(), digested_line_size)};
 }
 
-bool Watch::until(std::uint64_t enough, const std::function<bool()>& has_ended) {
+bool Monitor::until(std::uint64_t target, const std::function<bool()>& has_ended) {
   using Clock = std::chrono::steady_clock;
   Counts last;
   auto changed = Clock::now();
-  for (;; std::this_thread::sleep_for(look_every)) {
+  for (;; std::this_thread::sleep_for(poll_interval)) {
     const bool ended = has_ended();
     const Counts now = counts();
     progress_.show(now);
     if (ended) return false;
-    if (now.acknowledged >= enough && now.processed > 0) return true;
+    if (now.acknowledged >= target && now.processed > 0) return true;
     if (interrupted != 0) throw std::runtime_error("interrupted");
     if (now != last) changed = Clock::now();
-    if (Clock::now() - changed > standstill) throw std::runtime_error("nothing has moved for a minute");
+    if (Clock::now() - changed > stall_timeout) throw std::runtime_error("nothing has moved for a minute");
     last = now;
   }
 }

@@ -14,8 +14,8 @@ inline constexpr std::size_t producers = 3;
 inline constexpr std::uint32_t consumers = 16;
 inline constexpr std::size_t batch_size = 50;
 /// The queue takes no more than this; producers then wait in line until consumers have made room.
-inline constexpr std::uint64_t waiting_max = 2'000;
-inline constexpr std::chrono::milliseconds room_timeout = std::chrono::minutes(5);
+inline constexpr std::uint64_t queue_capacity = 2'000;
+inline constexpr std::chrono::milliseconds send_timeout = std::chrono::minutes(5);
 /// How long a killed worker's messages stay invisible.
 inline constexpr std::chrono::milliseconds visibility_timeout = std::chrono::seconds(2);
 inline constexpr std::uint32_t attempts_max = 5;
@@ -23,7 +23,7 @@ inline constexpr std::chrono::milliseconds retry_delay = std::chrono::millisecon
 
 /// Of the third act. Its sends take at least so long, so that peers come and go while there is work.
 inline constexpr std::chrono::milliseconds sending_time = std::chrono::seconds(15);
-inline constexpr std::size_t founders = 3;
+inline constexpr std::size_t initial_peers = 3;
 
 inline constexpr std::uint32_t fails_always_every = 500;
 inline constexpr std::uint32_t fails_once_every = 50;

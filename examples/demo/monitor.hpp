@@ -5,23 +5,23 @@
 #include <functional>
 
 #include "progress.hpp"
-#include "workplace.hpp"
+#include "workspace.hpp"
 
 namespace demo {
 
-class Watch {
+class Monitor {
  public:
-  Watch(const Workplace& place, std::uint64_t records);
+  Monitor(const Workspace& workspace, std::uint64_t records);
 
   /// Waits until `enough` records are acknowledged (true), or `has_ended` says that all work is done (false).
   /// Throws std::runtime_error when nothing moves any more.
-  bool until(std::uint64_t enough, const std::function<bool()>& has_ended);
+  bool until(std::uint64_t target, const std::function<bool()>& has_ended);
   Counts counts() const;
   /// Something else is to be printed.
   void pause() { progress_.pause(); }
 
  private:
-  Workplace place_;
+  Workspace workspace_;
   Progress progress_;
 };
 

@@ -9,7 +9,7 @@
 
 namespace demo {
 
-struct Workplace {
+struct Workspace {
   std::filesystem::path root;
 
   /// The input: record n is line n, counted from 0.
@@ -37,19 +37,19 @@ struct Workplace {
 };
 
 /// Makes the directory, and removes it at the end unless it is to be kept.
-class OwnedWorkplace {
+class OwnedWorkspace {
  public:
   /// `directory` must not exist or be empty; without a name a fresh temporary one is made. Throws
   /// std::system_error.
-  OwnedWorkplace(const std::string& directory, bool keep);
-  ~OwnedWorkplace();
-  OwnedWorkplace(const OwnedWorkplace&) = delete;
-  OwnedWorkplace& operator=(const OwnedWorkplace&) = delete;
+  OwnedWorkspace(const std::string& directory, bool keep);
+  ~OwnedWorkspace();
+  OwnedWorkspace(const OwnedWorkspace&) = delete;
+  OwnedWorkspace& operator=(const OwnedWorkspace&) = delete;
 
-  const Workplace& place() const noexcept { return place_; }
+  const Workspace& workspace() const noexcept { return workspace_; }
 
  private:
-  Workplace place_;
+  Workspace workspace_;
   bool keep_;
 };
 

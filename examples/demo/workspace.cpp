@@ -1,4 +1,4 @@
-#include "workplace.hpp"
+#include "workspace.hpp"
 
 #include <cstdlib>
 #include <system_error>
@@ -9,7 +9,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-fs::path fresh_directory() {
+fs::path temporary_directory() {
   std::string pattern = (fs::temp_directory_path() / "peerq-demo-XXXXXX").string();
   if (::mkdtemp(pattern.data()) == nullptr) throw std::system_error(errno, std::generic_category(), pattern);
   return pattern;
@@ -25,12 +25,12 @@ fs::path empty_directory(const fs::path& path) {
 
 }  // namespace
 
-OwnedWorkplace::OwnedWorkplace(const std::string& directory, bool keep)
-    : place_{directory.empty() ? fresh_directory() : empty_directory(directory)}, keep_(keep) {}
+OwnedWorkspace::OwnedWorkspace(const std::string& directory, bool keep)
+    : workspace_{directory.empty() ? temporary_directory() : empty_directory(directory)}, keep_(keep) {}
 
-OwnedWorkplace::~OwnedWorkplace() {
+OwnedWorkspace::~OwnedWorkspace() {
   std::error_code ignored;
-  if (!keep_) fs::remove_all(place_.root, ignored);
+  if (!keep_) fs::remove_all(workspace_.root, ignored);
 }
 
 }  // namespace demo
