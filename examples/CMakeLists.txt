@@ -1,28 +1,28 @@
-# One program example_<name> per <name>.cpp or folder <name>/, started by ./run example NAME. Examples use
-# what users have: the public headers and targets, and fmt for their output.
+# Each <name>.cpp or folder <name>/ becomes the program example_<name>; ./run example NAME runs it.
+# Examples use only the public headers and targets, and fmt for output.
 include(PeerqTests)
 
-# An example whose own library is missing is left out, unless all are asked for.
-set(left_out "")
-foreach(wish "email CURL" "media PNG")
-  separate_arguments(wish)
-  list(GET wish 0 example)
-  list(GET wish 1 package)
+# Skip an example whose library is missing, unless PEERQ_BUILD_ALL_EXAMPLES is on.
+set(skipped "")
+foreach(requirement "email CURL" "media PNG")
+  separate_arguments(requirement)
+  list(GET requirement 0 example)
+  list(GET requirement 1 package)
   if(PEERQ_BUILD_ALL_EXAMPLES)
     find_package(${package} REQUIRED)
   else()
     find_package(${package} QUIET)
   endif()
   if(NOT ${package}_FOUND)
-    message(STATUS "The example ${example} is left out: it needs ${package}")
-    list(APPEND left_out ${example})
+    message(STATUS "Skipping the example ${example}: it needs ${package}")
+    list(APPEND skipped ${example})
   endif()
 endforeach()
-peerq_programs(example_ LINK peerq::peerq fmt::fmt WITHOUT ${left_out})
+peerq_programs(example_ LINK peerq::peerq fmt::fmt WITHOUT ${skipped})
 
-# Each example is a test too: it exits with 0 and prints a line that matches (a regular expression).
+# Registers an example as a test, which must exit with 0 and print a line that matches a regular expression.
 function(peerq_example_test test program line)
-  if(program IN_LIST left_out)
+  if(program IN_LIST skipped)
     return()
   endif()
   cmake_parse_arguments(arg "" "STATUS;RUNS" "ARGUMENTS" ${ARGN})
@@ -49,12 +49,12 @@ if(PEERQ_BUILD_TESTS)
   peerq_example_test("own_transport" own_transport "[1-9][0-9]* cases, 0 failed" RUNS 1)
   peerq_example_test("email" email "20 mails delivered, 1 duplicate skipped, 2 dead-lettered: 550 .*")
   peerq_example_test("media" media
-    "[1-9][0-9]* thumbnails written, 1 broken file refused, 1 job waited for its hours")
-  peerq_example_test("media says that there are no images" media "media: no PNG files below no/such/folder"
+    "[1-9][0-9]* thumbnails written, 1 broken file refused, 1 job waited for its window")
+  peerq_example_test("media reports missing images" media "media: no PNG files in no/such/folder"
     STATUS 1 ARGUMENTS media.peerq no/such/folder)
   peerq_example_test("recommender" recommender
     "[0-9]+ events counted in [0-9]+ batches, 3 queries answered before [1-9][0-9]* recomputations")
-  peerq_example_test("recommender says that there is no list" recommender ".*cannot read no/such/file,.*"
+  peerq_example_test("recommender reports a missing file" recommender ".*cannot read no/such/file,.*"
     STATUS 1 ARGUMENTS recommender.peerq no/such/file)
   peerq_example_test("cluster" cluster "30 jobs done, although one of three peers was lost")
   peerq_example_test("standalone" standalone "16 jobs done, 1 dead-lettered, 0 left")

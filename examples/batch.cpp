@@ -1,5 +1,6 @@
-// Batches: many messages in one call, which costs about as much as one. Each message of a batch has its own
-// result, or with `atomic` all of them are sent or none. Usage: example_batch [DATA_DIRECTORY]
+// Batches: sending many messages in one call costs about as much as sending one. Each message has its own
+// result, unless `atomic` makes the batch all or nothing.
+// Usage: example_batch [DATA_DIRECTORY]
 
 #include <fmt/format.h>
 
@@ -12,7 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t message_count = 500;
 
-/// How long the work takes, in milliseconds.
+/// Returns how long `work` takes, in milliseconds.
 template <class Work>
 double milliseconds(Work work) {
   const auto begin = std::chrono::steady_clock::now();
@@ -30,7 +31,7 @@ void send_one_by_one(const peerq::Queue& queue, const std::vector<peerq::Message
   for (const auto& message : messages) queue.send(message.body, message.options).value();
 }
 
-/// The call can succeed while a message fails: look at both.
+/// A batch can succeed while some of its messages fail, so check both.
 void send_batch(const peerq::Queue& queue, const std::vector<peerq::Message>& messages) {
   for (const auto& sent : queue.send(messages).value()) sent.value();
 }
@@ -45,7 +46,7 @@ std::size_t receive_and_erase_all(const peerq::Queue& queue) {
   }
 }
 
-/// The second message is larger than the queue takes.
+/// The second message exceeds the queue's size limit.
 void show_partial_failure(peerq::Node& node) {
   auto small = node.create_queue("small", {.max_message_size = 10}).value();
   const std::vector<peerq::Message> messages{

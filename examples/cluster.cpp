@@ -1,13 +1,12 @@
-// A service whose instances are one queue service: each embeds a peer of a cluster, and does the jobs that
-// come to it, whoever sent them. Any one of three may be killed, and the others go on.
+// A service whose instances form a cluster. Each instance embeds a peer and processes jobs sent to any of
+// them. If one of the three is killed, the others continue.
 //
-// In three terminals, with 1, 2 and 3 in front; the same addresses in each:
+// Run this in three terminals, with 1, 2 and 3 as the first argument, and type one job per line:
 //   example_cluster 1 shm:///tmp/one shm:///tmp/two shm:///tmp/three
-// Each line that is typed is a job. Without arguments three instances run in this process, and one of them is
-// lost.
+// Without arguments, it runs three instances in one process and stops one of them.
 //
-// Over a network the addresses are tls://host:port, and ClusterOptions needs more than is set here: a
-// certificate, its key and the authority, and where to listen (docs/tutorial.md, part 18).
+// Over a network, use tls://host:port addresses, and add a certificate, its key, the authority and a listen
+// address to ClusterOptions (docs/cluster.md).
 
 #include <fmt/core.h>
 
@@ -31,7 +30,7 @@ using Addresses = std::vector<std::string>;
 
 class Service {
  public:
-  /// The first time this waits until the others are there, too. The directory is that address's for good.
+  /// The first start waits for the other peers. A data directory stays bound to its address.
   Service(const std::string& address, const Addresses& peers, std::function<void(const std::string&)> work)
       : node_(peerq::Node::open({.data_dir = address.substr(address.rfind('/') + 1) + ".peerq",
                                  .cluster = peerq::ClusterOptions{.address = address, .peers = peers}})
@@ -51,8 +50,8 @@ class Service {
 
 void serve(std::size_t number, const Addresses& peers) {
   Service service(peers.at(number - 1), peers,
-                  [](const std::string& job) { fmt::print("done here: {}\n", job); });
-  fmt::print("peer {} is there; type jobs\n", number);
+                  [](const std::string& job) { fmt::print("processed here: {}\n", job); });
+  fmt::print("peer {} is ready; type one job per line\n", number);
   for (std::string job; std::getline(std::cin, job);) service.send(job);
   service.close();
 }
@@ -72,7 +71,7 @@ void run_in_one_process() {
   for (auto& service : starting) services.push_back(service.get());
   for (int i = 0; i < 30; ++i) {
     services[static_cast<std::size_t>(i) % services.size()]->send(fmt::format("job {}", i));
-    if (i == 20) services.erase(services.begin());  // one instance ends
+    if (i == 20) services.erase(services.begin());  // stop one instance
   }
   while (done < 30) std::this_thread::sleep_for(10ms);
   fmt::print("30 jobs done, although one of three peers was lost\n");

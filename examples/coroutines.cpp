@@ -1,6 +1,6 @@
-// Coroutines on Asio: nothing here blocks a thread. The completion tokens of peerq/asio.hpp also give
-// callbacks and futures. Options have names here, because g++ 12 destroys braced ones inside a co_await twice
-// (clang does not). Usage: example_coroutines [DATA_DIRECTORY]
+// Asio coroutines, which wait without blocking a thread. peerq/asio.hpp also supports callbacks and futures.
+// Options are named variables because g++ 12 destroys braced temporaries in a co_await twice.
+// Usage: example_coroutines [DATA_DIRECTORY]
 
 #include <fmt/format.h>
 
@@ -30,7 +30,7 @@ asio::awaitable<void> ask(peerq::Queue questions) {
   }
 }
 
-/// Waits for messages without a thread, and deletes each when it is done.
+/// Long-polls for questions, and deletes each one after answering it.
 asio::awaitable<int> answer(peerq::Queue questions) {
   const peerq::ReceiveOptions options{.max_messages = 10, .wait = 20s};
   int count = 0;
@@ -52,7 +52,7 @@ int run(const std::string& directory) {
   asio::io_context io;
   int answered = 0;
   asio::co_spawn(io, answer(questions), [&](const std::exception_ptr& failure, int count) {
-    if (failure) std::rethrow_exception(failure);  // comes out of io.run()
+    if (failure) std::rethrow_exception(failure);  // thrown by io.run()
     answered = count;
   });
   asio::co_spawn(io, ask(questions), [](const std::exception_ptr& failure) {

@@ -10,13 +10,13 @@ int main() try {
 
   queue.send("hello").value();  // on disk when it returns
 
-  // A received message is hidden from other receivers for 30 s, then comes again, unless it is deleted.
+  // A received message is hidden from other receivers for 30 s, then redelivered unless it is deleted.
   for (const auto& delivery : queue.receive({.max_messages = 10, .wait = 1s}).value()) {
     std::cout << "received: " << delivery.body() << '\n';
-    delivery.erase().value();  // done: gone for good
+    delivery.erase().value();  // delete it
   }
   node.close().value();
-} catch (const peerq::BadResult& error) {  // .value() throws it; test the Result to do without exceptions
+} catch (const peerq::BadResult& error) {  // thrown by .value(); test the Result to avoid exceptions
   std::cerr << error.what() << '\n';
   return 1;
 }

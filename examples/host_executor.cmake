@@ -1,4 +1,4 @@
-# g++ 12 sees Boost's own operator delete for coroutine frames as a mismatch when it inlines them.
+# g++ 12 wrongly warns about Boost's operator delete for coroutine frames when it inlines it.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(${program} PRIVATE -Wno-mismatched-new-delete)
 endif()

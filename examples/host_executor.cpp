@@ -1,5 +1,6 @@
-// A node without threads of its own: its quick work runs on the program's io_context, and what waits for the
-// disk on the program's thread pool. Usage: example_host_executor [DATA_DIRECTORY]
+// A node without its own threads. It runs short tasks on the program's io_context and disk I/O on the
+// program's thread pool.
+// Usage: example_host_executor [DATA_DIRECTORY]
 
 #include <fmt/format.h>
 
@@ -22,7 +23,7 @@ using asio::use_awaitable;
 
 constexpr int ping_count = 20;
 
-/// Runs on the io_context: here only the calls that do not block may be used.
+/// Runs on the io_context, so it must not make blocking calls.
 asio::awaitable<int> ping(peerq::Queue queue) {
   const peerq::SendOptions send_options;
   const peerq::ReceiveOptions receive_options{.wait = 5s};
@@ -42,8 +43,8 @@ asio::awaitable<int> ping(peerq::Queue queue) {
 }
 
 int run(const std::string& directory) {
-  asio::io_context io;            // both outlive the node
-  asio::thread_pool blocking(3);  // the log, checkpoints and the rest wait side by side
+  asio::io_context io;            // both executors must outlive the node
+  asio::thread_pool blocking(3);  // the log, checkpoints and other I/O can block at the same time
   auto keep_running = asio::make_work_guard(io);
   std::jthread loop([&] { io.run(); });
 
@@ -55,7 +56,7 @@ int run(const std::string& directory) {
   auto received = asio::co_spawn(io, ping(queue), asio::use_future);
   const int count = received.get();
 
-  node.close().value();  // while both still run
+  node.close().value();  // both executors must still be running
   keep_running.reset();
   io.stop();
   blocking.join();

@@ -1,6 +1,7 @@
-// Post-processing of media: thumbnails of the PNG files that the machine has, made by workers; who asks for
-// one waits for its outcome. A second queue works in certain hours only, and tells why its work waits.
-// Usage: example_media [DATA_DIRECTORY [IMAGES]]; the thumbnails are in DATA_DIRECTORY.thumbnails
+// Workers make thumbnails of PNG files while each requester waits for its result. A second queue delivers
+// only within a time window, and `explain` shows why its job is waiting.
+// Usage: example_media [DATA_DIRECTORY [IMAGE_DIRECTORY]]
+// The thumbnails are written to DATA_DIRECTORY.thumbnails.
 
 #include <fmt/format.h>
 #include <png.h>
@@ -53,7 +54,7 @@ void write_png(const Image& image, const fs::path& file) {
   if (PNG_IMAGE_FAILED(png)) throw std::runtime_error(png.message);
 }
 
-/// At most `thumbnail_side` wide and high. Each pixel is the mean of those that it stands for.
+/// Scales to at most `thumbnail_side` in each direction by averaging pixels.
 Image shrink(const Image& image) {
   const std::uint32_t side = std::max({image.width, image.height, thumbnail_side});
   const auto scaled = [&](std::uint32_t length) {
@@ -73,7 +74,7 @@ Image shrink(const Image& image) {
   return small;
 }
 
-/// The largest PNG files below a folder, but none of more than 1 MiB.
+/// Returns the largest PNG files of up to 1 MiB under a directory.
 std::vector<fs::path> find_images(const fs::path& folder) {
   std::vector<std::pair<std::uintmax_t, fs::path>> found;
   std::error_code error;
@@ -93,21 +94,21 @@ std::vector<fs::path> find_images(const fs::path& folder) {
 peerq::Outcome make_thumbnail(const peerq::Delivery& job) {
   try {
     const Image small = shrink(read_png(job.body()));
-    write_png(small, job.attributes().at("thumbnail"));  // done twice, it is the same file
+    write_png(small, job.attributes().at("thumbnail"));  // idempotent: a repeat writes the same file
     return peerq::done_with(fmt::format("{}x{}", small.width, small.height));
   } catch (const std::runtime_error& broken) {
     return peerq::reject(broken.what());
   }
 }
 
-/// Daily, from so long from now to so long from now.
+/// A daily window whose begin and end are offsets from the current time.
 peerq::DeliveryWindow window_from_now(std::chrono::hours begin, std::chrono::hours end) {
   const auto now =
       std::chrono::floor<std::chrono::minutes>(std::chrono::system_clock::now()).time_since_epoch();
   return {.zone = "UTC", .from = (now + begin) % 24h, .to = (now + end) % 24h};
 }
 
-/// The queue with these options, also if it is there with others.
+/// Creates the queue, or updates it if it exists with other options.
 peerq::Queue create_or_update(peerq::Node& node, const std::string& name,
                               const peerq::QueueOptions& options) {
   auto queue = node.create_queue(name, options);
@@ -121,7 +122,7 @@ struct PendingRequest {
   std::future<peerq::RequestOutcome> outcome;
 };
 
-/// Like a web server's threads: each asks for one thumbnail and waits for it.
+/// Requests one thumbnail on its own thread, as a web server would.
 PendingRequest request_thumbnail(const peerq::Queue& queue, const fs::path& image,
                                  const fs::path& thumbnail) {
   const peerq::RequestOptions options{.message = {.attributes = {{"thumbnail", thumbnail}}}, .timeout = 60s};
@@ -129,7 +130,7 @@ PendingRequest request_thumbnail(const peerq::Queue& queue, const fs::path& imag
           std::async(std::launch::async, [=] { return queue.request(image.string(), options).value(); })};
 }
 
-/// How many were made; what the worker told must be true.
+/// Returns the number of thumbnails made, and checks each file against the size that the worker reported.
 std::size_t count_thumbnails(std::vector<PendingRequest>& all) {
   std::size_t count = 0;
   for (auto& [thumbnail, future] : all) {
@@ -138,13 +139,14 @@ std::size_t count_thumbnails(std::vector<PendingRequest>& all) {
     if (!outcome.ok()) continue;
     const Image small = read_png(thumbnail);
     if (fmt::format("{}x{}", small.width, small.height) != outcome.result)
-      throw std::runtime_error("media: another size was told");
+      throw std::runtime_error("media: the worker reported the wrong thumbnail size");
     ++count;
   }
   return count;
 }
 
-/// Whether a job waits for the hours of its queue, tells why, and is done when the hours are lifted.
+/// Explains why the job is waiting, removes the window and waits for the job to finish. Returns whether the
+/// closed window was the cause.
 bool show_closed_window(peerq::Node& node, const peerq::Queue& nightly, const peerq::MessageId& job) {
   const auto explanation = nightly.explain(job).value();
   fmt::print("the nightly job: {}\n", to_string(explanation));
@@ -156,7 +158,7 @@ bool show_closed_window(peerq::Node& node, const peerq::Queue& nightly, const pe
 
 int run(const std::string& directory, const fs::path& folder) {
   const auto images = find_images(folder);
-  if (images.empty()) throw std::runtime_error("media: no PNG files below " + folder.string());
+  if (images.empty()) throw std::runtime_error("media: no PNG files in " + folder.string());
   const fs::path target = directory + ".thumbnails";
   fs::create_directories(target);
   const fs::path broken = target / "broken";
@@ -184,7 +186,7 @@ int run(const std::string& directory, const fs::path& folder) {
 
   node.open_queue("refused").value().purge().value();
   node.close().value();
-  fmt::print("{} thumbnails written, {} broken file refused, {} job waited for its hours\n", written,
+  fmt::print("{} thumbnails written, {} broken file refused, {} job waited for its window\n", written,
              refused.ok() ? 0 : 1, waited ? 1 : 0);
   return written > 0 && refused.cause == peerq::FailureCause::rejected && waited ? 0 : 1;
 }

@@ -1,2 +1,2 @@
-# The suite that every transport must pass.
+# For the transport conformance suite.
 target_link_libraries(${program} PRIVATE peerq::testkit)

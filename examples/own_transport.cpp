@@ -1,5 +1,5 @@
-// A transport of one's own, `pair://name`: the two ends of a socket pair, each with a thread that reads,
-// writes and calls the handler. It runs the suite over itself that every transport must pass
+// A custom transport for `pair://name` addresses. Each end of a socket pair has a thread that reads, writes
+// and calls the handler. `main` runs the conformance suite that every transport must pass
 // (docs/transports.md).
 
 #include <fmt/format.h>
@@ -23,7 +23,7 @@ namespace {
 using namespace peerq;
 using Clock = std::chrono::steady_clock;
 
-/// One end of a pair. Whatever happens on it happens in `run`, which others wake.
+/// One end of a socket pair. All I/O happens in `run`; other threads wake it through an eventfd.
 class PairConnection final : public port::Connection {
  public:
   PairConnection(int socket, const port::ConnectionLimits& limits, const std::string& address)
@@ -61,7 +61,7 @@ class PairConnection final : public port::Connection {
   }
   void cancel() override { end(errc::closed); }
 
-  /// The first reason counts.
+  /// Ends the connection. Only the first reason is reported.
   void end(const Error& reason) {
     const std::lock_guard lock(mutex_);
     if (!end_reason_) end_reason_ = reason;
@@ -101,14 +101,14 @@ class PairConnection final : public port::Connection {
     ::eventfd_read(wake_, &count);
   }
 
-  /// Gives the system one piece. Whether it took any of it.
+  /// Writes from the first queued part. Returns whether it made progress.
   bool write(port::ConnectionHandler& handler) {
     std::unique_lock lock(mutex_);
     if (outgoing_.empty()) return close_deadline_ && ::shutdown(socket_, SHUT_WR), false;
     const auto part = outgoing_.front().bytes().subspan(written_);
     const ssize_t count = ::send(socket_, part.data(), part.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
     if (count < 0 && errno == EAGAIN) return false;
-    if (count < 0) return outgoing_.clear(), written_ = unsent_ = 0, false;  // `read` finds out why
+    if (count < 0) return outgoing_.clear(), written_ = unsent_ = 0, false;  // `read` reports the error
     written_ += static_cast<std::size_t>(count);
     unsent_ -= static_cast<std::size_t>(count);
     if (written_ == outgoing_.front().size()) outgoing_.pop_front(), written_ = 0;
@@ -119,7 +119,7 @@ class PairConnection final : public port::Connection {
     return true;
   }
 
-  /// Gives the handler what has come, then reads more. Whether there was more.
+  /// Delivers the complete frames, then reads from the socket. Returns whether it made progress.
   bool read(port::ConnectionHandler& handler) {
     const auto closing = [this] { return std::lock_guard(mutex_), close_deadline_.has_value(); };
     while (!paused_ && !closing() && !ended()) {
@@ -131,7 +131,7 @@ class PairConnection final : public port::Connection {
     }
     const bool discard = closing();
     if (paused_ && !discard) return false;
-    const auto buffer = splitter_.buffer();
+    const auto buffer = splitter_.room();
     const ssize_t count = ::recv(socket_, buffer.data(), buffer.size(), MSG_DONTWAIT);
     if (count < 0 && errno == EAGAIN) return false;
     const bool complete = count == 0 && !splitter_.is_inside_frame();
@@ -147,17 +147,17 @@ class PairConnection final : public port::Connection {
   std::atomic<std::size_t> frame_bytes_max_;
   std::atomic<std::size_t> unsent_{0};
   std::atomic<bool> paused_{false};
-  port::FrameSplitter splitter_{0};  // of `run`
+  port::FrameSplitter splitter_{0};  // used only by `run`
 
-  std::mutex mutex_;  // guards what follows
+  std::mutex mutex_;  // guards the members below
   std::deque<SharedBytes> outgoing_;
-  std::size_t written_ = 0;  // of the first piece
+  std::size_t written_ = 0;  // bytes already sent of the first part
   bool backpressured_ = false;
   std::optional<Clock::time_point> close_deadline_;
   std::optional<Error> end_reason_;
 };
 
-/// Who listens at a name.
+/// The listener bound to an address.
 struct Binding {
   std::mutex accepting;
   port::Acceptor acceptor;
@@ -169,7 +169,7 @@ struct Binding {
     if (!acceptor || connections >= options.connections_max) return nullptr;
     auto handler = acceptor(std::move(connection));
     if (handler == nullptr) return nullptr;
-    ++connections;  // until the handler is let go
+    ++connections;  // decremented when the handler is released
     return {handler.get(), [this, handler](auto*) mutable { handler = nullptr, --connections; }};
   }
 };
@@ -227,7 +227,7 @@ class PairTransport final : public port::Transport {
     return make_handle(connection);
   }
 
-  /// A new pair: one end for who listens there, the other one is returned. Below 0 when nobody does.
+  /// Creates a socket pair, gives one end to the listener and returns the other. Returns -1 on failure.
   int connect(const std::string& address) {
     std::unique_lock lock(registry_->mutex);
     const auto found = registry_->bindings.find(address);
@@ -242,20 +242,20 @@ class PairTransport final : public port::Transport {
   }
 
  private:
-  /// What the user holds: the connection ends when the last pointer goes.
+  /// Returns a pointer that cancels the connection when its last copy is destroyed.
   static std::shared_ptr<port::Connection> make_handle(const std::shared_ptr<PairConnection>& connection) {
     return {connection.get(),
             [connection = connection](auto*) mutable { std::exchange(connection, nullptr)->cancel(); }};
   }
 
-  /// Begins a thread that lives as long as the connection.
+  /// Starts a thread that runs until the connection ends.
   template <class GetHandler>
   void start(const std::shared_ptr<PairConnection>& connection, GetHandler get_handler) {
     const std::lock_guard lock(mutex_);
     connections_.insert(connection);
     std::thread([this, connection, get_handler = std::move(get_handler)]() mutable {
       if (auto handler = get_handler(connection)) connection->run(*handler);
-      { auto done = std::move(get_handler); }  // lets go of the handler
+      { auto done = std::move(get_handler); }  // releases the handler
       const std::lock_guard exit_lock(mutex_);
       connections_.erase(connection);
       changed_.notify_all();
@@ -268,7 +268,7 @@ class PairTransport final : public port::Transport {
   std::set<std::shared_ptr<PairConnection>> connections_;
 };
 
-/// How the suite writes to a listener what no transport would.
+/// Lets the suite send malformed bytes to a listener.
 struct Raw final : testkit::RawStream {
   explicit Raw(int end) : socket(end) {}
   ~Raw() override { ::close(socket); }
@@ -282,7 +282,7 @@ struct Raw final : testkit::RawStream {
 struct Subject final : testkit::TransportSubject {
   port::Transport& listening() override { return transport; }
   std::string address() override { return fmt::format("pair://{}", ++addresses); }
-  std::size_t connects() const override { return 2'000; }  // two threads for each
+  std::size_t connects() const override { return 2'000; }  // each connection needs two threads
   std::unique_ptr<testkit::RawStream> connect_raw(const std::string& address) override {
     return std::make_unique<Raw>(transport.connect(address));
   }

@@ -1,7 +1,7 @@
-// A recommender: which Debian packages go together, learnt from a stream of events, one for each installed
-// package and what it depends on. Events are counted in batches; each batch makes recommendations stale,
-// which are computed anew in the background, while users' questions go first. Usage: example_recommender
-// [DATA_DIRECTORY [STATUS_FILE]]; the file is dpkg's, of this machine if none is given.
+// A recommender that learns which Debian packages belong together. Each event lists an installed package and
+// its dependencies. Events are counted in batches, and the affected recommendations are recomputed at low
+// priority, so that user queries go first.
+// Usage: example_recommender [DATA_DIRECTORY [DPKG_STATUS_FILE]]
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -31,7 +31,7 @@ Names split(std::string_view text) {
   return {std::istream_iterator<std::string>(words), {}};
 }
 
-/// "a (>= 1), b:any | c" -> a, b: of alternatives the first.
+/// Takes the first of each set of alternatives: "a (>= 1), b:any | c" gives a and b.
 Names parse_dependencies(const std::string& text) {
   Names names;
   std::istringstream parts(text);
@@ -40,7 +40,7 @@ Names parse_dependencies(const std::string& text) {
   return names;
 }
 
-/// A basket for each installed package: itself and what it depends on.
+/// Returns one basket per installed package, holding the package and its dependencies.
 std::vector<Names> read_baskets(const std::string& file) {
   std::ifstream status(file);
   if (!status) throw std::runtime_error("recommender: cannot read " + file + ", dpkg's list of packages");
@@ -59,8 +59,8 @@ std::vector<Names> read_baskets(const std::string& file) {
   return baskets;
 }
 
-/// What was learnt. It is in memory here; a real one keeps its counts on disk, with the ids of the events in
-/// them, so that an event that comes twice counts once.
+/// Co-occurrence counts, kept in memory. A real model would store them with the event ids, so that a
+/// redelivered event counts once.
 class Model {
  public:
   void count(const std::set<std::string>& basket) {
@@ -70,10 +70,10 @@ class Model {
     }
   }
 
-  /// The most similar ones: in how many of the baskets of either are both.
+  /// Returns the packages whose baskets have the highest cosine similarity.
   Names best(const std::string& package) const {
     if (!together_.contains(package)) return {};
-    std::vector<std::pair<double, std::string>> ranked;  // negative: the best first
+    std::vector<std::pair<double, std::string>> ranked;  // negated, so that the best sorts first
     for (const auto& [other, both] : together_.at(package))
       ranked.emplace_back(-both / std::sqrt(1.0 * baskets(package) * baskets(other)), other);
     std::ranges::sort(ranked);
@@ -91,7 +91,7 @@ class Model {
   std::map<std::string, std::map<std::string, int>> together_ = {};
 };
 
-/// As many batches as are needed.
+/// Sends the messages in batches of up to 1,000.
 void send_all(const peerq::Queue& queue, std::span<const peerq::Message> messages) {
   while (!messages.empty()) {
     const auto batch = messages.first(std::min<std::size_t>(messages.size(), 1'000));
@@ -100,7 +100,7 @@ void send_all(const peerq::Queue& queue, std::span<const peerq::Message> message
   }
 }
 
-/// Counts all events, a batch at a time; asks for the recommendations that each batch made stale.
+/// Counts all events and schedules a recomputation for each affected package. Returns the number of batches.
 int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model) {
   std::set<std::string> scheduled;
   for (int batches = 0;; ++batches) {
@@ -114,7 +114,7 @@ int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model
         if (scheduled.insert(name).second) stale.push_back({name, {.priority = background_priority}});
       }
     }
-    send_all(work, stale);  // before the events are gone: a crash between makes work twice and loses none
+    send_all(work, stale);  // send before deleting: a crash in between repeats work but loses none
     for (const auto& deleted : events.erase(batch).value()) deleted.value();
   }
 }
@@ -124,7 +124,7 @@ struct WorkResult {
   std::map<std::string, Names> recommendations = {};
 };
 
-/// Does all that waits, a batch at a time.
+/// Processes all waiting queries and recomputations in batches.
 WorkResult drain(const peerq::Queue& work, const Model& model) {
   WorkResult done;
   for (;;) {
@@ -151,7 +151,7 @@ int run(const std::string& directory, const std::string& file) {
   auto node = peerq::Node::open({.data_dir = directory}).value();
   auto events = node.create_queue("events").value();
   auto work = node.create_queue("work").value();
-  for (const auto& queue : {events, work}) queue.purge().value();  // of a run that was killed
+  for (const auto& queue : {events, work}) queue.purge().value();  // left by an interrupted run
 
   std::vector<peerq::Message> messages;
   for (const auto& basket : baskets) messages.push_back({fmt::format("{}", fmt::join(basket, " ")), {}});
@@ -174,10 +174,10 @@ int run(const std::string& directory, const std::string& file) {
   bool correct = model.events() == static_cast<int>(baskets.size()) && result.recomputed_before_queries == 0;
   for (auto& [package, answer] : answers) {
     const auto names = split(answer.get().result);
-    fmt::print("with {} go: {}\n", package, fmt::join(names, ", "));
+    fmt::print("recommended with {}: {}\n", package, fmt::join(names, ", "));
     correct =
         correct && (!result.recommendations.contains(package) || result.recommendations.at(package) == names);
-    // What is written in C++ needs both of these.
+    // Packages written in C++ depend on both libraries.
     if (package == "libstdc++6") correct = correct && std::ranges::count(names, "libgcc-s1") == 1;
   }
   node.close().value();

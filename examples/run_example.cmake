@@ -1,5 +1,5 @@
-# One example as a test: it must exit with 0 (or STATUS) and print the line EXPECT. It runs twice in the same
-# new directory, because a second run finds the data of the first.
+# Runs an example, which must exit with 0 (or STATUS) and print the line EXPECT. By default it runs twice in
+# one directory, to check that it copes with the data of an earlier run.
 # Usage: cmake -DPROGRAM=... -DDIRECTORY=... -DEXPECT=... [-DSTATUS=...] [-DARGUMENTS=...] [-DRUNS=...]
 #   -P run_example.cmake
 if(NOT DEFINED STATUS)

@@ -1,4 +1,4 @@
-// A queue of values instead of bytes: a codec turns an Order into a body and back.
+// A typed queue: a codec converts between an Order and a message body.
 // Usage: example_typed [DATA_DIRECTORY]
 
 #include <fmt/format.h>
@@ -15,11 +15,11 @@ struct Order {
   std::string customer = {};
 };
 
-/// "7 Ada". A real program would use its own format here, JSON or Protocol Buffers for instance.
+/// Encodes an order as "7 Ada". A real program might use JSON or Protocol Buffers.
 struct OrderCodec {
   static std::string encode(const Order& order) { return fmt::format("{} {}", order.number, order.customer); }
 
-  /// None for bytes that are no order: such a message is dead-lettered, and no handler sees it.
+  /// Returns nullopt for an invalid body. That message is dead-lettered before the receiver sees it.
   static std::optional<Order> decode(std::string_view body) {
     Order order;
     const auto [end, error] = std::from_chars(body.data(), body.data() + body.size(), order.number);
@@ -37,11 +37,11 @@ int run(const std::string& directory) {
 
   orders.send({.number = 7, .customer = "Ada"}).value();
   orders.send({.number = 8, .customer = "Grace"}, {.attributes = {{"urgent", "yes"}}}).value();
-  orders.queue().send("not an order").value();  // the queue below takes any bytes
+  orders.queue().send("not an order").value();  // the underlying queue accepts any bytes
 
   int received = 0;
   for (const auto& [order, delivery] : orders.receive({.max_messages = 10, .wait = 1s}).value()) {
-    fmt::print("order {} of {}{}\n", order.number, order.customer,
+    fmt::print("order {} from {}{}\n", order.number, order.customer,
                delivery.attributes().contains("urgent") ? ", urgent" : "");
     delivery.erase().value();
     ++received;

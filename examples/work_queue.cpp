@@ -1,5 +1,5 @@
-// A work queue: several handlers at once, failures that are tried again, and a dead-letter queue for what
-// never works. Usage: example_work_queue [DATA_DIRECTORY]
+// A work queue with concurrent handlers, retries and a dead-letter queue.
+// Usage: example_work_queue [DATA_DIRECTORY]
 
 #include <fmt/format.h>
 
@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t order_count = 12;
 
-/// What each order does here: 3 is nonsense, 5 fails once, 7 fails every time, the others work.
+/// Order 3 is invalid, order 5 fails once, order 7 always fails, and the others succeed.
 peerq::Outcome ship(const peerq::Delivery& order, const std::stop_token& lease_lost) {
   if (order.body() == "order 3") return peerq::reject("there is no such product");
   if (order.body() == "order 5" && order.receive_count() == 1)
@@ -21,7 +21,7 @@ peerq::Outcome ship(const peerq::Delivery& order, const std::stop_token& lease_l
   if (order.body() == "order 7")
     throw std::runtime_error("the address is unknown");  // the same as retry("...")
   for (int step = 0; step < 5; ++step) {
-    // Long work looks now and then: when the lease is lost, another worker may have the order already.
+    // Check the token during long work: once the lease is lost, another worker may have the order.
     if (lease_lost.stop_requested()) return peerq::release;
     std::this_thread::sleep_for(5ms);
   }
@@ -33,7 +33,7 @@ bool is_empty(const peerq::Queue& queue) {
   return now.ready + now.delayed + now.in_flight == 0;
 }
 
-/// Shows and removes what could not be done; returns how many.
+/// Prints and deletes the dead letters, and returns their number.
 int drain_dead_letters(const peerq::Queue& dead) {
   int count = 0;
   for (const auto& order : dead.receive({.max_messages = 100}).value()) {
@@ -61,7 +61,7 @@ int run(const std::string& directory) {
        .on_error = [](const peerq::Error& error) { fmt::print(stderr, "{}\n", error.text()); }},
       ship);
   while (!is_empty(orders)) {
-    worker.status().value();  // throws what ended the consumer, if something did
+    worker.status().value();  // throws if the consumer has failed
     std::this_thread::sleep_for(10ms);
   }
   worker.stop();

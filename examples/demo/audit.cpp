@@ -12,7 +12,7 @@ namespace demo {
 
 namespace {
 
-/// What the journals say about one record.
+/// How often one record appears in each journal.
 struct RecordCounts {
   std::uint32_t acknowledged = 0;
   std::uint32_t processed = 0;
@@ -21,7 +21,7 @@ struct RecordCounts {
   bool is_finished() const noexcept { return processed + dead_lettered > 0; }
 };
 
-/// One entry per record; numbers that were never given are counted apart.
+/// Holds one entry per record, and counts unknown record numbers separately.
 class Ledger {
  public:
   explicit Ledger(std::size_t records) : counts_(records) {}
@@ -58,7 +58,7 @@ std::uint64_t messages_in(const peerq::QueueStatistics& queue) {
   return queue.ready + queue.delayed + queue.in_flight + queue.parked;
 }
 
-/// The statistics outlive crashes, too.
+/// Queue statistics also survive crashes.
 void read_queue_statistics(peerq::QueueService& queues, Audit& audit) {
   const auto queue = queues.open_queue(queue_name).value().statistics().value();
   const auto dead = queues.open_queue(dead_letter_queue_name).value().statistics().value();
@@ -66,7 +66,7 @@ void read_queue_statistics(peerq::QueueService& queues, Audit& audit) {
   audit.left_in_queues = messages_in(queue) + messages_in(dead);
 }
 
-/// No count of a message comes twice, whoever hands it out. One may be missing: its receiver was killed.
+/// A message never has the same receive count twice. A count may be missing if its receiver was killed.
 std::uint64_t count_wrong_receive_counts(const std::vector<Received>& deliveries) {
   std::set<std::pair<RecordNumber, std::uint32_t>> seen;
   return static_cast<std::uint64_t>(std::ranges::count_if(deliveries, [&](const Received& one) {

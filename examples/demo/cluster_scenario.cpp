@@ -24,10 +24,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// For a change among the peers.
+/// The time limit for an election or a membership change.
 constexpr auto change_timeout = 30s;
 
-/// The processes of the act: peers by their numbers, and their client.
+/// The peer processes, by number, and the producer.
 class ClusterProcesses {
  public:
   explicit ClusterProcesses(const Workspace& workspace)
@@ -38,16 +38,17 @@ class ClusterProcesses {
 
   void start(std::size_t number) { peers_[number] = start_role(fmt::format("{}{}", role_peer, number)); }
   void kill(std::size_t number) {
-    if (!peers_.at(number)->kill()) throw std::runtime_error(fmt::format("peer {} had ended", number));
+    if (!peers_.at(number)->kill())
+      throw std::runtime_error(fmt::format("peer {} had already ended", number));
   }
-  /// It is no longer minded if it ends.
+  /// Stops monitoring a peer, so that its exit is not an error.
   std::unique_ptr<ChildProcess> detach(std::size_t number) {
     auto process = std::move(peers_.at(number));
     peers_.erase(number);
     return process;
   }
 
-  /// Whether the producer has, and with it the work. Throws when anybody failed.
+  /// Returns whether the producer, and thus the work, has finished. Throws if a process failed.
   bool has_ended() {
     for (const auto& [number, process] : peers_) {
       if (const auto status = process->ended())
@@ -76,19 +77,18 @@ class ClusterProcesses {
   std::unique_ptr<ChildProcess> producer_;
 };
 
-/// Asks until the peers are as they are to be. While the leader changes there may be no answer.
+/// Polls the cluster status until `condition` holds. Calls may fail during an election.
 peerq::ClusterStatus await_status(peerq::Client& client, const std::string& what,
                                   const std::function<bool(const peerq::ClusterStatus&)>& condition) {
   const auto until = std::chrono::steady_clock::now() + change_timeout;
   for (;; std::this_thread::sleep_for(20ms)) {
     auto status = client.cluster_status();
     if (status && condition(*status)) return std::move(*status);
-    if (std::chrono::steady_clock::now() >= until)
-      throw std::runtime_error("the peers took too long: " + what);
+    if (std::chrono::steady_clock::now() >= until) throw std::runtime_error("timed out waiting for " + what);
   }
 }
 
-/// What happens in the act, in this order.
+/// The steps of the scenario. Each returns a description of what it did.
 class ClusterSteps {
  public:
   ClusterSteps(ClusterProcesses& processes, peerq::Client& client) : processes_(processes), client_(client) {}
@@ -97,14 +97,14 @@ class ClusterSteps {
     const std::size_t leader = processes_.number_at(find_peer(true).address);
     processes_.kill(leader);
     processes_.start(leader);
-    return fmt::format("kill -9: peer {}, which led, is dead, and started again; the others go on", leader);
+    return fmt::format("kill -9: killed and restarted the leader, peer {}; the others continue", leader);
   }
 
   std::string add_peer() {
     const std::size_t number = initial_peers + 1;
     client_.add_peer(processes_.address(number)).value();
     processes_.start(number);
-    return fmt::format("peer {} is added; it gets all that the others have, while they go on", number);
+    return fmt::format("added peer {}; it catches up while the others continue", number);
   }
 
   std::string remove_peer() {
@@ -113,24 +113,24 @@ class ClusterSteps {
     const std::size_t number = processes_.number_at(follower.address);
     const auto process = processes_.detach(number);
     client_.remove_peer(follower.id).value();
-    process->kill();  // what it hears of the others ends with that, and the client may have asked it
+    process->kill();  // its status is now stale, and the client may be connected to it
     await_settled(initial_peers);
-    return fmt::format("peer {} is removed for good, and its process ended", number);
+    return fmt::format("removed peer {} and stopped its process", number);
   }
 
  private:
   void await_settled(std::size_t peers) {
-    await_status(client_, fmt::format("there should be {}", peers), [&](const peerq::ClusterStatus& status) {
+    await_status(client_, fmt::format("{} settled peers", peers), [&](const peerq::ClusterStatus& status) {
       return status.is_settled() && status.peers.size() == peers;
     });
   }
 
-  /// Who leads, or one of the first who does not.
+  /// Returns the leader, or an initial member that is a follower.
   peerq::PeerStatus find_peer(bool leader) {
     const auto is_wanted = [&](const peerq::PeerStatus& peer) {
       return peer.serves == leader && (leader || processes_.number_at(peer.address) <= initial_peers);
     };
-    const auto status = await_status(client_, "nobody leads", [](const peerq::ClusterStatus& now) {
+    const auto status = await_status(client_, "a leader", [](const peerq::ClusterStatus& now) {
       return std::ranges::any_of(now.peers, &peerq::PeerStatus::serves);
     });
     return *std::ranges::find_if(status.peers, is_wanted);
@@ -156,7 +156,7 @@ ScenarioResult run_cluster_scenario(const Workspace& workspace, std::size_t reco
                           &ClusterSteps::kill_leader}) {
     const bool in_progress = monitor.until(records * ++part / 5, has_ended);
     monitor.pause();
-    if (!in_progress) throw std::runtime_error("all was done before the peers had changed");
+    if (!in_progress) throw std::runtime_error("the work finished before the membership changes");
     const Counts counts = monitor.counts();
     if (step == &ClusterSteps::kill_leader) result.run.kills.push_back(counts);
     print_step((steps.*step)(), counts);

@@ -1,12 +1,12 @@
 #pragma once
-// Workers that are peers of one cluster: whoever leads is killed, one comes and one leaves, under load.
+// The cluster scenario: under load, the leader is killed, one peer joins and one leaves.
 
 #include "report.hpp"
 #include "workspace.hpp"
 
 namespace demo {
 
-/// Returns when all work is done and the proof was made. Throws std::runtime_error as `supervise` does.
+/// Runs the scenario and its audit. Throws std::runtime_error as `supervise` does.
 ScenarioResult run_cluster_scenario(const Workspace& workspace, std::size_t records);
 
 }  // namespace demo

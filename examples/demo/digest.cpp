@@ -15,7 +15,7 @@ namespace {
 constexpr std::size_t digest_size = 16;
 constexpr std::size_t block_size = 256 * 1024;
 
-/// BLAKE2b, fed piece by piece.
+/// An incremental BLAKE2b hash.
 class Digest {
  public:
   Digest() {
@@ -45,7 +45,7 @@ bool is_regular(int descriptor) {
   return ::fstat(descriptor, &status) == 0 && S_ISREG(status.st_mode);
 }
 
-/// Whether all of the file was read.
+/// Returns false on a read error.
 bool digest_file(int descriptor, Digested& out) {
   std::vector<char> block(block_size);
   Digest digest;

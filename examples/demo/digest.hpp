@@ -1,5 +1,5 @@
 #pragma once
-// The work that is done for a record: the digest of the file that it names.
+// The work done for each record: hashing the file that it names.
 
 #include <string>
 
@@ -7,8 +7,7 @@
 
 namespace demo {
 
-/// BLAKE2b with 128 bits over the file's bytes, or over the line itself when it names no readable file.
-/// **Thread** any.
+/// Returns the 128-bit BLAKE2b digest of the file, or of the line if it names no readable file. Thread-safe.
 Digested digest_record(RecordNumber number, const std::string& line);
 
 }  // namespace demo

@@ -1,6 +1,5 @@
-// Producers send records and note each acknowledgement; consumers do the work, note it, and delete the
-// message. At any point a process may be killed: whatever is noted as acknowledged is on disk in the queue by
-// then.
+// Producers send records and journal each acknowledgement. Consumers process a record, journal it and delete
+// the message. A process may be killed at any point: a record journaled as acknowledged is already on disk.
 
 #include "jobs.hpp"
 
@@ -26,8 +25,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The message carries the file's name as its body and the record's number beside it. What the killed worker
-/// has sent but not noted is sent again: the queue knows it by the number.
+/// The body is the file name. The record number is the deduplication id, so a record that was sent but not
+/// journaled before a crash can safely be sent again.
 peerq::Message message_of(RecordNumber number, const std::string& name) {
   const std::string id = std::to_string(number);
   return {.body = name, .options = {.correlation_id = id, .deduplication_id = id}};
@@ -40,7 +39,7 @@ RecordNumber number_of(const peerq::Delivery& delivery) {
   return out;
 }
 
-/// How long nothing happened, at most. **Thread** any.
+/// Tracks the longest time between two calls of `record`. Thread-safe.
 class LongestGap {
  public:
   void record() {
@@ -58,7 +57,7 @@ class LongestGap {
   Clock::duration longest_{0};
 };
 
-/// Sends what no earlier worker got an acknowledgement for. **Thread** any.
+/// Sends the records that are not yet journaled as acknowledged. Thread-safe.
 class Producer {
  public:
   Producer(const peerq::Queue& queue, const Workspace& workspace, std::chrono::milliseconds time)
@@ -95,13 +94,12 @@ class Producer {
     }
     for (;;) {
       const auto sent = queue_.send(messages, {.atomic = true, .timeout = send_timeout});
-      // Of a server that is gone nobody knows what it has: sent again, the numbers keep them from coming
-      // twice.
+      // The server died before it answered. Deduplication makes the retry safe.
       if (!sent && sent.error() == peerq::errc::outcome_unknown) continue;
       sent.value();
       break;
     }
-    acknowledged_.append(lines);  // only now: the messages are on disk
+    acknowledged_.append(lines);  // only after the messages are on disk
     gap_.record();
   }
 
@@ -109,13 +107,13 @@ class Producer {
   std::vector<std::string> names_;
   std::vector<RecordNumber> unsent_;
   std::atomic<std::size_t> next_ = 0;
-  /// Of each thread after a batch.
+  /// How long each thread sleeps after a batch.
   std::chrono::microseconds pause_{0};
   Journal acknowledged_;
   LongestGap gap_;
 };
 
-/// What happens to a received message. Returning `done` deletes it. **Thread** any.
+/// Processes one message; returning `done` deletes it. Thread-safe.
 class Handler {
  public:
   explicit Handler(const Workspace& workspace)
@@ -130,7 +128,7 @@ class Handler {
       return peerq::retry_in(retry_delay, "fails on purpose, the first time");
     }
     processed_.append(digested_line(digest_record(number, std::string(delivery.body()))));
-    return peerq::done;  // a kill before the delete means: delivered again, done twice
+    return peerq::done;  // after a crash before the delete, the record is processed again
   }
 
  private:
@@ -143,7 +141,7 @@ bool is_empty(const peerq::Queue& queue) {
   return now.ready + now.delayed + now.in_flight + now.parked == 0;
 }
 
-/// Notes what is in the dead-letter queue and deletes it. An operator would look at it, and at `failure()`.
+/// Journals and deletes the dead letters. An operator would inspect them and their `failure()` first.
 void drain_dead_letters(const peerq::Queue& dead, const Workspace& workspace) {
   const Journal dead_lettered(workspace.dead_lettered(), number_line_size);
   while (!is_empty(dead)) {
@@ -188,7 +186,7 @@ peerq::Consumer start_processing(const peerq::Queue& queue, const Workspace& wor
 void finish_processing(peerq::Consumer& consumer, const peerq::Queue& queue, const peerq::Queue& dead,
                        const Workspace& workspace) {
   while (!is_empty(queue)) {
-    consumer.status().value();  // throws what ended the consumer
+    consumer.status().value();  // throws if the consumer has failed
     std::this_thread::sleep_for(20ms);
   }
   consumer.stop();

@@ -1,5 +1,5 @@
 #pragma once
-// What the demo's application does with its queues, wherever they are: in its own process, or at a server.
+// The demo's application logic, which is the same for embedded and remote queues.
 
 #include <chrono>
 #include <peerq/peerq.hpp>
@@ -10,17 +10,18 @@ namespace demo {
 
 peerq::QueueOptions queue_options();
 
-/// Sends what no earlier process got an acknowledgement for, in at least so much time. Returns how long
-/// nobody had an acknowledgement, at most.
+/// Sends the records that are not yet acknowledged, spread over at least `time`. Returns the longest gap
+/// between acknowledgements.
 std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workspace& workspace,
                                        std::chrono::milliseconds time = {});
 
-/// Handlers that digest records, until the consumer is stopped.
+/// Starts a consumer that hashes records until it is stopped.
 peerq::Consumer start_processing(const peerq::Queue& queue, const Workspace& workspace);
-/// When all is sent: waits until the queue is empty, and notes what was dead-lettered.
+/// Waits until the queue is empty, stops the consumer and journals the dead letters. Call it after the last
+/// send.
 void finish_processing(peerq::Consumer& consumer, const peerq::Queue& queue, const peerq::Queue& dead,
                        const Workspace& workspace);
-/// The same for who has no consumer, because others process.
+/// Like `finish_processing`, when the consumers run in other processes.
 void await_processing(const peerq::Queue& queue, const peerq::Queue& dead, const Workspace& workspace);
 
 }  // namespace demo

@@ -22,7 +22,7 @@ void truncate_partial_line(int descriptor, std::size_t line_size) {
   struct stat status {};
   if (::fstat(descriptor, &status) != 0) fail("journal: fstat");
   const auto size = static_cast<std::size_t>(status.st_size);
-  if (size % line_size == 0) return;  // others may be writing on
+  if (size % line_size == 0) return;  // other processes may be appending
   if (::ftruncate(descriptor, static_cast<off_t>(size - size % line_size)) != 0) fail("journal: ftruncate");
 }
 
@@ -31,19 +31,19 @@ Number parse(std::string_view text) {
   Number out = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
   if (error != std::errc() || end != text.data() + text.size()) {
-    throw std::runtime_error(fmt::format("a journal holds '{}', which is no number", text));
+    throw std::runtime_error(fmt::format("invalid number '{}' in a journal", text));
   }
   return out;
 }
 
-/// Calls `take` with each whole line, without its end.
+/// Calls `take` with each complete line, without its newline.
 template <class Take>
 void for_each_line(const std::filesystem::path& path, std::size_t line_size, Take take) {
   std::ifstream file(path);
   for (std::string line; std::getline(file, line);) {
     if (file.eof()) return;
     if (line.size() + 1 != line_size)
-      throw std::runtime_error(path.string() + " holds a line of another length");
+      throw std::runtime_error(path.string() + " has a line of the wrong length");
     take(std::string_view(line));
   }
 }

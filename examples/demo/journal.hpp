@@ -1,8 +1,7 @@
 #pragma once
-// Notes that outlive a killed process: files of lines of one length, each appended by one write.
-//
-// They are the demo's own evidence, apart from the queue: the proof compares what they say. Nothing is
-// synced, because what is written survives the death of its process; only a power cut would take it.
+// Journals record what happened independently of the queue, for the audit. They have fixed-length lines,
+// appended with a single write. They are not synced, because they need to survive only the death of a
+// process.
 
 #include <cstdint>
 #include <filesystem>
@@ -14,31 +13,31 @@ namespace demo {
 
 using RecordNumber = std::uint32_t;
 
-/// What a handler found.
+/// The result of processing a record.
 struct Digested {
   RecordNumber number = 0;
-  /// The named file was read; otherwise there was none and the line itself was taken.
+  /// True if the named file was hashed, false if the line itself was.
   bool from_file = false;
   std::uint64_t size = 0;
   std::string digest = {};
 };
 
-/// A delivery that came to a handler.
+/// A delivery that reached a handler.
 struct Received {
   RecordNumber number = 0;
   std::uint32_t receive_count = 0;
 };
 
-/// **Thread** any: lines of several threads do not mix.
+/// An append-only file. Thread-safe: concurrent appends do not interleave.
 class Journal {
  public:
-  /// Opens or creates it, and cuts off a line that a kill left unfinished. Throws std::system_error.
+  /// Opens or creates the file, and removes a partial last line left by a crash. Throws std::system_error.
   Journal(const std::filesystem::path& path, std::size_t line_size);
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
 
-  /// Whole lines. Throws std::system_error.
+  /// Appends complete lines. Throws std::system_error.
   void append(std::string_view lines) const;
 
  private:
@@ -53,12 +52,12 @@ std::string number_line(RecordNumber number);
 std::string received_line(const Received& what);
 std::string digested_line(const Digested& what);
 
-/// The whole lines of a journal; none when it does not exist. Throws std::runtime_error on a line that is no
-/// such line.
+/// These return the complete lines of a journal, or none if it does not exist. They throw std::runtime_error
+/// on a malformed line.
 std::vector<RecordNumber> read_numbers(const std::filesystem::path& path);
 std::vector<Received> read_received(const std::filesystem::path& path);
 std::vector<Digested> read_digested(const std::filesystem::path& path);
-/// How many whole lines it has.
+/// Returns the number of complete lines.
 std::uint64_t count_lines(const std::filesystem::path& path, std::size_t line_size);
 
 }  // namespace demo

@@ -1,12 +1,13 @@
-// The main job on real input, in three acts. A worker with a durable queue is killed in the middle of its
-// work and started again. Then the queue is at a server that is killed and started again, under a producer
-// and a consumer in processes of their own. Then three workers are peers of one cluster, whose leader is
-// killed while others come and go. Each time it is proved that nothing acknowledged was lost. Started by
-// ./run demo.
+// The program behind ./run demo. It processes real input in three scenarios, kills a process in each, and
+// verifies that no acknowledged record was lost:
 //
-// The supervisor (this process) starts the others (this program again) on one directory. records.cpp takes
-// the input, jobs.cpp is the application, roles.cpp and peers.cpp where it runs, supervisor.cpp and
-// third_act.cpp kill it, proof.cpp compares its journals, report.cpp says it in words.
+// 1. The queue is embedded in a worker, which is killed and restarted.
+// 2. The queue is in a server, which is killed and restarted while its clients keep running.
+// 3. Three workers form a cluster. The leader is killed, and peers are added and removed.
+//
+// This process is the supervisor, and runs its own executable for each role. records.cpp reads the input,
+// jobs.cpp is the application, roles.cpp and peers.cpp are its processes, supervisor.cpp and
+// cluster_scenario.cpp kill them, audit.cpp compares the journals, and report.cpp prints the results.
 
 #include <fmt/format.h>
 
@@ -35,16 +36,16 @@ constexpr int exit_usage = 2;
 
 void describe(CLI::App& app, Options& options) {
   app.add_option("FILE", options.files,
-                 "each line is a record that names a file; left out: the package file lists of this machine")
+                 "files with one record, a file name, per line (default: dpkg's file lists)")
       ->check(CLI::ExistingFile);
   app.add_option("--records", options.records,
-                 "how many records (default: 20000, or all lines of the given files)")
+                 "number of records (default: 20000, or all lines of the given files)")
       ->check(CLI::Range(records_min, records_max));
-  app.add_option("--kills", options.kills, "how often the worker, then the server, is killed (default: 1)")
+  app.add_option("--kills", options.kills, "how often to kill the worker and the server (default: 1)")
       ->check(CLI::Range(1, 100));
-  app.add_option("--data-dir", options.data_dir, "a new or empty directory (default: a fresh temporary one)");
+  app.add_option("--data-dir", options.data_dir, "a new or empty directory (default: a temporary one)");
   app.add_flag("--keep", options.keep, "keep the directory at the end");
-  app.add_option("--role", options.role)->group("");  // not shown: the supervisor uses it
+  app.add_option("--role", options.role)->group("");  // hidden: only the supervisor uses it
 }
 
 ScenarioResult run_scenario(Scenario scenario, const Options& options, const Workspace& subdirectory,
@@ -60,9 +61,9 @@ ScenarioResult run_scenario(Scenario scenario, const Options& options, const Wor
 int run_all_scenarios(const Options& options, const Records& records, const Workspace& workspace) {
   print_introduction(options, records, workspace);
   std::vector<ScenarioResult> results;
-  for (const auto& [scenario, name] : {std::pair(Scenario::embedded, "first"),
-                                       {Scenario::served, "second"},
-                                       {Scenario::clustered, "third"}}) {
+  for (const auto& [scenario, name] : {std::pair(Scenario::embedded, "embedded"),
+                                       {Scenario::served, "server"},
+                                       {Scenario::clustered, "cluster"}}) {
     const Workspace subdirectory{workspace.root / name};
     create_directory(subdirectory.root);
     write_records(subdirectory.records(), records.names);
@@ -83,8 +84,7 @@ int usage_error(const CLI::App& app, const std::string& what) {
 
 int run(int argc, char** argv) {
   Options options;
-  CLI::App app("Sends, processes and counts records through a kill -9, and proves that none was lost.",
-               "demo");
+  CLI::App app("Processes records while processes are killed, and verifies that none is lost.", "demo");
   describe(app, options);
   try {
     app.parse(argc, argv);

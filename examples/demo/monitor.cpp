@@ -19,7 +19,7 @@ constexpr auto stall_timeout = 60s;
 
 volatile sig_atomic_t interrupted = 0;
 
-/// Ctrl-C ends the demo in good order: the others are gone and the directory removed.
+/// On Ctrl-C, the demo stops its child processes and removes its directory.
 void install_signal_handlers() {
   struct sigaction action {};
   action.sa_handler = [](int) { interrupted = 1; };
@@ -51,7 +51,7 @@ bool Monitor::until(std::uint64_t target, const std::function<bool()>& has_ended
     if (now.acknowledged >= target && now.processed > 0) return true;
     if (interrupted != 0) throw std::runtime_error("interrupted");
     if (now != last) changed = Clock::now();
-    if (Clock::now() - changed > stall_timeout) throw std::runtime_error("nothing has moved for a minute");
+    if (Clock::now() - changed > stall_timeout) throw std::runtime_error("no progress for a minute");
     last = now;
   }
 }

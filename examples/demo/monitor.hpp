@@ -1,5 +1,5 @@
 #pragma once
-// Looks on while the others work: how far they are, whether somebody presses Ctrl-C.
+// Monitors the progress of the child processes, and handles Ctrl-C.
 
 #include <cstdint>
 #include <functional>
@@ -13,11 +13,11 @@ class Monitor {
  public:
   Monitor(const Workspace& workspace, std::uint64_t records);
 
-  /// Waits until `enough` records are acknowledged (true), or `has_ended` says that all work is done (false).
-  /// Throws std::runtime_error when nothing moves any more.
+  /// Returns true once `target` records are acknowledged, or false if `has_ended` is true first. Throws
+  /// std::runtime_error if progress stops.
   bool until(std::uint64_t target, const std::function<bool()>& has_ended);
   Counts counts() const;
-  /// Something else is to be printed.
+  /// Call this before printing anything else.
   void pause() { progress_.pause(); }
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Numbers as people read them.
+// Number formatting for the report.
 
 #include <cstdint>
 #include <string>

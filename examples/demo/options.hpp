@@ -1,5 +1,5 @@
 #pragma once
-// What the demo was asked to do.
+// The demo's command-line options.
 
 #include <cstddef>
 #include <optional>
@@ -13,17 +13,17 @@ inline constexpr std::size_t records_max = 9'999'999;
 inline constexpr std::size_t records_default = 20'000;
 
 struct Options {
-  /// Each line is a record. Empty: the package file lists of this machine.
+  /// Input files with one record per line. If empty, dpkg's file lists are used.
   std::vector<std::string> files = {};
-  /// How many records. Left out: all lines of `files`, or 20,000 lines of the package file lists.
+  /// The number of records. The default is all lines of `files`, or 20,000 lines of dpkg's file lists.
   std::optional<std::size_t> records = {};
-  /// How often the process that has the queues is killed, in each of the first two acts.
+  /// How often the process that owns the queues is killed in each of the first two scenarios.
   std::size_t kills = 1;
-  /// Where everything is written. Empty: a fresh temporary directory.
+  /// The working directory. If empty, a temporary one is created.
   std::string data_dir = {};
-  /// Whether the directory stays.
+  /// Keep the working directory at exit.
   bool keep = false;
-  /// The part that this process plays for the supervisor that started it (roles.hpp).
+  /// The role of a child process (roles.hpp); empty in the supervisor.
   std::string role = {};
 };
 

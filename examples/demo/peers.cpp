@@ -20,10 +20,10 @@ using namespace std::chrono_literals;
 constexpr const char* operator_name = "operator";
 constexpr auto connect_timeout = 30s;
 
-/// Where nobody listens. The system chose the ports, and gives them to nobody else soon.
+/// Returns unused loopback addresses. The kernel picks the ports and is unlikely to reuse them soon.
 std::vector<std::string> free_addresses(std::size_t count) {
   const auto transport = peerq::make_tcp_transport();
-  std::vector<std::unique_ptr<peerq::port::Listener>> listeners;  // all at once, so that no port comes twice
+  std::vector<std::unique_ptr<peerq::port::Listener>> listeners;  // kept open, so that the ports differ
   std::vector<std::string> out;
   while (out.size() < count) {
     listeners.push_back(
@@ -33,11 +33,11 @@ std::vector<std::string> free_addresses(std::size_t count) {
   return out;
 }
 
-/// A new one names the others, who have to add it.
+/// Every peer lists the initial members. A later peer is not among them, and so waits to be added.
 peerq::ClusterOptions cluster_options(const Workspace& workspace, std::size_t number) {
   std::vector<std::string> addresses = peer_addresses(workspace);
   const std::string own = addresses.at(number - 1);
-  // The first two talk over shared memory.
+  // Peers 1 and 2 use shared memory between them.
   const std::map<std::string, std::string> local{
       {addresses.at(0), "shm://" + (workspace.root / "one").string()},
       {addresses.at(1), "shm://" + (workspace.root / "two").string()}};
@@ -64,7 +64,7 @@ std::vector<std::string> peer_addresses(const Workspace& workspace) {
   return out;
 }
 
-/// Nobody lets it in before the cluster is there and knows the user.
+/// Retries, because logins fail until the cluster has formed and the user exists.
 peerq::Client connect_to_peers(const Workspace& workspace) {
   const peerq::ClientOptions options{.credentials = {.user = operator_name, .key_file = workspace.key()}};
   const auto until = std::chrono::steady_clock::now() + connect_timeout;
@@ -82,7 +82,7 @@ void work_as_peer(const Workspace& workspace, std::size_t number) {
   const auto queue = node.create_queue(queue_name, queue_options()).value();
   const auto added = node.add_user(
       operator_name, {.keys = {peerq::public_key_of(workspace.key()).value()}, .administrator = true});
-  // Another peer may be as fast, or begin to lead meanwhile.
+  // Another peer may add the user first, or the leader may change during the call.
   const bool exists_now = added || added.error() == peerq::errc::user_exists;
   if (!exists_now && added.error() != peerq::errc::outcome_unknown) added.value();
   const auto consumer = start_processing(queue, workspace);

@@ -1,5 +1,5 @@
 #pragma once
-// The cluster of the third act: where its peers are, and the processes that are peers or their clients.
+// The peers and clients of the cluster scenario.
 
 #include <cstddef>
 #include <peerq/client.hpp>
@@ -10,17 +10,17 @@
 
 namespace demo {
 
-/// Chooses addresses for those who begin the cluster and one who comes later, and makes the cluster's key.
+/// Chooses addresses for the initial members and one later peer, and creates the keys.
 void prepare_peers(const Workspace& workspace);
-/// In the order of their numbers, which begin with 1.
+/// Returns the addresses in the order of the peer numbers, which start at 1.
 std::vector<std::string> peer_addresses(const Workspace& workspace);
 
-/// A client of whichever peers are there; waits until there are some.
+/// Connects to the cluster, waiting for it to start.
 peerq::Client connect_to_peers(const Workspace& workspace);
 
-/// An application that has a peer in it, and processes records until it is killed.
+/// Runs a worker with an embedded peer, which processes records until it is killed.
 void work_as_peer(const Workspace& workspace, std::size_t number);
-/// Sends all records, and sees them processed.
+/// Sends all records and waits until they are processed.
 void produce_for_peers(const Workspace& workspace);
 
 }  // namespace demo

@@ -11,16 +11,16 @@ namespace demo {
 
 class ChildProcess {
  public:
-  /// Starts this program anew. Throws std::system_error.
+  /// Starts a new instance of this program. Throws std::system_error.
   explicit ChildProcess(const std::vector<std::string>& arguments);
-  /// Kills it if it still runs.
+  /// Kills the process if it is still running.
   ~ChildProcess();
   ChildProcess(const ChildProcess&) = delete;
   ChildProcess& operator=(const ChildProcess&) = delete;
 
-  /// Its exit status once it has ended (128 + the signal that ended it); none while it runs.
+  /// Returns the exit status (128 plus the number of a fatal signal), or nullopt while the process runs.
   std::optional<int> ended();
-  /// SIGKILL, and waits until it is gone. Whether that is what ended it.
+  /// Sends SIGKILL and waits. Returns false if the process had already ended.
   bool kill();
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// What is shown while the worker runs: one line that changes on a terminal, a few lines elsewhere.
+// The progress display: one updating line on a terminal, and a few lines otherwise.
 
 #include <cstdint>
 
@@ -17,7 +17,7 @@ class Progress {
   explicit Progress(std::uint64_t records);
 
   void show(const Counts& counts);
-  /// Ends the changing line, so that something else can be printed.
+  /// Ends the updating line, so that other output can follow.
   void pause();
 
  private:

@@ -32,7 +32,7 @@ bool names_a_file(const std::string& line) {
   return fs::is_regular_file(line, ignored);
 }
 
-/// Appends the lines of a file that are wanted, until there are `most`.
+/// Appends the non-empty lines that `wanted` accepts, until `out` has `limit` entries.
 template <class Wanted>
 void read_lines(const fs::path& path, std::size_t limit, Wanted wanted, std::vector<std::string>& out) {
   std::ifstream file(path);
@@ -42,7 +42,7 @@ void read_lines(const fs::path& path, std::size_t limit, Wanted wanted, std::vec
   }
 }
 
-/// Goes over the lines again until there are enough.
+/// Repeats the lines until there are `target` of them.
 void repeat_until(std::size_t target, std::vector<std::string>& names) {
   const std::size_t lines = names.size();
   names.reserve(std::max(target, lines));
@@ -62,17 +62,15 @@ Records gather_records(const Options& options) {
     out.origin = fmt::format("lines of {}", counted(options.files.size(), "file"));
   } else {
     for (const auto& list : find_package_lists()) read_lines(list, limit, names_a_file, out.names);
-    out.origin = fmt::format("lines of the package file lists in {} that name a file", package_lists);
+    out.origin = fmt::format("file names from the package lists in {}", package_lists);
   }
   if (out.names.empty()) {
-    throw std::runtime_error(given
-                                 ? "the given files have no lines"
-                                 : "this machine has no package file lists; name files whose lines to take");
+    throw std::runtime_error(given ? "the input files are empty"
+                                   : "no package lists found; give an input file with one record per line");
   }
   const std::size_t lines = out.names.size();
   repeat_until(options.records.value_or(records_min), out.names);
-  if (out.names.size() > lines)
-    out.origin += fmt::format(" (there are {}; taken again and again)", with_commas(lines));
+  if (out.names.size() > lines) out.origin += fmt::format(" ({} lines, repeated)", with_commas(lines));
   return out;
 }
 

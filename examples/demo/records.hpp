@@ -1,5 +1,5 @@
 #pragma once
-// The input: which lines become records.
+// Reads the input records.
 
 #include <filesystem>
 #include <string>
@@ -10,13 +10,13 @@
 namespace demo {
 
 struct Records {
-  /// One record each; its number is its place here.
+  /// A record's number is its index here.
   std::vector<std::string> names = {};
-  /// Where they come from, in words.
+  /// A description of the source, for the report.
   std::string origin = {};
 };
 
-/// Throws std::runtime_error when there is no line to take.
+/// Throws std::runtime_error if there is no input.
 Records gather_records(const Options& options);
 
 void write_records(const std::filesystem::path& path, const std::vector<std::string>& names);

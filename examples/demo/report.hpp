@@ -1,5 +1,5 @@
 #pragma once
-// The demo's words, before and after.
+// The demo's output.
 
 #include <string>
 #include <vector>
@@ -20,10 +20,10 @@ struct ScenarioResult {
 void print_introduction(const Options& options, const Records& records, const Workspace& workspace);
 void print_scenario(Scenario scenario);
 void print_kill(Scenario scenario, const Counts& counts);
-/// Of the third act.
+/// Reports a step of the cluster scenario.
 void print_step(const std::string& what, const Counts& counts);
 void print_summary(const ScenarioResult& result);
-/// Of all acts together, as pairs of a word and a number.
+/// Prints the totals of all scenarios as "name value" lines, for scripts.
 void print_totals(const std::vector<ScenarioResult>& results);
 
 }  // namespace demo

@@ -36,7 +36,7 @@ void work(const Workspace& workspace) {
   node.close().value();
 }
 
-/// Over TCP everybody says who he is: the consumer has a key, and rights to these queues only.
+/// TCP clients must log in, so the consumer gets a key and rights to the demo's queues.
 void add_consumer_user(peerq::Node& node, const Workspace& workspace) {
   if (!exists(workspace.key())) peerq::create_login_key(workspace.key()).value();
   const auto added = node.add_user(consumer_name, {.keys = {peerq::public_key_of(workspace.key()).value()}});
@@ -51,7 +51,7 @@ std::string tcp_address(const Workspace& workspace) {
   return address;
 }
 
-/// The same addresses as the server before it: the system chose the port of the first.
+/// A restarted server reuses the port that the kernel chose for the first one.
 void serve(const Workspace& workspace) {
   auto node = peerq::Node::open({.data_dir = workspace.queues()}).value();
   node.create_queue(queue_name, queue_options()).value();
@@ -95,7 +95,7 @@ void consume(const Workspace& workspace) {
 }  // namespace
 
 int run_role(const std::string& role, const Workspace& workspace) {
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // nobody is left behind when the supervisor goes
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);  // exit with the supervisor
   try {
     if (role == role_worker) work(workspace);
     if (role == role_server) serve(workspace);

@@ -1,5 +1,5 @@
 #pragma once
-// The processes that the supervisor starts: this program again, each with a part to play.
+// The roles in which the supervisor starts this program.
 
 #include <string>
 
@@ -7,18 +7,18 @@
 
 namespace demo {
 
-/// The first act: an application with a durable queue in it.
+/// Scenario 1: an application with an embedded queue.
 inline constexpr const char* role_worker = "worker";
-/// The second: a server, and two applications that are its clients.
+/// Scenario 2: a server and its two clients.
 inline constexpr const char* role_server = "server";
 inline constexpr const char* role_producer = "producer";
 inline constexpr const char* role_consumer = "consumer";
-/// The third: applications that are peers, with their numbers behind the name, and a client of theirs.
+/// Scenario 3: peers, whose role names end in their number, and a client.
 inline constexpr const char* role_peer = "peer";
 inline constexpr const char* role_cluster_producer = "cluster-producer";
 
-/// Goes on where an earlier process of this role stopped. Returns the exit status; says on stderr what went
-/// wrong.
+/// Runs a role, continuing the work of any earlier process in it. Prints errors to stderr and returns the
+/// exit status.
 int run_role(const std::string& role, const Workspace& workspace);
 
 }  // namespace demo

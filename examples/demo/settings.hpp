@@ -1,5 +1,5 @@
 #pragma once
-// How the worker works, and which records fail on purpose.
+// The demo's fixed settings, including which records fail on purpose.
 
 #include <chrono>
 #include <cstddef>
@@ -13,7 +13,7 @@ inline constexpr const char* dead_letter_queue_name = "files.dead";
 inline constexpr std::size_t producers = 3;
 inline constexpr std::uint32_t consumers = 16;
 inline constexpr std::size_t batch_size = 50;
-/// The queue takes no more than this; producers then wait in line until consumers have made room.
+/// At this depth, sends block until consumers make room.
 inline constexpr std::uint64_t queue_capacity = 2'000;
 inline constexpr std::chrono::milliseconds send_timeout = std::chrono::minutes(5);
 /// How long a killed worker's messages stay invisible.
@@ -21,7 +21,7 @@ inline constexpr std::chrono::milliseconds visibility_timeout = std::chrono::sec
 inline constexpr std::uint32_t attempts_max = 5;
 inline constexpr std::chrono::milliseconds retry_delay = std::chrono::milliseconds(20);
 
-/// Of the third act. Its sends take at least so long, so that peers come and go while there is work.
+/// The cluster scenario spreads its sends over this time, so that membership changes happen under load.
 inline constexpr std::chrono::milliseconds sending_time = std::chrono::seconds(15);
 inline constexpr std::size_t initial_peers = 3;
 

@@ -15,7 +15,7 @@ namespace demo {
 
 namespace {
 
-/// The processes of an act, the one that has the queues first.
+/// The processes of a scenario. The first one owns the queues.
 class ProcessGroup {
  public:
   ProcessGroup(Scenario scenario, const Workspace& workspace) : workspace_(workspace) {
@@ -25,11 +25,11 @@ class ProcessGroup {
     add(role_consumer);
   }
 
-  /// Kills who has the queues. False when it had ended.
+  /// Returns false if the process had already ended.
   bool kill_queue_owner() { return members_.front().process->kill(); }
   void restart_queue_owner() { members_.front().process = start(members_.front().role); }
 
-  /// Whether all who can end have done so. Throws when one failed.
+  /// Returns whether all processes but the server have ended. Throws if one failed.
   bool has_ended() {
     bool all = true;
     for (const Member& member : members_) {
@@ -70,7 +70,7 @@ Run supervise(Scenario scenario, const Options& options, const Workspace& worksp
     const std::uint64_t target = records * (run.kills.size() + 1) / (options.kills + 1);
     const bool killed = monitor.until(target, has_ended) && processes.kill_queue_owner();
     monitor.pause();
-    if (!killed) throw std::runtime_error("all was done before anybody could be killed");
+    if (!killed) throw std::runtime_error("the work finished before the kill; use more records");
     run.kills.push_back(monitor.counts());
     print_kill(scenario, run.kills.back());
     processes.restart_queue_owner();

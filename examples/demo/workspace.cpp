@@ -20,7 +20,7 @@ fs::path empty_directory(const fs::path& path) {
   if (!fs::is_empty(path)) {
     throw std::system_error(std::make_error_code(std::errc::directory_not_empty), path.string());
   }
-  return fs::absolute(path);  // sockets lie there too
+  return fs::absolute(path);  // shm:// addresses need absolute paths
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
-// An outbox of e-mails, delivered with libcurl to a real SMTP server (server.py): a group and a rate for each
-// domain, so that a slow one holds up no other; message ids that make a send repeatable; retries for what the
-// server puts off, dead letters for what it refuses. Usage: example_email [DATA_DIRECTORY]
+// An email outbox that delivers with libcurl to a local SMTP server (server.py). Each domain is a group with
+// its own rate limit, so a slow domain delays no other. Deduplication ids make sends safe to repeat.
+// Temporary failures are retried, and permanent ones are dead-lettered.
+// Usage: example_email [DATA_DIRECTORY]
 
 #include <curl/curl.h>
 #include <fmt/format.h>
@@ -16,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// server.py as a child process. It ends with this one at the latest.
+/// Runs server.py as a child process, which exits when this process does.
 struct MailServer {
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> output{::popen("exec '" EMAIL_SERVER "'", "r"), ::pclose};
   int port = 0, process = 0;
@@ -25,7 +26,7 @@ struct MailServer {
     if (!output || std::fscanf(output.get(), "%d %d%*c", &port, &process) != 2)
       throw std::runtime_error("email: the SMTP server did not start: " EMAIL_SERVER);
   }
-  /// Ends it; "RECIPIENT MESSAGE-ID" of each mail that it has taken, in order.
+  /// Stops the server. Returns a line "RECIPIENT MESSAGE-ID" for each mail that it accepted, in order.
   std::vector<std::string> stop() const {
     ::kill(process, SIGTERM);
     std::vector<std::string> accepted;
@@ -34,7 +35,7 @@ struct MailServer {
   }
 };
 
-/// Called with each line from the server.
+/// libcurl calls this with each response line.
 size_t store_refusal(char* bytes, size_t, size_t size, void* refusal) {
   const std::string_view line(bytes, size);
   if (line.starts_with('4') || line.starts_with('5'))
@@ -49,7 +50,7 @@ size_t read_mail(char* buffer, size_t, size_t size, void* rest) {
   return count;
 }
 
-/// Empty if the server took the mail, else its answer, e.g. "550 5.7.1 no mail from this sender".
+/// Returns an empty string on success, or the error, such as "550 5.7.1 no mail from this sender".
 std::string deliver(const std::string& url, const std::string& recipient, std::string_view mail) {
   const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(), curl_easy_cleanup);
   const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> recipients(
@@ -58,7 +59,7 @@ std::string deliver(const std::string& url, const std::string& recipient, std::s
   const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl.get(), option, value); };
   set(CURLOPT_URL, url.c_str());
   set(CURLOPT_PROXY, "");
-  set(CURLOPT_NOSIGNAL, 1L);  // threads
+  set(CURLOPT_NOSIGNAL, 1L);  // required with several threads
   set(CURLOPT_TIMEOUT, 20L);  // less than the lease
   set(CURLOPT_MAIL_FROM, "shop@shop.example");
   set(CURLOPT_MAIL_RCPT, recipients.get());
@@ -76,7 +77,7 @@ struct Mail {
   std::string recipient, domain, message_id;
 };
 
-/// 22 mails to five domains. The ids are new in each run, as those of a shop's new mails would be.
+/// Returns 22 mails to five domains, with new ids in each run.
 std::vector<Mail> make_mails() {
   const auto run = std::chrono::system_clock::now().time_since_epoch() / 1us;
   std::vector<Mail> mails;
@@ -110,7 +111,7 @@ int run(const std::string& directory) {
                     .value();
   const auto mails = make_mails();
   for (const auto& mail : mails) send(outbox, mail);
-  // A shop that does not know whether its send succeeded does it again.
+  // Repeat a send, as an application would after an unknown outcome.
   const bool skipped = send(outbox, mails.front()).deduplicated;
 
   const std::string url = fmt::format("smtp://127.0.0.1:{}", server.port);
@@ -122,12 +123,12 @@ int run(const std::string& directory) {
   });
   for (auto now = outbox.statistics().value(); now.ready + now.delayed + now.in_flight > 0;
        now = outbox.statistics().value()) {
-    worker.status().value();  // throws what ended it
+    worker.status().value();  // throws if the consumer has failed
     std::this_thread::sleep_for(20ms);
   }
   worker.stop();
 
-  // Each mail that can be delivered was, once; and the big domain's slowness was its own only.
+  // Every deliverable mail must have arrived once, and the big domain must not have delayed the others.
   const auto accepted = server.stop();
   bool correct = skipped && !accepted.empty() && accepted.back().find("@big.example ") != std::string::npos;
   for (const auto& mail : mails) {

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""An SMTP server on a free port of this machine, for the example. Prints its port and its process id, then a
-line "RECIPIENT MESSAGE-ID" for each mail that it has taken. Ends when nobody reads its output any longer."""
+"""An SMTP server on a free loopback port. Prints its port and process id, then a line
+"RECIPIENT MESSAGE-ID" for each accepted mail. Exits when its standard output is closed."""
 
 import asyncio
 import email
@@ -12,7 +12,7 @@ from aiosmtpd.smtp import SMTP  # Debian's package python3-aiosmtpd
 
 
 class Policy:
-    """busy.example takes a recipient's mail at the second try only, refused.example never."""
+    """busy.example accepts each recipient on the second attempt; refused.example never does."""
 
     seen = set()
 
@@ -27,13 +27,13 @@ class Policy:
 
     async def handle_DATA(self, server, session, envelope):
         print(*envelope.rcpt_tos, email.message_from_bytes(envelope.content)["Message-ID"], flush=True)
-        return "250 2.0.0 taken"
+        return "250 2.0.0 accepted"
 
 
 async def serve():
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     loop.add_signal_handler(signal.SIGTERM, ended.set)
-    loop.add_reader(sys.stdout, ended.set)  # a pipe to write to has nothing to read, but an error at its end
+    loop.add_reader(sys.stdout, ended.set)  # fires when the reader closes the pipe
     server = await loop.create_server(lambda: SMTP(Policy(), hostname="localhost"), "127.0.0.1", 0)
     print(server.sockets[0].getsockname()[1], os.getpid(), flush=True)
     await ended.wait()

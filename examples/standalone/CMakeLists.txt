@@ -1,4 +1,4 @@
-# A project of its own that uses an installed peerq and nothing else: cmake -B build && cmake --build build
+# A separate project that uses an installed peerq: cmake -B build && cmake --build build
 cmake_minimum_required(VERSION 3.25)
 project(standalone LANGUAGES CXX)
 

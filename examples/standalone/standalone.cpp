@@ -1,11 +1,11 @@
-// About a hundred lines on an installed peerq and nothing else: a job runner whose jobs survive it.
+// A durable job runner that needs only an installed peerq.
 //
 //   standalone add TEXT...   adds jobs
-//   standalone run           does what is there, with two threads, and ends when nothing is left
-//   standalone dead          shows jobs that failed every time, and removes them
-//   standalone               all of these on a few sample jobs
+//   standalone run           processes jobs on two threads until none is left
+//   standalone dead          prints and removes the jobs that failed every attempt
+//   standalone               does all three with sample jobs
 //
-// A job is a text; doing it is counting its words. An empty job fails. Kill it: what was added stays.
+// A job counts the words of a text, and fails if there are none. Added jobs survive a crash.
 
 #include <atomic>
 #include <iostream>
@@ -27,7 +27,7 @@ struct Jobs {
   peerq::Queue dead;
 };
 
-/// The same call creates the queues the first time and finds them later.
+/// Creates the queues on the first run, and opens them on later runs.
 peerq::Result<Jobs> open_jobs(const std::string& directory) {
   auto node = peerq::Node::open({.data_dir = directory});
   if (!node) return node.error();
@@ -64,7 +64,7 @@ std::uint64_t left(const peerq::Queue& queue) {
   return now.ready + now.delayed + now.in_flight + now.parked;
 }
 
-/// Returns how many were done.
+/// Returns the number of completed jobs.
 int run(const Jobs& jobs) {
   std::atomic<int> done_count = 0;
   peerq::Consumer worker(jobs.todo, {.concurrency = 2}, [&](const peerq::Delivery& job) -> peerq::Outcome {
