@@ -1,4 +1,4 @@
-# What README.md and docs/ promise, tried as a user would: see page.sh.
+# The programs in README.md and docs/; see page.sh. tests/docs checks links and shell commands.
 function(peerq_page_test name step)
   add_test(NAME "packaging: ${name}"
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/page.sh" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}" ${step})
@@ -7,9 +7,9 @@ function(peerq_page_test name step)
     ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER};CCACHE_NOHASHDIR=1" ${ARGN})
 endfunction()
 
-peerq_page_test("the program of the tutorial builds and runs" tutorial FIXTURES_REQUIRED installed_static)
+peerq_page_test("the program of the tutorial runs twice" tutorial FIXTURES_REQUIRED installed_static)
 peerq_page_test("a program of a hundred lines needs the installed library and nothing else of ours" standalone
   FIXTURES_REQUIRED installed_static)
 peerq_page_test("the first program of the README is the example hello" same_hello)
-peerq_page_test("the commands of the README do what it says" shell FIXTURES_REQUIRED installed_static)
-peerq_page_test("the operations page has every error code and every event" tables)
+peerq_page_test("the README's compiler command works" installed FIXTURES_REQUIRED installed_static)
+peerq_page_test("the reference has every error code and every event" tables)

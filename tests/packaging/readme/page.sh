@@ -1,9 +1,9 @@
 #!/bin/sh
-# What the pages promise, tried. Usage: page.sh SOURCE_DIR BUILD_DIR STEP
-#   tutorial     the program of docs/tutorial.md, built on the installed library and run
-#   standalone   examples/standalone, a project of its own, built on the installed library and run
+# Builds and runs the programs in the documentation. Usage: page.sh SOURCE_DIR BUILD_DIR STEP
+#   tutorial     the program of docs/tutorial.md, built against the installed library and run twice
+#   standalone   examples/standalone, a separate project, built against the installed library
 #   same_hello   the first program of README.md is examples/hello.cpp
-#   shell        the commands of README.md, with the installed tool
+#   installed    the installed manual page and completion, and the compiler command in README.md
 #   tables       docs/reference.md has every error code with its "happened", and every event
 set -eu
 source_dir=$1
@@ -17,11 +17,14 @@ mkdir -p "$scratch/project" "$scratch/run"
 build_and_run() {
   cmake -G Ninja -S "$1" -B "$scratch/build" "-DCMAKE_PREFIX_PATH=$build_dir/packaging/prefix_static"
   cmake --build "$scratch/build"
-  (cd "$scratch/run" && "$scratch/build/$2") | tee "$scratch/output"
-  tail -n 1 "$scratch/output" | grep -qxF "$3"
+  for run in first second; do # the second run finds the data of the first
+    echo "$run run"
+    (cd "$scratch/run" && "$scratch/build/$2" 2>&1) | tee "$scratch/output"
+    tail -n 1 "$scratch/output" | grep -qxF "$3"
+  done
 }
 
-# The lines of a page that are in one list and not in the other are shown; none may be.
+# Fails, and shows the difference, unless both files have the same lines in any order.
 same_lines() {
   sort "$1" >"$scratch/first"
   sort "$2" >"$scratch/second"
@@ -32,6 +35,7 @@ case $step in
   tutorial)
     awk -v "directory=$scratch/project" -f "$here/extract.awk" "$source_dir/docs/tutorial.md"
     build_and_run "$scratch/project" tutorial "tutorial: everything was as expected"
+    grep -q '^log: .*out of memory' "$scratch/output"
     ;;
   standalone)
     cp "$source_dir"/examples/standalone/* "$scratch/project"
@@ -41,25 +45,16 @@ case $step in
     awk -v "directory=$scratch/project" -f "$here/extract.awk" "$source_dir/README.md"
     diff "$scratch/project/hello.cpp" "$source_dir/examples/hello.cpp"
     ;;
-  shell)
+  installed)
     prefix=$build_dir/packaging/prefix_static
     PATH=$prefix/bin:$PATH
     peerq man | cmp - "$prefix/share/man/man1/peerq.1"
     peerq completion | cmp - "$prefix/share/bash-completion/completions/peerq"
-    awk -v "directory=$scratch/project" -f "$here/extract.awk" "$source_dir/README.md"
-    # Places of its own: another server may listen at the page's.
-    sockets=$(mktemp -d)
-    port=$((20000 + $$ % 10000))
-    {
-      echo "trap 'jobs -p >jobs; kill \$(cat jobs) || true; wait' EXIT"
-      sed "s|/tmp/orders|$sockets/orders|g; s|7401|$port|g" "$scratch/project/shell.sh"
-      echo "echo all commands succeeded"
-    } >"$scratch/run/shell.sh"
-    (cd "$scratch/run" && sh -eu shell.sh) | tee "$scratch/output"
-    rm -r "$sockets"
-    for line in "two tickets" "one ticket" "three tickets" "all commands succeeded"; do
-      grep -qx "$line" "$scratch/output"
-    done
+    awk -v "directory=$scratch/run" -f "$here/extract.awk" "$source_dir/README.md"
+    compile=$(sed -n 's/.*`c++ \([^`]*\)`.*/\1/p' "$source_dir/README.md")
+    PKG_CONFIG_PATH=$(dirname "$(find "$prefix" -name peerq.pc)")
+    export PKG_CONFIG_PATH
+    (cd "$scratch/run" && sh -c "${CXX:-c++} $compile" && ./a.out) | grep -x "received: hello"
     ;;
   tables)
     page=$source_dir/docs/reference.md
