@@ -41,5 +41,6 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" 
   add_subdirectory(packaging)
   if(PEERQ_BUILD_TOOLS)
     add_subdirectory(tool)
+    add_subdirectory(docs)
   endif()
 endif()

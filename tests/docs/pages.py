@@ -1,0 +1,93 @@
+"""Reads Markdown files: their links, anchors, code spans and shell blocks."""
+
+import os
+import re
+from pathlib import Path
+from urllib.parse import unquote
+
+ROOT = Path(__file__).resolve().parents[2]
+SHELL_LANGUAGES = {"sh", "bash", "shell", "console"}
+CODE_SPAN = re.compile(r"(`+)((?:(?!\n\n).)+?)\1", re.S)
+LINK = re.compile(r"\]\(<?([^)\s>]+)|^\[[^]]+\]: +(\S+)", re.M)
+
+
+class Page:
+    """A Markdown file. Every list holds pairs of a line number and text."""
+
+    def __init__(self, path):
+        self.path = path
+        self.shell_blocks = []
+        self.script = []  # the blocks below "<!-- run -->", and the commands of "<!-- run: COMMAND -->"
+        self.prose = self._take_blocks(path.read_text(encoding="utf-8").split("\n"))
+
+    def _take_blocks(self, lines):
+        """Collects the shell blocks, and returns the page with all fenced blocks blanked out."""
+        prose, start = list(lines), None
+        for index, line in enumerate(lines):
+            is_fence = line.lstrip().startswith("```")
+            if start is None and not is_fence:
+                if hidden := re.fullmatch(r"<!-- run: (.*) -->", line):
+                    self.script.append((index + 1, hidden[1]))
+                continue
+            prose[index] = ""
+            if start is None:
+                start = index
+            elif is_fence:
+                self._add_block(lines, start, index)
+                start = None
+        return "\n".join(prose)
+
+    def _add_block(self, lines, start, end):
+        language, body = lines[start].strip(" `"), lines[start + 1:end]
+        if language == "console":  # lines without a prompt are output
+            body = [line[2:] if line.startswith(("$ ", "> ")) else "" for line in body]
+        if language in SHELL_LANGUAGES:
+            self.shell_blocks.append((start + 2, "\n".join(body)))
+        if lines[start - 1] == "<!-- run -->":
+            self.script.append((start + 2, "\n".join(body)))
+
+    def _line_of(self, match):
+        return self.prose.count("\n", 0, match.start()) + 1
+
+    def code_spans(self):
+        return [(self._line_of(span), " ".join(span[2].replace("\\|", "|").split()))
+                for span in CODE_SPAN.finditer(self.prose)]
+
+    def links(self):
+        text = CODE_SPAN.sub(lambda span: " " * len(span[0]), self.prose)
+        return [(self._line_of(link), link[1] or link[2]) for link in LINK.finditer(text)]
+
+    def anchors(self):
+        """Returns the anchors that GitHub gives the headings."""
+        anchors = set()
+        for heading in re.findall(r"^#+ +(.*)", self.prose, re.M):
+            name = re.sub(r"\]\([^)]*\)|[^\w -]", "", heading.strip().lower()).replace(" ", "-")
+            anchor, repeats = name, 0
+            while anchor in anchors:
+                repeats += 1
+                anchor = f"{name}-{repeats}"
+            anchors.add(anchor)
+        return anchors
+
+
+def all_pages():
+    """Returns the project's Markdown files, outside hidden directories and build trees."""
+    pages = []
+    for directory, children, files in os.walk(ROOT):
+        children[:] = sorted(name for name in children if name != "build" and not name.startswith(".")
+                             and not Path(directory, name, "CMakeCache.txt").exists())
+        pages += [Page(Path(directory, name)) for name in sorted(files) if name.endswith(".md")]
+    return pages
+
+
+def check_links(page):
+    """Yields a line number and a message for each broken relative link."""
+    for line, link in page.links():
+        if re.match(r"[a-z]+:", link):
+            continue
+        name, _, anchor = unquote(link).partition("#")
+        target = page.path.parent / name if name else page.path
+        if not target.exists():
+            yield line, f"link to {link}: there is no file {name}"
+        elif anchor and (target.suffix != ".md" or anchor not in Page(target).anchors()):
+            yield line, f"link to {link}: {target.name} has no heading #{anchor}"
