@@ -1,20 +1,18 @@
 #pragma once
-// Asio's completion tokens for queues: callbacks, `use_future`, `use_awaitable`, deferred. Header only; needs
-// Boost.
+// Queue operations for Asio completion tokens: callbacks, `use_future`, `use_awaitable` and `deferred`.
+// Header only; needs Boost.
 //
 //   auto sent = co_await peerq::async_send(queue, "hello", {}, boost::asio::use_awaitable);
 //
-// (With g++ 12 give names to the options of a `co_await` expression: it destroys such temporaries twice, GCC
-// bug 99576.) Each completes with one `Result<...>`, on the handler's associated executor. A receive that
-// waits, and a request, obey the handler's cancellation slot as they do a stop token.
+// With g++ 12, pass named variables as options in a `co_await` expression, because it destroys temporaries
+// twice (GCC bug 99576). Each operation completes with one `Result<...>` on the handler's associated
+// executor. Waiting receives and requests treat the handler's cancellation slot like a stop token.
 //
 // A `Consumer`'s handler may return `boost::asio::awaitable<T>`. Up to `concurrency` such coroutines run at
-// once, each on its own strand: of the executor bound with `boost::asio::bind_executor`, else of
-// `ConsumerOptions::executor`, else of one thread that the consumer starts. A bound executor must outlive the
-// consumer and has work until it stops. Stopping a handler's token also cancels what the coroutine awaits.
+// once, each on its own strand. They use the executor bound with `boost::asio::bind_executor`, else
+// `ConsumerOptions::executor`, else one thread that the consumer starts. A bound executor must outlive the
+// consumer, which holds work on it until it stops. Stopping a handler's token also cancels what it awaits.
 
-#include <boost/asio/post.hpp>
-#include <boost/asio/steady_timer.hpp>
 #include <memory>
 #include <string>
 #include <utility>
@@ -37,7 +35,7 @@ auto async_send(const Queue& queue, std::string body, SendOptions options, Token
       std::forward<Token>(token));
 }
 
-/// `Queue::send` of a batch.
+/// `Queue::send` for a batch.
 template <class Token>
 auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions options, Token&& token) {
   return detail::initiate<std::vector<Result<Sent>>>(
@@ -47,7 +45,7 @@ auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions 
       std::forward<Token>(token));
 }
 
-/// `Queue::receive`; the handler's cancellation slot ends it with `cancelled`, as `options.stop` does.
+/// `Queue::receive`. The handler's cancellation slot ends it with `cancelled`, like `options.stop`.
 template <class Token>
 auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token) {
   return detail::initiate_stoppable<std::vector<Delivery>>(
@@ -58,7 +56,7 @@ auto async_receive(const Queue& queue, ReceiveOptions options, Token&& token) {
       std::forward<Token>(token));
 }
 
-/// `Queue::receive_and_delete`; cancelled as `async_receive`.
+/// `Queue::receive_and_delete`; cancellable like `async_receive`.
 template <class Token>
 auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&& token) {
   return detail::initiate_stoppable<std::vector<Delivery>>(
@@ -69,8 +67,8 @@ auto async_receive_and_delete(const Queue& queue, ReceiveOptions options, Token&
       std::forward<Token>(token));
 }
 
-/// `Node::receive_from`; cancelled as `async_receive`. The node must be there until the operation was
-/// started.
+/// `QueueService::receive_from`; cancellable like `async_receive`. The node or client must exist until the
+/// operation has started.
 template <class Token>
 auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, ReceiveOptions options,
                         Token&& token) {
@@ -82,7 +80,7 @@ auto async_receive_from(QueueService& node, std::vector<WeightedQueue> queues, R
       std::forward<Token>(token));
 }
 
-/// `Node::transact`. The node must be there until the operation was started.
+/// `QueueService::transact`. The node or client must exist until the operation has started.
 template <class Token>
 auto async_transact(QueueService& node, Transaction transaction, TransactOptions options, Token&& token) {
   return detail::initiate<std::vector<Sent>>(
@@ -92,7 +90,7 @@ auto async_transact(QueueService& node, Transaction transaction, TransactOptions
       std::forward<Token>(token));
 }
 
-/// `Queue::request`; the handler's cancellation slot ends it as `options.stop` does.
+/// `Queue::request`. The handler's cancellation slot ends it like `options.stop`.
 template <class Token>
 auto async_request(const Queue& queue, std::string body, RequestOptions options, Token&& token) {
   return detail::initiate_stoppable<RequestOutcome>(
@@ -103,7 +101,7 @@ auto async_request(const Queue& queue, std::string body, RequestOptions options,
       std::forward<Token>(token));
 }
 
-/// `Queue::send_request`; cancelled as `async_request`.
+/// `Queue::send_request`; cancellable like `async_request`.
 template <class Token>
 auto async_send_request(const Queue& queue, std::string body, RequestOptions options, Token&& token) {
   return detail::initiate_stoppable<Sent>(
@@ -149,6 +147,22 @@ auto async_done(const Queue& queue, std::string receipt, std::string result, Att
       std::forward<Token>(token));
 }
 
+/// `Queue::statistics`.
+template <class Token>
+auto async_statistics(const Queue& queue, Token&& token) {
+  return detail::initiate<QueueStatistics>(
+      [queue](auto answer) { queue.statistics_async(std::move(answer), RunOn::any_thread); },
+      std::forward<Token>(token));
+}
+
+/// `QueueService::statistics`. The node or client must exist until the operation has started.
+template <class Token>
+auto async_statistics(QueueService& node, Token&& token) {
+  return detail::initiate<NodeStatistics>(
+      [&node](auto answer) { node.statistics_async(std::move(answer), RunOn::any_thread); },
+      std::forward<Token>(token));
+}
+
 /// `Consumer::stop_async`. The consumer must exist until the operation has started.
 template <class Token>
 auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {
@@ -157,7 +171,7 @@ auto async_stop(Consumer& consumer, Milliseconds grace, Token&& token) {
       std::forward<Token>(token));
 }
 
-// Settling: `which` is a Delivery, or a std::vector<Delivery>, which gives a result each.
+// Settling. `which` is a Delivery, or a std::vector<Delivery>, which gives one result per element.
 
 /// `Delivery::erase`, `Queue::erase`.
 template <detail::Deliveries Which, class Token>
@@ -209,33 +223,8 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
       std::forward<Token>(token));
 }
 
-/// Runs a node's work on Asio executors: `quick` for what never blocks (an io_context), `blocking` for what
-/// waits for the disk (a thread_pool). Both must outlive the node. **Thread** any.
-template <class Quick, class Blocking>
-class AsioExecutor final : public HostExecutor {
- public:
-  AsioExecutor(Quick quick, Blocking blocking) : quick_(std::move(quick)), blocking_(std::move(blocking)) {}
-
-  void post(Task task) override { boost::asio::post(quick_, Run(std::move(task))); }
-  void post_blocking(Task task) override { boost::asio::post(blocking_, Run(std::move(task))); }
-  void post_after(std::chrono::nanoseconds delay, Task task) override {
-    auto timer = std::make_shared<boost::asio::steady_timer>(quick_, delay);
-    timer->async_wait([timer, run = Run(std::move(task))](const boost::system::error_code& error) mutable {
-      if (!error) run();
-    });
-  }
-
- private:
-  struct Run {
-    explicit Run(Task t) : task(std::make_shared<Task>(std::move(t))) {}
-    void operator()() { (*task)(); }
-    std::shared_ptr<Task> task;
-  };
-
-  Quick quick_;
-  Blocking blocking_;
-};
-
+/// Returns an executor that runs a node's work on Asio: `quick` (such as an io_context) for tasks that never
+/// block, `blocking` (a thread_pool) for disk I/O. Both must outlive the node. **Thread** any.
 template <class Quick, class Blocking>
 std::shared_ptr<HostExecutor> make_asio_executor(Quick quick, Blocking blocking) {
   return std::make_shared<AsioExecutor<Quick, Blocking>>(std::move(quick), std::move(blocking));
