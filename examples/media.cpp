@@ -108,15 +108,6 @@ peerq::DeliveryWindow window_from_now(std::chrono::hours begin, std::chrono::hou
   return {.zone = "UTC", .from = (now + begin) % 24h, .to = (now + end) % 24h};
 }
 
-/// Creates the queue, or updates it if it exists with other options.
-peerq::Queue create_or_update(peerq::Node& node, const std::string& name,
-                              const peerq::QueueOptions& options) {
-  auto queue = node.create_queue(name, options);
-  if (queue || queue.error().code != peerq::errc::queue_exists) return queue.value();
-  node.update_queue(name, options).value();
-  return node.open_queue(name).value();
-}
-
 struct PendingRequest {
   fs::path thumbnail;
   std::future<peerq::RequestOutcome> outcome;
@@ -150,7 +141,7 @@ std::size_t count_thumbnails(std::vector<PendingRequest>& all) {
 bool show_closed_window(peerq::Node& node, const peerq::Queue& nightly, const peerq::MessageId& job) {
   const auto explanation = nightly.explain(job).value();
   fmt::print("the nightly job: {}\n", to_string(explanation));
-  create_or_update(node, nightly.name(), {.dead_letter_queue = "refused"});
+  node.create_or_update_queue(nightly.name(), {.dead_letter_queue = "refused"}).value();
   while (nightly.get(job)) std::this_thread::sleep_for(10ms);
   return std::ranges::any_of(explanation.holds,
                              [](const auto& hold) { return hold.kind == peerq::HoldKind::window_closed; });
@@ -166,10 +157,12 @@ int run(const std::string& directory, const fs::path& folder) {
   fs::resize_file(broken, 50);
 
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto now =
-      create_or_update(node, "now", {.dead_letter_queue = "refused", .windows = {window_from_now(-1h, 1h)}});
-  auto nightly = create_or_update(node, "nightly",
-                                  {.dead_letter_queue = "refused", .windows = {window_from_now(2h, 3h)}});
+  auto now = node.create_or_update_queue(
+                     "now", {.dead_letter_queue = "refused", .windows = {window_from_now(-1h, 1h)}})
+                 .value();
+  auto nightly = node.create_or_update_queue(
+                         "nightly", {.dead_letter_queue = "refused", .windows = {window_from_now(2h, 3h)}})
+                     .value();
   peerq::Consumer worker(now, {.concurrency = 2}, make_thumbnail);
   peerq::Consumer night_worker(nightly, make_thumbnail);
 

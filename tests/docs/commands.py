@@ -75,10 +75,10 @@ class Help:
         text = output_of(tool, *path, "--help")
         self.name = " ".join(("peerq", *path))
         self.options = {}  # maps each spelling to whether it takes a value
-        for names, value in re.findall(r"^ {2,6}(-[\w-]+(?:(?:\{\w+\})?, ?-[\w-]+)*)( [A-Z:])?", text, re.M):
+        for names, value in re.findall(r"^  (-[\w-]+(?:(?:\{\w+\})?, ?-[\w-]+)*)( [A-Z]{2})?", text, re.M):
             self.options.update({name: bool(value) for name in re.findall(r"-[\w-]+", names)})
         usage = re.search(r"^Usage: .*", text, re.M)[0]
-        self.takes_arguments = "\nPositionals:" in text
+        self.takes_arguments = re.search(r"^(Arguments|Positionals):", text, re.M)
         listed = re.findall(r"^  ([a-z][a-z-]*)  ", text, re.M)
         self.subcommands = listed if "COMMAND" in usage else []
 
@@ -156,8 +156,16 @@ class CommandChecker:
             elif word in current.subcommands:
                 path = () if word == "help" else (*path, word)
             elif current.subcommands and not current.takes_arguments:
-                require(is_placeholder(word), f"`{current.name} --help` lists no command {word}")
-                return
+                if is_placeholder(word):
+                    return
+                path = self._resolve_alias(path, word)
+                require(path, f"`{current.name} --help` lists no command {word}")
+
+    def _resolve_alias(self, path, word):
+        """The help lists no aliases, but an alias shows the usage line of the command it stands for."""
+        text = subprocess.run([self.tool, *path, word, "--help"], capture_output=True, text=True).stdout
+        candidates = ((*path, name) for name in self.helps[path].subcommands)
+        return next((found for found in candidates if f"Usage: {self.helps[found].name} " in text), None)
 
     def _run(self, arguments):
         if not arguments or arguments[0] == "help" or is_placeholder(arguments[0]):

@@ -35,7 +35,7 @@ case $step in
   tutorial)
     awk -v "directory=$scratch/project" -f "$here/extract.awk" "$source_dir/docs/tutorial.md"
     build_and_run "$scratch/project" tutorial "tutorial: everything was as expected"
-    grep -q '^log: .*out of memory' "$scratch/output"
+    grep -q '^warning: .*out of memory' "$scratch/output"
     ;;
   standalone)
     cp "$source_dir"/examples/standalone/* "$scratch/project"
