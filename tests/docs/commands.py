@@ -75,7 +75,7 @@ class Help:
         text = output_of(tool, *path, "--help")
         self.name = " ".join(("peerq", *path))
         self.options = {}  # maps each spelling to whether it takes a value
-        for names, value in re.findall(r"^  (-[\w-]+(?:(?:\{\w+\})?, ?-[\w-]+)*)( [A-Z]{2})?", text, re.M):
+        for names, value in re.findall(r"^  (-[\w-]+(?:(?:\{\w+\})?, ?-[\w-]+)*)( [A-Z]+\b)?", text, re.M):
             self.options.update({name: bool(value) for name in re.findall(r"-[\w-]+", names)})
         usage = re.search(r"^Usage: .*", text, re.M)[0]
         self.takes_arguments = re.search(r"^(Arguments|Positionals):", text, re.M)
