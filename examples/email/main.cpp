@@ -1,6 +1,7 @@
-// An outbox of e-mails, delivered with libcurl to a real SMTP server (server.py): a group and a rate for each
-// domain, so that a slow one holds up no other; message ids that make a send repeatable; retries for what the
-// server puts off, dead letters for what it refuses. Usage: example_email [DATA_DIRECTORY]
+// An email outbox that delivers with libcurl to a local SMTP server (server.py). Each domain is a group with
+// its own rate limit, so a slow domain delays no other. Deduplication ids make sends safe to repeat.
+// Temporary failures are retried, and permanent ones are dead-lettered.
+// Usage: example_email [DATA_DIRECTORY]
 
 #include <curl/curl.h>
 #include <fmt/format.h>
@@ -16,7 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// server.py as a child process. It ends with this one at the latest.
+/// Runs server.py as a child process, which exits when this process does.
 struct MailServer {
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> output{::popen("exec '" EMAIL_SERVER "'", "r"), ::pclose};
   int port = 0, process = 0;
@@ -25,17 +26,17 @@ struct MailServer {
     if (!output || std::fscanf(output.get(), "%d %d%*c", &port, &process) != 2)
       throw std::runtime_error("email: the SMTP server did not start: " EMAIL_SERVER);
   }
-  /// Ends it; "RECIPIENT MESSAGE-ID" of each mail that it has taken, in order.
+  /// Stops the server. Returns a line "RECIPIENT MESSAGE-ID" for each mail that it accepted, in order.
   std::vector<std::string> stop() const {
     ::kill(process, SIGTERM);
-    std::vector<std::string> taken;
-    for (char line[200]; std::fgets(line, sizeof line, output.get()) != nullptr;) taken.emplace_back(line);
-    return taken;
+    std::vector<std::string> accepted;
+    for (char line[200]; std::fgets(line, sizeof line, output.get()) != nullptr;) accepted.emplace_back(line);
+    return accepted;
   }
 };
 
-/// Called with each line from the server.
-size_t keep_refusal(char* bytes, size_t, size_t size, void* refusal) {
+/// libcurl calls this with each response line.
+size_t store_refusal(char* bytes, size_t, size_t size, void* refusal) {
   const std::string_view line(bytes, size);
   if (line.starts_with('4') || line.starts_with('5'))
     *static_cast<std::string*>(refusal) = line.substr(0, line.find_first_of("\r\n"));
@@ -49,7 +50,7 @@ size_t read_mail(char* buffer, size_t, size_t size, void* rest) {
   return count;
 }
 
-/// Empty if the server took the mail, else its answer, e.g. "550 5.7.1 no mail from this sender".
+/// Returns an empty string on success, or the error, such as "550 5.7.1 no mail from this sender".
 std::string deliver(const std::string& url, const std::string& recipient, std::string_view mail) {
   const std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> curl(curl_easy_init(), curl_easy_cleanup);
   const std::unique_ptr<curl_slist, decltype(&curl_slist_free_all)> recipients(
@@ -58,11 +59,11 @@ std::string deliver(const std::string& url, const std::string& recipient, std::s
   const auto set = [&](CURLoption option, auto value) { curl_easy_setopt(curl.get(), option, value); };
   set(CURLOPT_URL, url.c_str());
   set(CURLOPT_PROXY, "");
-  set(CURLOPT_NOSIGNAL, 1L);  // threads
+  set(CURLOPT_NOSIGNAL, 1L);  // required with several threads
   set(CURLOPT_TIMEOUT, 20L);  // less than the lease
   set(CURLOPT_MAIL_FROM, "shop@shop.example");
   set(CURLOPT_MAIL_RCPT, recipients.get());
-  set(CURLOPT_HEADERFUNCTION, &keep_refusal);
+  set(CURLOPT_HEADERFUNCTION, &store_refusal);
   set(CURLOPT_HEADERDATA, &refusal);
   set(CURLOPT_READFUNCTION, &read_mail);
   set(CURLOPT_READDATA, &mail);
@@ -76,8 +77,8 @@ struct Mail {
   std::string recipient, domain, message_id;
 };
 
-/// 22 mails to five domains. The ids are new in each run, as those of a shop's new mails would be.
-std::vector<Mail> write_mails() {
+/// Returns 22 mails to five domains, with new ids in each run.
+std::vector<Mail> make_mails() {
   const auto run = std::chrono::system_clock::now().time_since_epoch() / 1us;
   std::vector<Mail> mails;
   for (const auto& [domain, count] :
@@ -108,9 +109,9 @@ int run(const std::string& directory) {
                                              .retry = {.base = 100ms, .cap = 1min},
                                              .group_rate = {.per_second_thousandths = 5'000, .burst = 2}})
                     .value();
-  const auto mails = write_mails();
+  const auto mails = make_mails();
   for (const auto& mail : mails) send(outbox, mail);
-  // A shop that does not know whether its send succeeded does it again.
+  // Repeat a send, as an application would after an unknown outcome.
   const bool skipped = send(outbox, mails.front()).deduplicated;
 
   const std::string url = fmt::format("smtp://127.0.0.1:{}", server.port);
@@ -122,25 +123,25 @@ int run(const std::string& directory) {
   });
   for (auto now = outbox.statistics().value(); now.ready + now.delayed + now.in_flight > 0;
        now = outbox.statistics().value()) {
-    worker.status().value();  // throws what ended it
+    worker.status().value();  // throws if the consumer has failed
     std::this_thread::sleep_for(20ms);
   }
   worker.stop();
 
-  // Each mail that can be delivered was, once; and the big domain's slowness was its own only.
-  const auto taken = server.stop();
-  bool right = skipped && !taken.empty() && taken.back().find("@big.example ") != std::string::npos;
+  // Every deliverable mail must have arrived once, and the big domain must not have delayed the others.
+  const auto accepted = server.stop();
+  bool correct = skipped && !accepted.empty() && accepted.back().find("@big.example ") != std::string::npos;
   for (const auto& mail : mails) {
-    const auto times = std::ranges::count(taken, mail.recipient + " " + mail.message_id + "\n");
-    right = right && times == (mail.domain == "refused" ? 0 : 1);
+    const auto times = std::ranges::count(accepted, mail.recipient + " " + mail.message_id + "\n");
+    correct = correct && times == (mail.domain == "refused" ? 0 : 1);
   }
   const auto dead = node.open_queue("outbox.dead").value().receive_and_delete({.max_messages = 100}).value();
   for (const auto& mail : dead)
     fmt::print("dead letter to {}: {}\n", mail.attributes().at("recipient"), mail.failure().last_error);
   node.close().value();
-  fmt::print("{} mails delivered, {} duplicate skipped, {} dead-lettered: {}\n", taken.size(),
+  fmt::print("{} mails delivered, {} duplicate skipped, {} dead-lettered: {}\n", accepted.size(),
              skipped ? 1 : 0, dead.size(), dead.empty() ? "" : dead.front().failure().last_error);
-  return right && dead.size() >= 2 ? 0 : 1;
+  return correct && dead.size() >= 2 ? 0 : 1;
 }
 
 }  // namespace
