@@ -18,11 +18,11 @@ namespace {
   throw std::system_error(errno, std::generic_category(), what);
 }
 
-void cut_unfinished_line(int descriptor, std::size_t line_size) {
-  struct stat facts {};
-  if (::fstat(descriptor, &facts) != 0) fail("journal: fstat");
-  const auto size = static_cast<std::size_t>(facts.st_size);
-  if (size % line_size == 0) return;  // others may be writing on
+void truncate_partial_line(int descriptor, std::size_t line_size) {
+  struct stat status {};
+  if (::fstat(descriptor, &status) != 0) fail("journal: fstat");
+  const auto size = static_cast<std::size_t>(status.st_size);
+  if (size % line_size == 0) return;  // other processes may be appending
   if (::ftruncate(descriptor, static_cast<off_t>(size - size % line_size)) != 0) fail("journal: ftruncate");
 }
 
@@ -31,19 +31,19 @@ Number parse(std::string_view text) {
   Number out = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
   if (error != std::errc() || end != text.data() + text.size()) {
-    throw std::runtime_error(fmt::format("a journal holds '{}', which is no number", text));
+    throw std::runtime_error(fmt::format("invalid number '{}' in a journal", text));
   }
   return out;
 }
 
-/// Calls `take` with each whole line, without its end.
+/// Calls `take` with each complete line, without its newline.
 template <class Take>
 void for_each_line(const std::filesystem::path& path, std::size_t line_size, Take take) {
   std::ifstream file(path);
   for (std::string line; std::getline(file, line);) {
     if (file.eof()) return;
     if (line.size() + 1 != line_size)
-      throw std::runtime_error(path.string() + " holds a line of another length");
+      throw std::runtime_error(path.string() + " has a line of the wrong length");
     take(std::string_view(line));
   }
 }
@@ -53,7 +53,7 @@ void for_each_line(const std::filesystem::path& path, std::size_t line_size, Tak
 Journal::Journal(const std::filesystem::path& path, std::size_t line_size)
     : descriptor_(::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600)) {
   if (descriptor_ < 0) fail(path.string());
-  cut_unfinished_line(descriptor_, line_size);
+  truncate_partial_line(descriptor_, line_size);
 }
 
 Journal::~Journal() { ::close(descriptor_); }

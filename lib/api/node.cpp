@@ -8,6 +8,7 @@
 #include "api/node_state.hpp"
 #include "calendar/spelling.hpp"
 #include "peerq/engine/validate.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -25,8 +26,7 @@ std::shared_ptr<CatalogRequest> named(Kind kind, std::string_view name) {
 
 Result<void> called(NodeState& state, const std::shared_ptr<CatalogRequest>& request) {
   state.call(request, state.call_timeout());
-  if (request->error.code == errc::queue_not_found && request->error.detail.empty())
-    request->error.detail = request->name;
+  if (request->error == errc::queue_not_found) request->error = engine::no_such_queue(request->name);
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
 
@@ -50,6 +50,13 @@ Error prepare_options(const NodeState& state, std::string_view name, QueueOption
   if (options.windows.empty()) return {};
   auto checked = state.core().calendar().check(options.windows);
   return checked ? Error() : std::move(checked).error();
+}
+
+Result<NodeStatistics> node_statistics_of(const node::UsageRequest& finished) {
+  if (finished.error.code != errc::ok) return finished.error;
+  return NodeStatistics{.log_bytes = finished.usage.log_bytes,
+                        .state_bytes = finished.usage.state_bytes,
+                        .accepts_sends = finished.usage.accepts_sends};
 }
 
 }  // namespace
@@ -93,6 +100,28 @@ Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptio
   return detail::handle_of(state_, request->configs.front());
 }
 
+Result<Queue> QueueService::create_or_update_queue(std::string_view name, const QueueOptions& options) {
+  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
+  const auto& clock = state_->core().clock();
+  const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
+  do {
+    const auto create = named(Kind::create_queue, name);
+    create->options = options;
+    if (called(*state_, create)) {
+      // Creating an existing queue does not compare the tags (S6).
+      const engine::QueueConfig& config = create->configs.front();
+      if (config.options.tags == options.tags) return detail::handle_of(state_, config);
+    } else if (create->error != errc::queue_exists) {
+      return create->error;
+    }
+    const auto updated = update_queue(name, options);
+    auto queue = updated ? open_queue(name) : Result<Queue>(updated.error());
+    // Start again only if another caller has just deleted the queue.
+    if (queue.error() != errc::queue_not_found) return queue;
+  } while (clock.steady() < deadline);
+  return Error(errc::timeout, fmt::format("other callers kept deleting queue {}", name));
+}
+
 Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOptions& options) {
   // Whoever answers a session may open its queue for replies.
   Error error = node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name);
@@ -105,7 +134,7 @@ Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOpt
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
   if (options.max_queues < 1 || options.max_queues > limits::page_max) {
-    return Error(errc::invalid_argument, "max_queues must be 1 to " + std::to_string(limits::page_max));
+    return engine::out_of_range("max_queues", options.max_queues, 1, limits::page_max);
   }
   auto request = named(Kind::list_queues, {});
   request->prefix = options.prefix;
@@ -128,7 +157,7 @@ Result<void> QueueService::update_queue(std::string_view name, const QueueOption
 
 Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  if (!edit) return Error(errc::invalid_argument, "edit_queue needs a function");
+  if (!edit) return Error(errc::invalid_argument, "the function passed to edit_queue is empty");
   const auto& clock = state_->core().clock();
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
@@ -143,7 +172,8 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     if (Error error = prepare_options(*state_, name, update->options); error.code != errc::ok) return error;
     if (auto updated = called(*state_, update); update->error.code != errc::in_use) return updated;
   } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept changing queue {}", name));
+  return Error(errc::timeout,
+               fmt::format("queue \"{}\" was not updated because other callers kept changing it", name));
 }
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
@@ -155,17 +185,22 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
   request->queue = *id;
   request->flag = options.force;
   auto deleted = called(*state_, request);
-  if (!deleted && deleted.error() == errc::queue_deleted) return Error(errc::queue_not_found, request->name);
+  if (!deleted && deleted.error() == errc::queue_deleted) return engine::no_such_queue(name);
   return deleted;
 }
 
 Result<NodeStatistics> QueueService::statistics() {
   auto request = std::make_shared<node::UsageRequest>();
   state_->call(request, state_->call_timeout());
-  if (request->error.code != errc::ok) return request->error;
-  return NodeStatistics{.log_bytes = request->usage.log_bytes,
-                        .state_bytes = request->usage.state_bytes,
-                        .accepts_sends = request->usage.accepts_sends};
+  return node_statistics_of(*request);
+}
+
+void QueueService::statistics_async(UniqueFunction<void(Result<NodeStatistics>)> answer, RunOn where) {
+  auto request = std::make_shared<node::UsageRequest>();
+  request->on_done = [answer = std::move(answer)](node::Request& finished) mutable {
+    answer(node_statistics_of(static_cast<const node::UsageRequest&>(finished)));
+  };
+  state_->submit(std::move(request), state_->call_timeout(), where);
 }
 
 void Node::confirm_clock() { state_->confirm_clock(); }

@@ -26,7 +26,7 @@ class ServerState {
 
   Result<void> listen(const std::string& address) {
     const auto transport = remote::transport_for(transports_, address);
-    if (transport == nullptr) return Error(errc::invalid_argument, "no transport for the address " + address);
+    if (transport == nullptr) return Error(errc::invalid_argument, remote::no_transport_text(address));
     auto at = server_->listen(transport, address);
     if (!at) return std::move(at).error();
     addresses_.push_back(std::move(*at));
@@ -48,7 +48,8 @@ class ServerState {
 
 Result<Server> Server::start_over(const Node& node, const std::vector<std::string>& addresses,
                                   const ServerOptions& options) {
-  if (addresses.empty()) return Error(errc::invalid_argument, "no address is given");
+  if (addresses.empty())
+    return Error(errc::invalid_argument, "the server needs at least one address to listen on");
   const auto& state = detail::Access::state(node);
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);
