@@ -232,9 +232,9 @@ accounts() {
   logs_in 4 --password-file first
   logs_in 0 --password-file second
 
-  old=$(peerq user key old.key)
-  new=$(peerq user key new.key)
-  same "$(peerq user key new.key --show)" "$new"
+  old=$("$tool" user key old.key)
+  new=$("$tool" user key new.key)
+  same "$("$tool" user key new.key --show)" "$new"
   expect 0 'updated ann' peerq user update ann --key "$old" --no-password
   logs_in 4 --password-file second
   expect 0 'updated ann' peerq user update ann --add-key "$new" --administrator

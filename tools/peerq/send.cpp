@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -149,12 +148,8 @@ void send_messages(const Common& common, const SendArguments& wanted) {
   SendOptions options = wanted.message.send_options();
   options.deduplication_id = wanted.deduplication_id;
   if (wanted.delay_ms) options.delay = Milliseconds(*wanted.delay_ms);
-  if (wanted.deliver_at_ms) {
-    // The clock's nanoseconds overflow after the year 2262. The library refuses much less than that.
-    const Milliseconds latest = std::chrono::floor<Milliseconds>(std::chrono::system_clock::duration::max());
-    options.deliver_at = std::chrono::system_clock::time_point(
-        std::clamp(Milliseconds(*wanted.deliver_at_ms), Milliseconds(0), latest));
-  }
+  if (wanted.deliver_at_ms)
+    options.deliver_at = std::chrono::system_clock::time_point(Milliseconds(*wanted.deliver_at_ms));
   Reached service = reach(common);
   BatchSender sender(need(service.open_queue(wanted.queue)), std::move(options), common);
   try {
