@@ -1,6 +1,5 @@
-// Producers send records and note each acknowledgement; consumers do the work, note it, and delete the
-// message. At any point a process may be killed: whatever is noted as acknowledged is on disk in the queue by
-// then.
+// Producers send records and journal each acknowledgement. Consumers process a record, journal it and delete
+// the message. A process may be killed at any point: a record journaled as acknowledged is already on disk.
 
 #include "jobs.hpp"
 
@@ -17,8 +16,8 @@
 
 #include "digest.hpp"
 #include "journal.hpp"
-#include "plan.hpp"
 #include "records.hpp"
+#include "settings.hpp"
 
 namespace demo {
 
@@ -26,8 +25,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The message carries the file's name as its body and the record's number beside it. What the killed worker
-/// has sent but not noted is sent again: the queue knows it by the number.
+/// The body is the file name. The record number is the deduplication id, so a record that was sent but not
+/// journaled before a crash can safely be sent again.
 peerq::Message message_of(RecordNumber number, const std::string& name) {
   const std::string id = std::to_string(number);
   return {.body = name, .options = {.correlation_id = id, .deduplication_id = id}};
@@ -40,10 +39,10 @@ RecordNumber number_of(const peerq::Delivery& delivery) {
   return out;
 }
 
-/// How long nothing happened, at most. **Thread** any.
+/// Tracks the longest time between two calls of `record`. Thread-safe.
 class LongestGap {
  public:
-  void note() {
+  void record() {
     const std::lock_guard lock(mutex_);
     const auto now = Clock::now();
     if (last_) longest_ = std::max(longest_, now - *last_);
@@ -58,15 +57,15 @@ class LongestGap {
   Clock::duration longest_{0};
 };
 
-/// Sends what no earlier worker got an acknowledgement for. **Thread** any.
+/// Sends the records that are not yet journaled as acknowledged. Thread-safe.
 class Producer {
  public:
-  Producer(const peerq::Queue& queue, const Workplace& place, std::chrono::milliseconds time)
+  Producer(const peerq::Queue& queue, const Workspace& workspace, std::chrono::milliseconds time)
       : queue_(queue),
-        names_(read_records(place.records())),
-        acknowledged_(place.acknowledged(), number_line_size) {
+        names_(read_records(workspace.records())),
+        acknowledged_(workspace.acknowledged(), number_line_size) {
     std::vector<bool> done(names_.size());
-    for (const auto number : read_numbers(place.acknowledged())) done.at(number) = true;
+    for (const auto number : read_numbers(workspace.acknowledged())) done.at(number) = true;
     for (RecordNumber number = 0; number < names_.size(); ++number) {
       if (!done[number]) unsent_.push_back(number);
     }
@@ -94,32 +93,32 @@ class Producer {
       lines += number_line(number);
     }
     for (;;) {
-      const auto sent = queue_.send(messages, {.atomic = true, .timeout = room_timeout});
-      // Of a server that is gone nobody knows what it has: sent again, the numbers keep them from coming
-      // twice.
+      const auto sent = queue_.send(messages, {.atomic = true, .timeout = send_timeout});
+      // The server died before it answered. Deduplication makes the retry safe.
       if (!sent && sent.error() == peerq::errc::outcome_unknown) continue;
       sent.value();
       break;
     }
-    acknowledged_.append(lines);  // only now: the messages are on disk
-    gap_.note();
+    acknowledged_.append(lines);  // only after the messages are on disk
+    gap_.record();
   }
 
   peerq::Queue queue_;
   std::vector<std::string> names_;
   std::vector<RecordNumber> unsent_;
   std::atomic<std::size_t> next_ = 0;
-  /// Of each thread after a batch.
+  /// How long each thread sleeps after a batch.
   std::chrono::microseconds pause_{0};
   Journal acknowledged_;
   LongestGap gap_;
 };
 
-/// What happens to a received message. Returning `done` deletes it. **Thread** any.
+/// Processes one message; returning `done` deletes it. Thread-safe.
 class Handler {
  public:
-  explicit Handler(const Workplace& place)
-      : received_(place.received(), received_line_size), processed_(place.processed(), digested_line_size) {}
+  explicit Handler(const Workspace& workspace)
+      : received_(workspace.received(), received_line_size),
+        processed_(workspace.processed(), digested_line_size) {}
 
   peerq::Outcome operator()(const peerq::Delivery& delivery) const {
     const RecordNumber number = number_of(delivery);
@@ -129,7 +128,7 @@ class Handler {
       return peerq::retry_in(retry_delay, "fails on purpose, the first time");
     }
     processed_.append(digested_line(digest_record(number, std::string(delivery.body()))));
-    return peerq::done;  // a kill before the delete means: delivered again, done twice
+    return peerq::done;  // after a crash before the delete, the record is processed again
   }
 
  private:
@@ -142,9 +141,9 @@ bool is_empty(const peerq::Queue& queue) {
   return now.ready + now.delayed + now.in_flight + now.parked == 0;
 }
 
-/// Notes what is in the dead-letter queue and deletes it. An operator would look at it, and at `failure()`.
-void take_dead_letters(const peerq::Queue& dead, const Workplace& place) {
-  const Journal dead_lettered(place.dead_lettered(), number_line_size);
+/// Journals and deletes the dead letters. An operator would inspect them and their `failure()` first.
+void drain_dead_letters(const peerq::Queue& dead, const Workspace& workspace) {
+  const Journal dead_lettered(workspace.dead_lettered(), number_line_size);
   while (!is_empty(dead)) {
     const auto deliveries = dead.receive({.max_messages = 100, .wait = 1s}).value();
     if (deliveries.empty()) continue;
@@ -158,16 +157,16 @@ void take_dead_letters(const peerq::Queue& dead, const Workplace& place) {
 }  // namespace
 
 peerq::QueueOptions queue_options() {
-  return {.max_messages = waiting_max,
+  return {.max_messages = queue_capacity,
           .overflow = peerq::Overflow::block,
           .visibility_timeout = visibility_timeout,
           .max_receives = attempts_max,
           .dead_letter_queue = dead_letter_queue_name};
 }
 
-std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workplace& place,
+std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workspace& workspace,
                                        std::chrono::milliseconds time) {
-  Producer producer(queue, place, time);
+  Producer producer(queue, workspace, time);
   std::vector<std::future<void>> running;
   for (std::size_t i = 0; i < producers; ++i) {
     running.push_back(std::async(std::launch::async, [&] { producer.run(); }));
@@ -176,27 +175,27 @@ std::chrono::milliseconds send_records(const peerq::Queue& queue, const Workplac
   return producer.longest_gap();
 }
 
-peerq::Consumer start_processing(const peerq::Queue& queue, const Workplace& place) {
+peerq::Consumer start_processing(const peerq::Queue& queue, const Workspace& workspace) {
   return {queue,
           {.concurrency = consumers, .prefetch = 2 * consumers},
-          [handler = std::make_shared<Handler>(place)](const peerq::Delivery& delivery) {
+          [handler = std::make_shared<Handler>(workspace)](const peerq::Delivery& delivery) {
             return (*handler)(delivery);
           }};
 }
 
 void finish_processing(peerq::Consumer& consumer, const peerq::Queue& queue, const peerq::Queue& dead,
-                       const Workplace& place) {
+                       const Workspace& workspace) {
   while (!is_empty(queue)) {
-    consumer.status().value();  // throws what ended the consumer
+    consumer.status().value();  // throws if the consumer has failed
     std::this_thread::sleep_for(20ms);
   }
   consumer.stop();
-  take_dead_letters(dead, place);
+  drain_dead_letters(dead, workspace);
 }
 
-void await_processing(const peerq::Queue& queue, const peerq::Queue& dead, const Workplace& place) {
+void await_processing(const peerq::Queue& queue, const peerq::Queue& dead, const Workspace& workspace) {
   while (!is_empty(queue)) std::this_thread::sleep_for(20ms);
-  take_dead_letters(dead, place);
+  drain_dead_letters(dead, workspace);
 }
 
 }  // namespace demo

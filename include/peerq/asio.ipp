@@ -14,6 +14,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/steady_timer.hpp>
 #include <boost/asio/strand.hpp>
 #include <boost/asio/system_executor.hpp>
 #include <functional>
@@ -28,14 +29,15 @@
 #include <vector>
 
 #include "peerq/consumer.hpp"
+#include "peerq/host_executor.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq {
 
 namespace detail {
 
-/// Carries the outcome to the handler's executor, which is kept running until then; `before` runs there
-/// first.
+/// Returns a callback that posts the result to the handler's executor, and keeps that executor running until
+/// then. `before` runs there before the handler.
 template <class T, class Handler, class Before>
 auto complete_on_executor(Handler handler, Before before) {
   auto executor = boost::asio::get_associated_executor(handler);
@@ -51,7 +53,7 @@ auto complete_on_executor(Handler handler, Before before) {
   };
 }
 
-/// `start` gets the answer that completes the token's operation with a `Result<T>`.
+/// Calls `start` with a callback that completes the token's operation with a `Result<T>`.
 template <class T, class Start, class Token>
 auto initiate(Start start, Token&& token) {
   return boost::asio::async_initiate<Token, void(Result<T>)>(
@@ -77,8 +79,8 @@ class EitherStop {
   std::stop_callback<Forward> forward_;
 };
 
-/// `start` gets the options, with a stop token that obeys the handler's cancellation slot too, and the
-/// answer.
+/// Like `initiate`, but also passes `start` the options, whose stop token now follows the handler's
+/// cancellation slot too.
 template <class T, class Options, class Start, class Token>
 auto initiate_stoppable(Options options, Start start, Token&& token) {
   return boost::asio::async_initiate<Token, void(Result<T>)>(
@@ -263,5 +265,31 @@ class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
 #endif  // BOOST_ASIO_HAS_CO_AWAIT
 
 }  // namespace detail
+
+/// The executor that `make_asio_executor` returns.
+template <class Quick, class Blocking>
+class AsioExecutor final : public HostExecutor {
+ public:
+  AsioExecutor(Quick quick, Blocking blocking) : quick_(std::move(quick)), blocking_(std::move(blocking)) {}
+
+  void post(Task task) override { boost::asio::post(quick_, Run(std::move(task))); }
+  void post_blocking(Task task) override { boost::asio::post(blocking_, Run(std::move(task))); }
+  void post_after(std::chrono::nanoseconds delay, Task task) override {
+    auto timer = std::make_shared<boost::asio::steady_timer>(quick_, delay);
+    timer->async_wait([timer, run = Run(std::move(task))](const boost::system::error_code& error) mutable {
+      if (!error) run();
+    });
+  }
+
+ private:
+  struct Run {
+    explicit Run(Task t) : task(std::make_shared<Task>(std::move(t))) {}
+    void operator()() { (*task)(); }
+    std::shared_ptr<Task> task;
+  };
+
+  Quick quick_;
+  Blocking blocking_;
+};
 
 }  // namespace peerq
