@@ -63,13 +63,17 @@ ignored_options() {
   serve "shm://$work/socket"
   expect 2 '--server cannot be used with peerq backup' "$tool" -s "$PEERQ_SERVER" backup data copy
   [ ! -e copy ] || fail "a refused backup was made"
-  expect 2 '--user cannot be used with peerq inspect' "$tool" inspect data --user ann
+  expect 0 'warning: --user has no effect with peerq backup' "$tool" backup data first --user ann
   expect 2 '--dir cannot be used with peerq cluster id' "$tool" --dir data cluster id other
-  expect 2 '--timeout cannot be used with peerq restore' "$tool" --timeout 1s restore copy again
-  expect 2 '--key-file cannot be used with peerq serve' "$tool" serve other -l "shm://$work/b" --key-file k
-  expect 2 'add --peer' "$tool" serve other -l "shm://$work/b" --election-timeout 1s
+  expect 0 'warning: --timeout has no effect with peerq restore' "$tool" --timeout 1s restore first second
+  expect 0 'warning: --dir has no effect with peerq user key' "$tool" --dir data user key new.key
+  expect 2 'add --peer' "$tool" serve other -l "shm://$work/b" --cluster-key-file new.key
+  # The directory is in use, which ends the command after its warnings.
+  "$tool" serve data -l "shm://$work/b" --key-file new.key --election-timeout 1s 2>errors && fail "it served"
+  grep -q 'warning: --key-file has no effect with peerq serve' errors || fail "$(cat errors)"
+  grep -q 'warning: --election-timeout applies only to a peer' errors || fail "$(cat errors)"
   expect 2 '--server cannot be used with --dir' "$tool" -s "$PEERQ_SERVER" --dir data stats
-  expect 2 '--json cannot be used with peerq man' "$tool" --json man
+  expect 0 '--json has no effect with peerq man' "$tool" --json man
   expect 0 'warning: --ca-file has no effect' "$tool" --ca-file authority.crt stats
   # The environment is for the commands that connect.
   export PEERQ_USER=ann

@@ -38,6 +38,13 @@ std::string why_option_is_unused(const std::string& option, const CLI::App& comm
   return "--dir, which opens a data directory instead of connecting to a server";
 }
 
+/// Whether ignoring the option would make the command work on other data than its user meant. Other unused
+/// options get a warning, because a script may pass the same ones to every command.
+bool names_other_data(const std::string& option, const std::string& path) {
+  const bool uses_no_data = prints_a_document(path) || path == "peerq version" || path == "peerq user key";
+  return (option == "--server" || option == "--dir") && !uses_no_data && path != "peerq serve";
+}
+
 std::string environment_variable(const char* name) {
   const char* value = std::getenv(name);
   return value == nullptr ? "" : CLI::detail::trim_copy(value);
@@ -106,11 +113,14 @@ void add_global_options(CLI::App& app, Common& common) {
 void resolve_global_options(const CLI::App& app, Common& common) {
   const CLI::App& command = chosen_command(app);
   const std::string path = path_of(command);
-  if (common.json && prints_a_document(path)) refuse_usage("--json cannot be used with " + path);
+  if (common.json && prints_a_document(path)) warn(common, "--json has no effect with " + path);
   for (const CLI::Option* option : app.get_options()) {
     if (option->count() == 0 || option->get_group() != connection_group) continue;
     const std::string reason = why_option_is_unused(option->get_name(), command, common);
-    if (!reason.empty()) refuse_usage(fmt::format("{} cannot be used with {}", option->get_name(), reason));
+    if (reason.empty()) continue;
+    if (names_other_data(option->get_name(), path))
+      refuse_usage(fmt::format("{} cannot be used with {}", option->get_name(), reason));
+    warn(common, fmt::format("{} has no effect with {}", option->get_name(), reason));
   }
   if (app.count("--user") == 0) common.user = environment_variable("PEERQ_USER");
   if (app.count("--server") == 0)

@@ -24,7 +24,7 @@ struct BrowseArguments {
 std::string failure_in_brief(const peerq::Failure& failure) {
   if (failure.history.empty()) return {};
   const PastFailure& last = failure.history.back();
-  std::string out = fmt::format("{} in {}", cause_word(last.cause), last.queue);
+  std::string out = fmt::format("{} in {}", name_of(last.cause), last.queue);
   if (!last.error.empty()) out += ": " + last.error;
   if (failure.history.size() > 1) out += fmt::format(" ({} failures)", failure.history.size());
   return out;

@@ -77,7 +77,7 @@ void put_failures(Json& to, const peerq::Failure& failure) {
     Json one;
     put_time_point(one, "at", past.at);
     one["queue"] = past.queue;
-    one["cause"] = cause_word(past.cause);
+    one["cause"] = name_of(past.cause);
     one["error"] = past.error;
     one["attempts"] = past.attempts;
     to["failures"].push_back(std::move(one));
@@ -87,11 +87,6 @@ void put_failures(Json& to, const peerq::Failure& failure) {
 std::string_view state_word(MessageStatus status) {
   constexpr std::array words{"ready", "delayed", "in_flight", "parked"};
   return words.at(static_cast<std::size_t>(status));
-}
-
-std::string_view cause_word(FailureCause cause) {
-  constexpr std::array words{"none", "attempts", "rejected", "time_to_live", "retention", "overflow"};
-  return words.at(static_cast<std::size_t>(cause));
 }
 
 }  // namespace peerq::tool

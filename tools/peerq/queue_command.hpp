@@ -31,6 +31,5 @@ void put_time_point(Json& to, const std::string& name, std::chrono::system_clock
 void put_failures(Json& to, const peerq::Failure& failure);
 
 std::string_view state_word(MessageStatus status);
-std::string_view cause_word(FailureCause cause);
 
 }  // namespace peerq::tool

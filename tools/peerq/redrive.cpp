@@ -26,7 +26,7 @@ RedriveOptions redrive_options_of(const RedriveArguments& wanted) {
   RedriveOptions options = wanted.options;
   for (const auto cause : {FailureCause::attempts, FailureCause::rejected, FailureCause::time_to_live,
                            FailureCause::retention, FailureCause::overflow}) {
-    if (std::ranges::count(wanted.causes, cause_word(cause)) != 0) options.causes.push_back(cause);
+    if (std::ranges::count(wanted.causes, name_of(cause)) != 0) options.causes.push_back(cause);
   }
   return options;
 }

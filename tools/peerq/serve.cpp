@@ -209,8 +209,10 @@ void complete_serve_options(Serve& wanted, const Common& common, CLI::App& comma
   if (wanted.addresses.empty())
     refuse_usage("--listen is required, as in --listen shm:///tmp/peerq.sock" + or_key("listen = ADDRESS"));
   for (const CLI::Option* option : command.get_options()) {
-    if (wanted.peers.empty() && option->get_group() == "Cluster" && option->count() != 0)
-      refuse_usage(option->get_name() + " applies only to a peer of a cluster; add --peer");
+    if (!wanted.peers.empty() || option->get_group() != "Cluster" || option->count() == 0) continue;
+    const std::string text = option->get_name() + " applies only to a peer of a cluster; add --peer";
+    if (!option->get_name().ends_with("-timeout")) refuse_usage(text);
+    warn(common, text);
   }
 }
 
