@@ -23,6 +23,7 @@ MISTAKES = {
     "`peerq\nrecieve q`": "lists no command recieve",
     "`peerq --server shm:///a queue craete q`": "`peerq queue --help` lists no command craete",
     "`peerq send q --learner`": "`peerq send --help` lists no option --learner",
+    "`cluster staus`": "`peerq cluster --help` lists no command staus",
     "`drain PEER --ned`": "no command has the option --ned",
     "`--plain-tpc`": "no command has the option --plain-tpc",
     "```sh\nid=$(peerq cluster id data \\\n  --nope)\n```": "lists no option --nope",

@@ -127,6 +127,8 @@ class CommandChecker:
             self._shell_line(span)
         elif re.fullmatch(r"(tools|tests)/[\w/]+\.(sh|awk|py)", program):
             require((ROOT / program).exists(), f"there is no file {program}")
+        elif " " in span and (program,) in self.helps and self.helps[(program,)].subcommands:
+            self._shell_line(f"peerq {span}")  # such as `queue create`
         elif program.startswith("--") or any(program in path for path in self.helps):
             self._fragment(span)
 
