@@ -8,8 +8,8 @@ packages_of() {
     build-debian-12) echo "g++ cmake ninja-build ccache pkg-config" \
       "$(backported libboost1.83-dev) $(backported libboost-url1.83-dev) $(backported libraft-dev)" ;;
     build-*) echo "g++ cmake ninja-build ccache pkg-config libboost-dev libboost-url-dev libraft-dev" ;;
-    test-debian-12) echo "git librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
-    test-*) echo "git librapidcheck-dev groff-base libcatch2-dev" ;;
+    test-debian-12) echo "git python3 librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
+    test-*) echo "git python3 librapidcheck-dev groff-base libcatch2-dev" ;;
     file_systems-*) echo "btrfs-progs xfsprogs mount" ;;
     network-*) echo "iproute2 nftables" ;;
     package-*) echo "dpkg-dev file" ;;
