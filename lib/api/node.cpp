@@ -101,12 +101,13 @@ Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptio
 }
 
 Result<Queue> QueueService::create_or_update_queue(std::string_view name, const QueueOptions& options) {
-  if (Error error = check(*state_, name, options); error.code != errc::ok) return error;
+  QueueOptions wanted = options;
+  if (Error error = prepare_options(*state_, name, wanted); error.code != errc::ok) return error;
   const auto& clock = state_->core().clock();
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
     const auto create = named(Kind::create_queue, name);
-    create->options = options;
+    create->options = wanted;
     if (called(*state_, create)) {
       // Creating an existing queue does not compare the tags (S6).
       const engine::QueueConfig& config = create->configs.front();

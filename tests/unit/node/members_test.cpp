@@ -507,7 +507,7 @@ TEST_CASE("a replacement at a mistyped address is taken back before another one 
   REQUIRE(members.leading().replace_peer(dead + 1, "sim://mistyped"));
   const auto second = members.leading().replace_peer(dead + 1, SimCluster::address(3));
   REQUIRE_FALSE(second);
-  CHECK(second.error().detail.find("awaited at sim://mistyped") != std::string::npos);
+  CHECK(second.error().detail.find("a new peer at sim://mistyped") != std::string::npos);
   REQUIRE(members.leading().remove_peer("sim://mistyped"));
   REQUIRE(members.leading().replace_peer(dead + 1, SimCluster::address(3)));
   REQUIRE(members.cluster.start(3));
