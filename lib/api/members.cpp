@@ -28,13 +28,15 @@ std::shared_ptr<node::MembersRequest> about(MemberVerb verb, std::uint64_t peer,
   return request;
 }
 
-/// An address without a scheme uses TLS if a member of the cluster does.
+/// An address without a scheme uses TLS if a member of the cluster does. Version 0.1.0 stored addresses as
+/// they were typed, so a spelling that a member has is kept.
 Result<std::string> member_address(QueueService& service, std::string_view typed) {
   std::string plain = detail::input::standard_address(typed, false);
   std::string secure = detail::input::standard_address(typed, true);
-  if (plain == secure) return plain;
+  if (plain == typed && secure == typed) return plain;
   const auto status = service.cluster_status();
   if (!status) return status.error();
+  if (std::ranges::count(status->peers, typed, &PeerStatus::address) != 0) return std::string(typed);
   const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
   return std::ranges::any_of(status->peers, uses_tls) ? secure : plain;
 }
