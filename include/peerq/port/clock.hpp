@@ -1,17 +1,18 @@
 #pragma once
-// Where time comes from. Implementations: the system's (lib/runtime) and the test kit's virtual one.
+// The source of time. The implementations are the system clock (lib/runtime) and the test kit's virtual
+// clock.
 
 #include "peerq/base/time.hpp"
 
 namespace peerq::port {
 
-/// Both clocks of this process. **Thread** any.
+/// The monotonic clock and the wall clock of this process. **Thread** any.
 class Clock {
  public:
   virtual ~Clock() = default;
-  /// Monotonic; goes on while the machine sleeps if the system can tell.
+  /// Returns monotonic time, which includes time spent in suspend if the system supports that.
   virtual SteadyTime steady() const noexcept = 0;
-  /// The calendar; may jump either way.
+  /// Returns wall-clock time, which may jump forwards or backwards.
   virtual WallTime wall() const noexcept = 0;
 };
 

@@ -1,6 +1,5 @@
 #pragma once
-// How somebody proves who he is: by a password, or by a key. One implementation, with libsodium
-// (lib/security).
+// Authentication by password or by key. The only implementation uses libsodium (lib/security).
 // **Source** docs/protocol.md, login.
 
 #include <array>
@@ -24,12 +23,12 @@
 
 namespace peerq::port {
 
-/// Overwrites what nobody needs any more; no compiler leaves it out.
+/// Overwrites a secret with zeros, in a way that the compiler cannot optimise away.
 inline void wipe(std::span<char> secret) noexcept {
   for (volatile char& byte : secret) byte = 0;
 }
 
-/// A password, or the private half of a key: wiped when it goes, moved but not copied, and not to be printed.
+/// A password or a private key. It is wiped on destruction, and can be moved but not copied or printed.
 class Secret {
  public:
   Secret() = default;
@@ -42,7 +41,7 @@ class Secret {
   }
   ~Secret() { wipe(bytes_); }
 
-  /// **Ownership** the secret's; copies are to be wiped, too.
+  /// **Ownership** the view refers to this object's memory. The caller must wipe any copies.
   std::string_view reveal() const noexcept { return {bytes_.data(), bytes_.size()}; }
 
   template <class Stream>
@@ -54,17 +53,17 @@ class Secret {
 
 using Signature = std::array<std::byte, 64>;
 
-/// What a login by key is about: whoever holds the proof can use it for this user on this connection only.
+/// The data signed in a key login. It makes the signature valid only for this user on this connection.
 struct LoginFacts {
   ClusterId cluster;
   Nonce client_nonce{};
   Nonce server_nonce{};
   std::string_view user;
-  /// Of the connection, where it has one (`PeerIdentity::channel_binding`).
+  /// The connection's channel binding, if it has one (`PeerIdentity::channel_binding`).
   Bytes channel;
 };
 
-/// A text to be signed: each part behind its size, so that none can be taken for another.
+/// Builds the text to sign. Each part is prefixed with its size, so the boundaries are unambiguous.
 inline std::string signed_text(std::initializer_list<Bytes> parts) {
   std::string out;
   for (const Bytes part : parts) {
@@ -80,7 +79,7 @@ inline std::string login_text(const LoginFacts& facts) {
                       as_bytes(facts.user), facts.channel});
 }
 
-/// What a peer signs with the cluster's key: good for these two peers on this connection only.
+/// The data that a peer signs with the cluster key. Valid only for these two peers on this connection.
 struct PeerFacts {
   ClusterId cluster;
   PeerId dialling;
@@ -91,7 +90,7 @@ struct PeerFacts {
   Bytes channel;
 };
 
-/// Both sides sign, each another text: nobody can be shown his own proof.
+/// Each side signs a different text, so that a peer's own signature cannot be replayed to it.
 enum class PeerSide : std::uint8_t { dialling, dialled };
 
 inline std::string peer_text(const PeerFacts& facts, PeerSide signer) {
@@ -101,7 +100,7 @@ inline std::string peer_text(const PeerFacts& facts, PeerSide signer) {
                       facts.dialled_nonce, facts.channel});
 }
 
-/// A key pair: a client's, or a cluster's. **Thread** any.
+/// The key pair of a client or a cluster. **Thread** any.
 class LoginKey {
  public:
   virtual ~LoginKey() = default;
@@ -109,30 +108,31 @@ class LoginKey {
   virtual Signature sign(std::string_view text) const = 0;
 };
 
-/// Compares proofs with what is known of users. **Thread** any.
+/// Verifies passwords and signatures against stored credentials. **Thread** any.
 class Credentials {
  public:
   virtual ~Credentials() = default;
-  /// What is kept of a password: a text with the way it was made in it. Takes some 50 ms and 32 MiB.
-  /// **Errors** invalid_argument: it is empty or longer than 1,024 bytes; limit_exceeded: no memory.
+  /// Returns the hash to store for a password, including its parameters. Takes about 50 ms and 32 MiB.
+  /// **Errors** invalid_argument: the password is empty or longer than 1,024 bytes; limit_exceeded: out of
+  /// memory.
   virtual Result<std::string> hash(const Secret& password) const = 0;
-  /// Whether it is the password of `hash`; without a hash never, after the same time.
+  /// Returns whether `password` matches `hash`. Without a hash it takes the same time and returns false.
   virtual bool is_password(const Secret& password, const std::string& hash) const = 0;
-  /// Whether one of up to 4 keys signed `text`; as long for each number of keys.
+  /// Returns whether one of up to 4 keys signed `text`. The time does not depend on the number of keys.
   virtual bool is_signed(std::string_view text, std::string_view signature,
                          std::span<const PublicKey> keys) const = 0;
 };
 
-/// Decides for a server who a client is. Of everything that can be wrong with a proof, nothing is told: the
-/// same `auth_failed`, after the same work, for a user that there is not, too. **Thread** any.
+/// Authenticates clients for a server. Every invalid proof, and every unknown user, results in the same
+/// `auth_failed` after the same amount of work, so the cause is not revealed. **Thread** any.
 class Authenticator {
  public:
   using Answer = UniqueFunction<void(Result<PrincipalId>)>;
 
-  /// What is under way ends first; who still waits is answered `closed`.
+  /// Waits for the checks in progress. Queued requests are answered with `closed`.
   virtual ~Authenticator() = default;
-  /// Calls `answer` once, from some thread, perhaps before it returns. `user`: who has the name that the
-  /// client gave, or null. Passwords are checked two at a time, and 64 more wait.
+  /// Calls `answer` once, from any thread, possibly before returning. `user` is the user that the client
+  /// named, or null if there is none. Two passwords are checked at a time, and up to 64 more are queued.
   /// **Errors** auth_failed, auth_busy; auth_required: no proof was given.
   virtual void identify(std::shared_ptr<const User> user, const Login& login, const LoginFacts& facts,
                         Answer answer) = 0;

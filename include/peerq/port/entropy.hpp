@@ -1,5 +1,6 @@
 #pragma once
-// Where randomness comes from. Implementations: the system's (lib/security) and the test kit's seeded one.
+// The source of randomness. The implementations are the system's generator (lib/security) and the test kit's
+// seeded generator.
 
 #include <cstddef>
 #include <cstdint>
@@ -7,7 +8,7 @@
 
 namespace peerq::port {
 
-/// Random bytes fit for keys and ids. **Thread** any.
+/// Generates random bytes suitable for keys and ids. **Thread** any.
 class Entropy {
  public:
   virtual ~Entropy() = default;

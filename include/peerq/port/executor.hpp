@@ -1,6 +1,6 @@
 #pragma once
-// Who runs the node's work. Implementations: own threads and a host's executor (lib/runtime), and the test
-// kit's, which runs everything on one thread in virtual time.
+// Runs a node's tasks. The implementations use the library's threads or the application's executor
+// (lib/runtime), or a single thread in virtual time (the test kit).
 
 #include <atomic>
 #include <cstdint>
@@ -10,44 +10,44 @@
 
 namespace peerq::port {
 
-/// Kinds of work. Tasks of one lane run one at a time, in the order posted; lanes run side by side.
+/// The executor's queues. Tasks in one lane run one at a time, in the order posted. Lanes run concurrently.
 enum class Lane : std::uint8_t {
-  core,        ///< Short, never blocks; the node's state.
-  writer,      ///< Blocks on the log's sync.
-  checkpoint,  ///< Blocks on the state's sync.
-  helper,      ///< Cold reads; may block on the disk.
+  core,        ///< Short tasks on the node's state; never blocks.
+  writer,      ///< Blocks while syncing the log.
+  checkpoint,  ///< Blocks while syncing the state.
+  helper,      ///< Uncached reads; may block on the disk.
   callback,    ///< The user's completion handlers; may block.
 };
 
-/// Runs tasks. **Thread** every member from any thread.
+/// Runs tasks. **Thread** every method may be called from any thread.
 class Executor {
  public:
   virtual ~Executor() = default;
 
-  /// Runs `task` soon on its lane. A task posted after `stop` is destroyed unrun.
+  /// Schedules `task` on `lane`. A task posted after `stop` is destroyed without running.
   virtual void post(Lane lane, Task task) = 0;
 
   /// Runs `task` on the core lane at `at` or shortly after. There is one timer: a later call replaces it.
   virtual void arm(SteadyTime at, Task task) = 0;
 
-  /// Blocks the caller while `word == old`, until `wake(word)` or `deadline`; may return early.
-  /// In virtual time it runs other work instead. Never called under the core's token.
+  /// Blocks the caller while `word == old`, until `wake(word)` or `deadline`; may return early. In virtual
+  /// time it runs other tasks instead. Never called while holding the core's strand.
   virtual void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) = 0;
 
-  /// Wakes everyone who waits on `word`.
+  /// Wakes all callers waiting on `word`.
   virtual void wake(std::atomic<std::uint32_t>& word) = 0;
 
-  /// Whether a blocked caller may run core and writer steps itself, which saves a hand-over.
+  /// Returns whether a blocked caller may run core and writer steps itself, which saves a thread switch.
   virtual bool callers_may_run() const noexcept = 0;
 
-  /// Whether the caller is a task of one of its lanes, which must not `stop` it.
+  /// Returns whether the caller is a task of this executor. Such a task must not call `stop`.
   virtual bool runs_caller() const noexcept { return false; }
 
-  /// Whose lanes these are: another one's, if this one only adds a timer to them.
+  /// Returns the executor that owns the lanes. It is another executor if this one only adds a timer.
   virtual const Executor& owner() const noexcept { return *this; }
 
-  /// Ends the lanes: running tasks end, waiting ones are destroyed, threads are joined. Not from a lane's own
-  /// task.
+  /// Lets running tasks finish, destroys queued tasks, and joins the threads. Must not be called from one of
+  /// this executor's tasks.
   virtual void stop() = 0;
 };
 

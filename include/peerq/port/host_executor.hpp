@@ -1,5 +1,5 @@
 #pragma once
-// The host's own threads, lent to a node instead of threads of the library's own.
+// Lets a node run on the application's threads instead of the library's.
 
 #include <chrono>
 
@@ -7,21 +7,21 @@
 
 namespace peerq {
 
-/// What a host implements to run a node's work. Tasks may run in any order and on any threads; the library
-/// keeps the order that it needs.
+/// The interface that an application implements to run a node's tasks. Tasks may run in any order and on any
+/// thread; the library enforces the ordering that it needs.
 ///
-/// **Thread** every member is called from any thread, several at once; none may run the task before it
-/// returns.
-/// **Ownership** must outlive the node. Tasks that still wait when the node has closed do nothing and may be
+/// **Thread** every method is called concurrently from any thread, and must not run the task before
+/// returning.
+/// **Ownership** must outlive the node. Tasks still queued after the node has closed do nothing, and may be
 /// run or destroyed.
 struct HostExecutor {
   virtual ~HostExecutor() = default;
-  /// Runs quick work soon: it never blocks.
+  /// Schedules a short task that never blocks.
   virtual void post(Task task) = 0;
-  /// Runs work that may block on the disk, or in the user's handlers. Give it at least three threads: the
-  /// writer, the checkpoint and handlers wait side by side. With fewer all goes on, one after the other.
+  /// Schedules a task that may block on the disk or in the user's handlers. Provide at least three threads,
+  /// so that the writer, the checkpoint and handlers can block concurrently. With fewer, they run in turn.
   virtual void post_blocking(Task task) = 0;
-  /// Runs quick work after at least `delay`.
+  /// Schedules a short task to run after at least `delay`.
   virtual void post_after(std::chrono::nanoseconds delay, Task task) = 0;
 };
 

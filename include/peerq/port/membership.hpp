@@ -1,5 +1,5 @@
 #pragma once
-// Who is in a cluster.
+// Cluster membership and the status of each member.
 
 #include <cstdint>
 #include <optional>
@@ -12,47 +12,47 @@
 
 namespace peerq::port {
 
-/// Numbers are bytes on disk and libraft's own.
+/// The values are stored on disk as bytes, and match those of libraft.
 enum class ServerRole : std::uint8_t {
-  standby = 0,  ///< Gets the log, does not vote.
+  standby = 0,  ///< Receives the log, but does not vote.
   voter = 1,
-  spare = 2,  ///< Gets nothing.
+  spare = 2,  ///< Receives nothing.
 };
 
 struct Server {
-  /// Not 0.
+  /// Must not be 0.
   PeerId id;
-  /// Without NUL.
+  /// Must not contain NUL.
   std::string address;
   ServerRole role = ServerRole::voter;
 
   friend bool operator==(const Server&, const Server&) = default;
 };
 
-/// The members as one entry of the catalog's log names them.
+/// The members listed by one entry of the catalog's log.
 struct Membership {
   std::vector<Server> servers;
-  /// That entry: of two lists the one with the higher index is newer. 0: unknown.
+  /// The index of that entry, or 0 if unknown. Of two lists, the one with the higher index is newer.
   LogIndex index;
 
   Membership(std::vector<Server> all = {}, LogIndex at = {})  // NOLINT(google-explicit-constructor)
       : servers(std::move(all)), index(at) {}
 };
 
-/// Where a peer stands between what is wanted and what is. Numbers are bytes of the protocol.
+/// A peer's progress towards the desired membership. The values are bytes of the wire protocol.
 enum class PeerStage : std::uint8_t {
-  member = 0,       ///< As it is wanted.
-  awaited = 1,      ///< It was added, and has yet to come: it has no id.
-  joining = 2,      ///< It has come; the others are about to take it in.
-  catching_up = 3,  ///< It gets what the others have; then it votes.
-  leaving = 4,      ///< It is not wanted any more.
-  damaged = 5       ///< A shard has stopped there: if it was for damage, it is rebuilt from the others.
+  member = 0,       ///< Matches the desired membership.
+  awaited = 1,      ///< Was added, but has not connected yet and has no id.
+  joining = 2,      ///< Has connected, and is about to be admitted.
+  catching_up = 3,  ///< Is receiving the cluster's data, and becomes a voter afterwards.
+  leaving = 4,      ///< Is being removed.
+  damaged = 5       ///< Has a stopped shard. If it is corrupt, it is rebuilt from the other peers.
 };
 
-/// Whether a peer can be reached now. Numbers are bytes of the protocol.
+/// Whether a peer can be reached now. The values are bytes of the wire protocol.
 enum class Reachability : std::uint8_t { unknown = 0, reachable = 1, unreachable = 2 };
 
-/// Why a peer does not keep up with the leader. Numbers are bytes of the protocol.
+/// Why a peer does not keep up with the leader. The values are bytes of the wire protocol.
 enum class PeerProblem : std::uint8_t {
   none = 0,                  ///< No problem is known.
   disk_full = 1,             ///< Its disk, or `max_disk_bytes`, is full.
@@ -65,29 +65,29 @@ enum class PeerProblem : std::uint8_t {
   not_applying = 8           ///< It has stopped applying committed entries, and reports no cause.
 };
 
-/// How far a peer is with the data shard, by its own word.
+/// A peer's progress on the data shard, as reported by that peer.
 struct PeerProgress {
   Term term;
   LogIndex applied;
-  /// Of its state at `applied`.
+  /// The digest of its state at `applied`.
   StateDigest digest;
 
   friend bool operator==(const PeerProgress&, const PeerProgress&) = default;
 };
 
-/// What one peer knows of another, or of itself. Who does not lead has most of it from who does.
+/// What one peer knows about another, or about itself. A follower gets most of this from the leader.
 struct PeerView {
   Server server;
   PeerStage stage = PeerStage::member;
-  /// It leads only when nobody else can.
+  /// The peer becomes leader only if no other peer can.
   bool drained = false;
-  /// The last entry of the data shard that who leads knows it to have.
+  /// The last entry of the data shard that the leader knows this peer has.
   std::optional<LogIndex> has;
-  /// Of the records behind that one, as far as the log of who leads still has them.
+  /// The size of the records after `has`, counting only those still in the leader's log.
   std::uint64_t lacks_bytes = 0;
-  /// How long ago it last said something; none: never, or it is this one.
+  /// The time since the peer's last message. Unset if it never sent one, or if it is the local peer.
   std::optional<Milliseconds> silent_for;
-  /// The last that was heard.
+  /// The progress that the peer last reported.
   std::optional<PeerProgress> progress = {};
   /// Older versions send neither of these.
   Reachability reachability = Reachability::unknown;
@@ -100,11 +100,11 @@ struct PeerView {
 struct ClusterView {
   std::vector<PeerView> peers;
   PeerId self;
-  /// 0: nobody that is known here.
+  /// The active leader, or 0 if this peer knows of none.
   PeerId serving;
-  /// The last entry of the data shard, where `PeerView::has` was seen.
+  /// The last entry of the data shard on the peer that observed `PeerView::has`.
   LogIndex last;
-  /// Of `self`.
+  /// The progress of `self`.
   PeerProgress progress;
 
   friend bool operator==(const ClusterView&, const ClusterView&) = default;

@@ -1,6 +1,6 @@
 #pragma once
-// What the host sees of the inside: log lines, events and counters. The library never writes to stdout or
-// stderr (except a failed assertion).
+// Log lines, events and counters that the library reports to the application. The library never writes to
+// stdout or stderr, except for a failed assertion.
 
 #include <cstdint>
 #include <string_view>
@@ -9,7 +9,7 @@ namespace peerq {
 
 enum class LogLevel : std::uint8_t { debug, info, warning, error };
 
-/// Something worth an alarm or a metric.
+/// An event that is worth an alert or a metric.
 enum class NodeEvent : std::uint8_t {
   opened,
   recovered,
@@ -26,10 +26,10 @@ enum class NodeEvent : std::uint8_t {
   message_dead_lettered,
   message_parked,
   lease_lapsed,
-  leading,         ///< in a cluster: this peer serves the shard
-  following,       ///< another one does, or nobody
-  state_received,  ///< in a cluster: the shard goes on from another peer's state
-  shard_rebuilt,   ///< in a cluster: so does one that had stopped for damage
+  leading,         ///< In a cluster: this peer is the shard's active leader.
+  following,       ///< In a cluster: another peer is the active leader, or there is none.
+  state_received,  ///< In a cluster: the shard installed a snapshot from another peer.
+  shard_rebuilt,   ///< In a cluster: a shard stopped by corruption was rebuilt from a snapshot.
 };
 
 /// Returns the enumerator's name. These are templates so that a program's own overload takes precedence.
@@ -70,19 +70,19 @@ constexpr std::string_view name_of(NodeEvent event) noexcept {
   return "unknown";
 }
 
-/// Receives what the library has to tell. Every member does nothing by default.
+/// Receives the library's log lines, events and counters. Every method does nothing by default.
 ///
-/// **Thread** called from any thread, several at once; must not block and must not call the node.
-/// An exception that leaves a member ends the process (they are called from noexcept code).
+/// **Thread** called concurrently from any thread; must not block and must not call the node.
+/// An exception that escapes a method terminates the process, because the caller is noexcept.
 class Observer {
  public:
   virtual ~Observer() = default;
   virtual void log(LogLevel level, std::string_view line) noexcept { (void)level, (void)line; }
-  /// `count` is how many things; `subject` names the queue, shard or file, if any.
+  /// Reports an event that affected `count` items. `subject` names the queue, shard or file, if any.
   virtual void event(NodeEvent event, std::string_view subject, std::uint64_t count) noexcept {
     (void)event, (void)subject, (void)count;
   }
-  /// A counter grew by `by`. Names are listed in docs/operations.md.
+  /// Reports that a counter increased by `by`. The names are listed in docs/operations.md.
   virtual void counter(std::string_view name, std::uint64_t by) noexcept { (void)name, (void)by; }
 };
 

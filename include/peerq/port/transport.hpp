@@ -1,11 +1,11 @@
 #pragma once
-// The contract of a transport: connections that carry ordered frames between two processes, two threads, or
-// two parts of a simulation. Implementations: transports/{inproc,shm,tcp}. All pass
-// peerq/testkit/transport_conformance.hpp, and so can yours (examples/own_transport.cpp).
+// The transport interface: connections that carry ordered frames between two processes, two threads, or two
+// parts of a simulation. The implementations are in transports/{inproc,shm,tcp}. All pass
+// peerq/testkit/transport_conformance.hpp, which you can also run on yours (examples/own_transport.cpp).
 //
-// A connection is one object from the dial to its end. What ends it is told to its handler once, as the last
-// call. What a transport does not know: sessions, requests, queues, retries. Who needs to know whether a
-// frame has arrived asks the other side.
+// One object represents a connection from the dial until it ends. Its handler receives the reason for the end
+// once, as the last call. A transport knows nothing about sessions, requests, queues or retries. A caller
+// that needs to know whether a frame arrived must ask the remote side.
 
 #include <array>
 #include <chrono>
@@ -25,126 +25,130 @@
 
 namespace peerq::port {
 
-/// What a transport knows for certain about the other side; nothing here was merely claimed by it.
+/// What the transport has verified about the remote side. It contains no unverified claims.
 struct PeerIdentity {
   /// Both ends are in this process.
   bool same_process = false;
-  /// The kernel's word on who runs the other process; none over a network.
+  /// The user id of the remote process, as reported by the kernel. Unset over a network.
   std::optional<std::uint32_t> uid;
-  /// Nobody between the two sides can read or change what is sent.
+  /// No third party can read or alter the traffic.
   bool is_private = false;
-  /// Name in the certificate that the other side proved to own; empty without one.
+  /// The name in the certificate that the remote side proved it owns. Empty without a certificate.
   std::string certificate_name;
-  /// Every host that this certificate is for: names, and addresses in numbers.
+  /// All host names and numeric addresses that the certificate is valid for.
   std::vector<std::string> certificate_hosts;
-  /// The URIs among its alternative names: that of a peer of a cluster has the peer's id in one.
+  /// The URIs among the certificate's alternative names. For a cluster member, one contains its peer id.
   std::vector<std::string> certificate_uris;
-  /// Secret that only the two ends of this very connection know, for proofs that cannot be carried to another
-  /// one (RFC 5705, label "EXPORTER-peerq"); none where `is_private` comes from the kernel, or is false.
+  /// A secret known only to the two ends of this connection, for proofs that cannot be replayed on another
+  /// (RFC 5705, label "EXPORTER-peerq"). Unset if `is_private` is false or is guaranteed by the kernel.
   std::optional<std::array<std::byte, 32>> channel_binding;
-  /// For texts: where it is.
+  /// The remote address, for use in messages.
   std::string address;
 };
 
-/// How large frames and queues may grow. **Units** bytes.
+/// Size limits for frames and send buffers. **Units** bytes.
 struct ConnectionLimits {
-  /// A larger frame from the other side ends the connection, before memory is taken for it. It begins small,
-  /// and is raised by `Connection::allow_frames` when the other side has said who it is.
+  /// A larger incoming frame ends the connection before memory is allocated for it. The limit starts small,
+  /// and `Connection::allow_frames` raises it once the remote side has identified itself.
   std::size_t frame_bytes_max = 8 * 1024;
-  /// `send` refuses what goes beyond it, and ends the connection: its reader is too slow.
+  /// A `send` that would exceed this limit fails and ends the connection, because the reader is too slow.
   std::size_t unsent_bytes_max = 128 * 1024 * 1024;
-  /// `on_writable` tells when no more than this is left to be sent.
+  /// `on_writable` is called when the unsent bytes fall to this level or below.
   std::size_t unsent_bytes_low = 1024 * 1024;
 };
 
-/// What happens on a connection.
+/// Receives the events of one connection.
 ///
-/// **Thread** the calls for one connection come one after the other, those of several connections may come
-/// side by side. None may block; a handler that has more to do hands it on. It may use its connection as
-/// anybody may, and is never called on the stack of such a use.
-/// **Ownership** the connection keeps its handler until `on_end` returned.
+/// **Thread** calls for one connection never overlap; calls for different connections may be concurrent. They
+/// must not block, so pass longer work to another thread. A handler may call any method of its connection,
+/// and is never invoked from within such a call.
+/// **Ownership** the connection keeps its handler alive until `on_end` has returned.
 class ConnectionHandler {
  public:
   virtual ~ConnectionHandler() = default;
-  /// Both sides are there: `Connection::peer` is known. First call on both sides.
+  /// The connection is established and `Connection::peer` is valid. This is the first call on both sides.
   virtual void on_open() = 0;
-  /// A whole frame, 8-byte aligned, in the order in which the other side sent it. It may share its buffer
-  /// with frames beside it: copy what is small and kept for long.
+  /// Delivers a complete, 8-byte aligned frame, in the order sent. It may share its buffer with adjacent
+  /// frames, so copy a small frame if you keep it for long.
   virtual void on_frame(SharedBytes frame) = 0;
-  /// After `Connection::unsent_bytes` had been above `unsent_bytes_low`: it no longer is.
+  /// Called when `Connection::unsent_bytes` falls back to `unsent_bytes_low` or below after exceeding it.
   virtual void on_writable() {}
-  /// The last call, exactly once, also when the connection was never opened. **Errors** closed: either side
-  /// closed it, or this one cancelled it; unreachable: nobody listens there, or the other side is gone;
-  /// timeout; peer_rejected: refused by the acceptor or for its identity; invalid_argument: no such address;
-  /// frame_too_large, frame_invalid, slow_consumer, shm_corrupt. What the other side ended without `close`
-  /// (it cancelled, refused, or found an error) is told as well as the transport can know: unreachable or
-  /// closed, or more exactly. A stream that breaks off inside a frame is never told as closed.
+  /// The last call, made exactly once, even if the connection never opened.
+  /// **Errors** closed: either side closed the connection, or this side cancelled it; unreachable: there is
+  /// no listener, or the remote side is gone; timeout; peer_rejected: refused by the acceptor or because of
+  /// its identity; invalid_argument: the address is invalid; frame_too_large, frame_invalid, slow_consumer,
+  /// shm_corrupt.
+  /// If the remote side ended the connection without `close` (it cancelled, refused, or detected an error),
+  /// the code is unreachable or closed, or a more specific one if the transport knows it. A stream that ends
+  /// in the middle of a frame is never reported as closed.
   virtual void on_end(const Error& why) = 0;
   /// More bytes of an incomplete frame have arrived. A transport on which a frame can take long should call
   /// this: it lets a follower tell a leader that is sending a large entry from one that is dead.
   virtual void on_partial_frame() {}
 };
 
-/// One way between two sides, for frames in both directions.
+/// A bidirectional connection that carries frames.
 ///
-/// **Thread** every member from any thread; none blocks.
-/// **Ownership** who made it holds it; destroying the last pointer cancels it.
+/// **Thread** every method may be called from any thread; none blocks.
+/// **Ownership** held by its creator; destroying the last pointer cancels the connection.
 class Connection {
  public:
   virtual ~Connection() = default;
 
-  /// Sends one frame made of `parts`, one behind the other. Frames arrive whole and in the order of the
-  /// calls; those of several threads in some order. What is sent before `on_open` goes when it is open.
-  /// **Ownership** the buffers are shared until they have gone, and must not change. They are copied at most
-  /// once, into the system's or the other side's memory.
-  /// **Errors** closed: it has ended, or `close` was called; slow_consumer: too much is unsent, the
-  /// connection ends; invalid_argument: no bytes at all. After an error nothing of the frame was sent. After
-  /// success it may have arrived or not when the connection ends.
+  /// Sends the concatenation of `parts` as one frame. Frames arrive complete and in call order; the order
+  /// between threads is unspecified. Frames sent before `on_open` are transmitted once the connection opens.
+  /// **Ownership** the buffers are shared until transmitted, and must not change. They are copied at most
+  /// once, into the memory of the operating system or the remote side.
+  /// **Errors** closed: the connection has ended, or `close` was called; slow_consumer: too much data is
+  /// unsent, and the connection ends; invalid_argument: the frame is empty. After an error, no part of the
+  /// frame was sent. After success, the frame may or may not have arrived when the connection ends.
   virtual Result<void> send(std::span<const SharedBytes> parts) = 0;
 
-  /// What was given to `send` and has not left this process. 0 after the end.
+  /// Returns the bytes passed to `send` that have not left this process, or 0 once the connection has ended.
   virtual std::size_t unsent_bytes() const noexcept = 0;
 
-  /// No `on_frame` after the one that may be under way, until `resume_reading`: the other side then finds its
-  /// frames unsent, and so feels the pressure. That the other side has ended may be told only after that.
+  /// Suspends `on_frame`, apart from a call in progress, until `resume_reading`. The remote side's frames
+  /// then stay unsent, which applies backpressure. A remote disconnect may not be reported until reading
+  /// resumes.
   virtual void pause_reading() = 0;
   virtual void resume_reading() = 0;
 
-  /// Raises the largest frame that the other side may send. Called by `on_open` or `on_frame`, it counts for
-  /// the very next frame.
+  /// Raises the size limit for incoming frames. When called from `on_open` or `on_frame`, the new limit
+  /// applies to the next frame.
   virtual void allow_frames(std::size_t frame_bytes_max) = 0;
 
-  /// Valid from `on_open` on.
+  /// Returns the identity of the remote side. Valid once `on_open` is called.
   virtual const PeerIdentity& peer() const noexcept = 0;
 
-  /// Sends what was given to `send` before, then ends with `closed` on both sides; at the latest after the
-  /// transport's closing time (5 s), whatever the other side does. Frames that arrive meanwhile are dropped.
+  /// Transmits the frames already passed to `send`, then ends with `closed` on both sides. The connection
+  /// ends within the close timeout (5 s) whatever the remote side does. Frames received meanwhile are
+  /// dropped.
   virtual void close() = 0;
 
-  /// Ends now; what is unsent is lost, also after `close`. `on_end` still comes, with `closed`, if nothing
-  /// else had ended the connection before.
+  /// Ends the connection immediately and discards unsent data, even after `close`. `on_end` is still called,
+  /// with `closed` unless the connection had already ended for another reason.
   virtual void cancel() = 0;
 
-  /// What has come from the other side, also of a frame that is not whole yet: while it grows the other side
-  /// is there, however long the frame takes. 0 where frames come whole.
+  /// Returns the bytes received, including those of an incomplete frame. While the count grows, the remote
+  /// side is alive, however long the frame takes. Returns 0 if the transport only receives complete frames.
   virtual std::uint64_t received_bytes() const noexcept { return 0; }
 };
 
-/// Asked for each new connection, on the transport's thread: its handler, or null to refuse it.
+/// Called on the transport's thread for each new connection. Returns its handler, or null to refuse it.
 using Acceptor = UniqueFunction<std::shared_ptr<ConnectionHandler>(std::shared_ptr<Connection>)>;
 
-/// An address that is listened on. Destroying it ends that at once and returns when the acceptor is not
-/// running any more; it leaves the connections alone. Not to be destroyed by the acceptor.
+/// Listens on an address. The destructor stops listening immediately, waits for a running acceptor to return,
+/// and leaves existing connections open. The acceptor must not destroy the listener.
 class Listener {
  public:
   virtual ~Listener() = default;
-  /// Where it listens, as `dial` takes it: with the port that the system chose for port 0.
+  /// Returns the address in the form that `dial` accepts. Port 0 is replaced by the assigned port.
   virtual const std::string& address() const noexcept = 0;
 };
 
 struct ListenOptions {
   ConnectionLimits limits{};
-  /// More than these at once wait in the system's queue, or are refused.
+  /// Connections beyond this number wait in the operating system's backlog, or are refused.
   std::size_t connections_max = 16'384;
   /// Receives log lines about problems that no connection reports, such as a shortage of file descriptors or
   /// a certificate that cannot be reloaded. May be null.
@@ -153,41 +157,41 @@ struct ListenOptions {
 
 struct DialOptions {
   ConnectionLimits limits{};
-  /// For everything until `on_open`: names, every address, handshakes.
+  /// Covers everything before `on_open`: name resolution, the attempts on all addresses, and handshakes.
   std::chrono::milliseconds timeout = std::chrono::seconds(5);
   /// As in `ListenOptions`.
   std::shared_ptr<Observer> observer = {};
 };
 
-/// A module that makes connections. **Thread** every member from any thread.
-/// **Ownership** destroying it ends its listeners, cancels its connections, and returns when every handler
-/// had its `on_end`. What it made may be destroyed later and does nothing any more: `send` says `closed`. Not
-/// to be destroyed by a handler or an acceptor.
+/// Creates connections and listeners. **Thread** every method may be called from any thread.
+/// **Ownership** the destructor stops the listeners, cancels the connections, and returns once every handler
+/// has received `on_end`. Connections and listeners may outlive the transport, but do nothing: `send` returns
+/// `closed`. A handler or an acceptor must not destroy the transport.
 class Transport {
  public:
   virtual ~Transport() = default;
 
-  /// What stands before "://" in its addresses.
+  /// Returns whether the transport supports `scheme`, the part of an address before "://".
   virtual bool has_scheme(std::string_view scheme) const noexcept = 0;
 
-  /// Listens. Blocks for a short time at most: names are not looked up.
-  /// **Errors** invalid_argument: no such address; in_use: somebody listens there; config_insecure.
+  /// Starts listening. Does not resolve host names, so it blocks only briefly.
+  /// **Errors** invalid_argument: the address is invalid; in_use: it already has a listener; config_insecure.
   virtual Result<std::unique_ptr<Listener>> listen(const std::string& address, const ListenOptions& options,
                                                    Acceptor acceptor) = 0;
 
-  /// Begins to connect. Never fails here and never calls the handler on the caller's stack: whatever is wrong
-  /// is told by `on_end`. Another thread may call the handler before the caller has stored the result: a
-  /// handler that needs its connection takes a lock that is held around `dial`.
+  /// Starts connecting. Never fails or calls the handler synchronously: `on_end` reports every error. Another
+  /// thread may call the handler before the caller has stored the result, so a handler that needs its
+  /// connection must take a lock that the caller holds around `dial`.
   virtual std::shared_ptr<Connection> dial(const std::string& address, const DialOptions& options,
                                            std::shared_ptr<ConnectionHandler> handler) = 0;
 
-  /// Where connections at this address are proved by certificates: what the other side learns of this one
-  /// (`is_private` and the certificate's names). So a wrong certificate is told where it can be mended.
-  /// Elsewhere nothing is set. Reads files. **Errors** as `listen`.
+  /// If connections at this address are authenticated by certificates, returns the identity that the remote
+  /// side will see (`is_private` and the certificate's names), so that a wrong certificate is reported where
+  /// it can be fixed. Otherwise no field is set. Reads files. **Errors** as for `listen`.
   virtual Result<PeerIdentity> own_identity(const std::string& /*address*/) { return PeerIdentity(); }
 
-  /// Why no peer of a cluster could ever be reached at this address, as far as its text and the options tell.
-  /// Does not block. **Errors** invalid_argument.
+  /// Fails if the address and the options alone show that no cluster member could ever be reached at this
+  /// address. Does not block. **Errors** invalid_argument.
   virtual Result<void> check_peer_address(const std::string& /*address*/) const { return {}; }
 
   /// Acquires the thread and descriptors that `dial` would otherwise acquire on first use, when it cannot
