@@ -38,10 +38,10 @@ void dial_without_listener(Stage& stage) {
   host->listener.reset();
   const End end = stage.dial(address);
   stage.wait_for_end(end, {errc::unreachable});
-  expect(!stage.look([&] { return end.record->open; }), "it was opened although nobody listens");
+  expect(!stage.look([&] { return end.record->open; }), "the connection opened without a listener");
   const SharedBytes frame = pattern(10, 1);
   const auto sent = end->send({&frame, 1});
-  expect(!sent && sent.error() == errc::closed, "after the end, send must say closed");
+  expect(!sent && sent.error() == errc::closed, "send must return closed after on_end");
 }
 
 void bad_address(Stage& stage) {
@@ -50,7 +50,7 @@ void bad_address(Stage& stage) {
   };
   for (const char* const address : {"", "nonsense", "no-such-scheme://somewhere"}) {
     const auto listener = stage.subject().listening().listen(address, {}, accept);
-    expect(!listener && listener.error() == errc::invalid_argument, "listen must say invalid_argument");
+    expect(!listener && listener.error() == errc::invalid_argument, "listen must return invalid_argument");
     stage.wait_for_end(stage.dial(address), {errc::invalid_argument});
   }
 }
@@ -70,7 +70,7 @@ void two_listeners(Stage& stage) {
     return std::shared_ptr<port::ConnectionHandler>();
   };
   const auto second = stage.subject().listening().listen(first->address(), {}, accept);
-  expect(!second && second.error() == errc::in_use, "the second listen must say in_use");
+  expect(!second && second.error() == errc::in_use, "the second listen must return in_use");
   const End end = stage.dial(first->address());
   answer_once(stage, end, stage.accepted(*first));
 }
@@ -128,7 +128,8 @@ void connections_at_once(Stage& stage) {
     return std::count_if(ends.begin(), ends.end(),
                          [](const End& end) { return end.record->frames_count != 0; }) >= 2;
   });
-  expect(stage.look([&] { return host->accepted.size(); }) == 2, "more connections than allowed");
+  expect(stage.look([&] { return host->accepted.size(); }) == 2,
+         "the number of accepted connections differs from connections_max");
   for (const End& end : ends) end->cancel();
   stage.wait("the first two to end", [&] { return first.record->end && second.record->end; });
   // There is room again as soon as the transport has noticed, and has let go of those that waited.
@@ -143,11 +144,11 @@ void identity(Stage& stage) {
   const auto [end, other] = stage.connect();
   const port::PeerIdentity& a = end->peer();
   const port::PeerIdentity& b = other->peer();
-  expect(!a.address.empty() && !b.address.empty(), "the address of the other side is empty");
-  expect(a.same_process == b.same_process, "only one side says that both are in one process");
-  expect(!a.same_process || a.is_private, "nobody can listen inside one process");
-  expect(a.is_private == b.is_private, "only one side is private");
-  expect(a.uid.has_value() == b.uid.has_value() && a.uid == b.uid, "the sides run as one user");
+  expect(!a.address.empty() && !b.address.empty(), "the remote address is empty");
+  expect(a.same_process == b.same_process, "same_process differs between the two sides");
+  expect(!a.same_process || a.is_private, "an in-process connection must set is_private");
+  expect(a.is_private == b.is_private, "is_private differs between the two sides");
+  expect(a.uid.has_value() == b.uid.has_value() && a.uid == b.uid, "both sides must report the same uid");
   expect(a.channel_binding == b.channel_binding, "the channel binding must be the same on both sides");
 }
 
@@ -185,7 +186,7 @@ void reconnecting(Stage& stage) {
                                                                const SharedBytes&) { connection.close(); }}});
   auto& dialler = stage.keep<Dialler>(Dialler{stage, host->address(), {}});
   dialler.dial();
-  stage.wait("200 connections, one after the other", [&] { return dialler.ends.size() >= 200; });
+  stage.wait("200 consecutive connections", [&] { return dialler.ends.size() >= 200; });
   for (const End& end : stage.look([&] { return dialler.ends; })) stage.wait_for_end(end, {errc::closed});
 }
 
@@ -209,7 +210,7 @@ void many_connects(Stage& stage) {
     }
     if (made == 0) before = open_descriptors();
   }
-  stage.wait("descriptors to be given back", [&] { return open_descriptors() <= before + batch / 2; });
+  stage.wait("file descriptors to be released", [&] { return open_descriptors() <= before + batch / 2; });
 }
 
 }  // namespace peerq::testkit::stage

@@ -30,7 +30,7 @@ class Load {
   /// Waits until every thread was told that the connection has ended.
   void wait_for_end() {
     stage_.wait("send to fail after the end", [&] { return running_.load() == 0; });
-    expect(error_.load() == errc::closed, "after the end, send must say closed");
+    expect(error_.load() == errc::closed, "send must return closed after on_end");
   }
 
  private:
@@ -68,10 +68,10 @@ void close_delivers(Stage& stage) {
   for (int i = 0; i < 2'000; ++i) send(end, frame);
   end->close();
   const auto late = end->send({&frame, 1});
-  expect(!late && late.error() == errc::closed, "a send after close must say closed");
+  expect(!late && late.error() == errc::closed, "send must return closed after close");
   stage.wait_for_end(other, {errc::closed});
   stage.wait_for_end(end, {errc::closed});
-  expect(stage.look([&] { return other.record->frames_count; }) == 2'000, "close lost what was sent before");
+  expect(stage.look([&] { return other.record->frames_count; }) == 2'000, "close lost frames sent before it");
 }
 
 void close_under_load(Stage& stage) {
@@ -87,7 +87,7 @@ void close_under_load(Stage& stage) {
     load.wait_for_end();
     opposite.wait_for_end();
     expect(stage.look([&] { return other.record->frames_count; }) == load.sent(),
-           "close lost what was sent before, although the other side was sending too");
+           "close lost frames sent before it while the remote side was also sending");
   }
 }
 
@@ -171,7 +171,8 @@ void transport_destroyed(Stage& stage) {
   stage.wait_for_frames(other, 100);
   stage.destroy_subject();
   for (const End& one : {end, other, under_way}) {
-    expect(stage.look([&] { return one.record->end.has_value(); }), "the transport went before on_end came");
+    expect(stage.look([&] { return one.record->end.has_value(); }),
+           "the transport's destructor returned before on_end");
   }
   load.wait_for_end();
 }

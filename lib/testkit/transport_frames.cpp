@@ -47,7 +47,7 @@ void check_stamped(const std::vector<SharedBytes>& frames, std::size_t threads) 
   std::vector<std::uint32_t> next(threads);
   for (const SharedBytes& frame : frames) {
     Stamp stamp;
-    expect(frame.size() >= sizeof stamp, "a frame was cut");
+    expect(frame.size() >= sizeof stamp, "a frame was truncated");
     std::memcpy(&stamp, frame.bytes().data(), sizeof stamp);
     expect(stamp.thread < threads && stamp.number == next[stamp.thread]++,
            "frames of one thread are out of order");
@@ -67,8 +67,8 @@ void sizes_and_parts(Stage& stage) {
   stage.wait_for_frames(other, sizes.size());
   const auto frames = stage.look([&] { return other.record->frames; });
   for (std::size_t i = 0; i < sizes.size(); ++i) {
-    expect(frames[i].size() == sizes[i], "a frame has another size than what was sent");
-    expect(is_pattern(frames[i].bytes(), sizes[i]), "a frame has other bytes than what was sent");
+    expect(frames[i].size() == sizes[i], "a received frame differs in size from the one sent");
+    expect(is_pattern(frames[i].bytes(), sizes[i]), "a received frame differs in content from the one sent");
   }
 }
 
@@ -95,7 +95,7 @@ void huge_frames(Stage& stage) {
     const auto frames = stage.look([&] { return side.record->frames; });
     for (std::size_t i = 0; i < sizes.size(); ++i) {
       expect(frames[i].size() == sizes[i] && is_pattern(frames[i].bytes(), sizes[i] + seed),
-             "a huge frame arrived with other bytes");
+             "a large frame arrived corrupted");
     }
   }
 }
@@ -108,7 +108,8 @@ void frame_above_the_limit(Stage& stage) {
   send(end, pattern(1'001, 2));
   stage.wait_for_end(other, {errc::frame_too_large});
   stage.wait_for_end(end, {errc::closed, errc::unreachable, errc::frame_too_large});
-  expect(stage.look([&] { return other.record->frames_count; }) == 1, "only the frame at the limit may come");
+  expect(stage.look([&] { return other.record->frames_count; }) == 1,
+         "only the frame within the limit must be delivered");
 }
 
 void raised_limit(Stage& stage) {
@@ -131,7 +132,8 @@ void empty_frame(Stage& stage) {
   const std::array<SharedBytes, 2> nothing;
   for (const std::size_t parts : {0, 1, 2}) {
     const auto sent = end->send(std::span(nothing).first(parts));
-    expect(!sent && sent.error() == errc::invalid_argument, "a frame without bytes must be invalid_argument");
+    expect(!sent && sent.error() == errc::invalid_argument,
+           "sending an empty frame must return invalid_argument");
   }
   send(end, pattern(1, 1));
   stage.wait_for_frames(other, 1);

@@ -28,7 +28,8 @@ void slow_reader(Stage& stage) {
   const auto [end, other] = stage.connect(sleeping_reader(), {}, options);
   const SharedBytes brick = pattern(brick_size, 1);
   for (std::size_t i = 0; i < wall; ++i) send(end, brick);
-  expect(end->unsent_bytes() > options.limits.unsent_bytes_low, "the sender does not feel that nobody reads");
+  expect(end->unsent_bytes() > options.limits.unsent_bytes_low,
+         "unsent_bytes must exceed unsent_bytes_low while the reader is paused");
   const std::size_t writable = stage.look([&] { return end.record->writable_count; });
   expect(stage.look([&] { return other.record->frames_count; }) == 0, "a paused reader got frames");
   other->resume_reading();
@@ -56,7 +57,8 @@ void paused_reader(Stage& stage) {
       send(watched, pattern(10, i));
       stage.wait_for_frames(watched_other, (round - 1) * 10 + i);
     }
-    expect(stage.look([&] { return other.record->frames_count; }) == round * 10, "frames came while paused");
+    expect(stage.look([&] { return other.record->frames_count; }) == round * 10,
+           "frames were delivered while reading was paused");
     stage.note([&] { other.record->paused = false; });
     other->resume_reading();
   }
@@ -70,9 +72,9 @@ void slow_consumer(Stage& stage) {
   Result<void> sent;
   for (std::size_t i = 0; i < 2 * wall && sent; ++i) {
     sent = end->send({&brick, 1});
-    expect(end->unsent_bytes() <= options.limits.unsent_bytes_max, "more is unsent than the limit allows");
+    expect(end->unsent_bytes() <= options.limits.unsent_bytes_max, "unsent_bytes exceeds unsent_bytes_max");
   }
-  expect(!sent && sent.error() == errc::slow_consumer, "a send beyond the limit must say slow_consumer");
+  expect(!sent && sent.error() == errc::slow_consumer, "a send beyond the limit must return slow_consumer");
   stage.wait_for_end(end, {errc::slow_consumer});
   other->resume_reading();
   stage.wait_for_end(other, {errc::closed, errc::unreachable, errc::slow_consumer});

@@ -33,8 +33,8 @@ class Recorder final : public port::ConnectionHandler {
   void on_open() override {
     const Call call(*this);
     watch_->note([&] {
-      rule(!record_->open, "on_open came twice");
-      rule(!record_->end, "on_open came after on_end");
+      rule(!record_->open, "on_open was called twice");
+      rule(!record_->end, "on_open was called after on_end");
     });
     react(reactions_.on_open);
     watch_->note([&] { record_->open = true; });  // whoever waits for it finds the reaction done
@@ -43,9 +43,9 @@ class Recorder final : public port::ConnectionHandler {
   void on_frame(SharedBytes frame) override {
     const Call call(*this);
     watch_->note([&] {
-      rule(record_->open && !record_->end, "on_frame came before on_open or after on_end");
-      rule(!record_->paused, "on_frame came although reading was paused");
-      rule(!frame.empty(), "an empty frame came");
+      rule(record_->open && !record_->end, "on_frame was called before on_open or after on_end");
+      rule(!record_->paused, "on_frame was called while reading was paused");
+      rule(!frame.empty(), "an empty frame was delivered");
       const auto place = reinterpret_cast<std::uintptr_t>(frame.bytes().data());
       rule(place % 8 == 0, "a frame is not 8-byte aligned");
       ++record_->frames_count;
@@ -58,7 +58,7 @@ class Recorder final : public port::ConnectionHandler {
   void on_writable() override {
     const Call call(*this);
     watch_->note([&] {
-      rule(record_->open && !record_->end, "on_writable came before on_open or after on_end");
+      rule(record_->open && !record_->end, "on_writable was called before on_open or after on_end");
       ++record_->writable_count;
     });
     react(reactions_.on_writable);
@@ -67,8 +67,8 @@ class Recorder final : public port::ConnectionHandler {
   void on_end(const Error& why) override {
     const Call call(*this);
     watch_->note([&] {
-      rule(!record_->end, "on_end came twice");
-      rule(why.code != errc::ok, "on_end came without an error");
+      rule(!record_->end, "on_end was called twice");
+      rule(why.code != errc::ok, "on_end was called without an error");
       record_->end = why;
     });
     if (reactions_.on_end) reactions_.on_end();
@@ -189,7 +189,7 @@ void Stage::wait(std::string_view what, const std::function<bool()>& reached) {
       events = watch_->events;
       give_up = Clock::now() + patience;
     }
-    if (Clock::now() > give_up) throw CaseFailed{"waited in vain for " + std::string(what)};
+    if (Clock::now() > give_up) throw CaseFailed{"timed out waiting for " + std::string(what)};
     watch_->changed.wait_for(lock, look_interval);
   }
 }
@@ -197,7 +197,7 @@ void Stage::wait(std::string_view what, const std::function<bool()>& reached) {
 void Stage::wait_for_open(const End& end) {
   wait("on_open", [&] {
     if (end.record->end && !end.record->open) {
-      throw CaseFailed{"not opened, but ended: " + text_of_end(end.record->end)};
+      throw CaseFailed{"the connection ended before it opened: " + text_of_end(end.record->end)};
     }
     return end.record->open;
   });
@@ -207,7 +207,7 @@ void Stage::wait_for_frames(const End& end, std::size_t count) {
   wait(std::to_string(count) + " frames", [&] {
     const Record& record = *end.record;
     if (record.frames_count < count && record.end) {
-      throw CaseFailed{std::to_string(record.frames_count) + " frames came instead of " +
+      throw CaseFailed{std::to_string(record.frames_count) + " frames arrived instead of " +
                        std::to_string(count) + ", then: " + text_of_end(record.end)};
     }
     return record.frames_count >= count;
@@ -236,17 +236,16 @@ void Stage::cancel_all() {
 void Stage::finish() {
   for (const auto& host : hosts_) host->listener.reset();
   cancel_all();
-  wait("every handler to be told of the end", [&] {
+  wait("every handler to receive on_end", [&] {
     return std::all_of(records_.begin(), records_.end(),
                        [](const auto& record) { return record->end || record->released; });
   });
   for (const auto& host : hosts_) look([&] { return std::exchange(host->accepted, {}); });
-  wait("every handler to be let go", [&] {
+  wait("every handler to be released", [&] {
     return std::all_of(records_.begin(), records_.end(), [](const auto& record) { return record->released; });
   });
   look([&] {
-    for (const auto& record : records_)
-      expect(record->end.has_value(), "a handler was never told of the end");
+    for (const auto& record : records_) expect(record->end.has_value(), "a handler never received on_end");
   });
   hosts_.clear();
   subject_.reset();

@@ -25,7 +25,7 @@ Raw connect_raw(Stage& stage, HostOptions options = {}) {
   Raw raw;
   raw.host = stage.listen(std::move(options));
   raw.stream = stage.subject().connect_raw(raw.host->address());
-  expect(raw.stream != nullptr, "connect_raw gave no stream");
+  expect(raw.stream != nullptr, "connect_raw returned no stream");
   raw.other = stage.accepted(*raw.host);
   return raw;
 }
@@ -61,7 +61,8 @@ void expect_refused(Stage& stage, Bytes bytes, std::initializer_list<errc> error
   std::array<std::byte, 1'024> room{};
   while (raw.stream->read(room) != 0) {
   }
-  expect(stage.look([&] { return raw.other.record->frames_count; }) == 0, "a frame was made of garbage");
+  expect(stage.look([&] { return raw.other.record->frames_count; }) == 0,
+         "invalid data was delivered as a frame");
   send(healthy, pattern(10, 1));
   stage.wait_for_frames(healthy_other, 1);
 }
@@ -71,11 +72,12 @@ void expect_refused(Stage& stage, Bytes bytes, std::initializer_list<errc> error
 void death_of_the_other_side(Stage& stage) {
   const auto host = stage.listen();
   const SharedBytes frame = pattern(123, 1);
-  expect(stage.subject().send_and_die(host->address(), frame.bytes()), "the subject cannot simulate a death");
+  expect(stage.subject().send_and_die(host->address(), frame.bytes()),
+         "the subject cannot simulate a crash (send_and_die)");
   const End other = stage.accepted(*host);
   stage.wait_for_end(other, {errc::unreachable, errc::closed});
   const auto frames = stage.look([&] { return other.record->frames; });
-  expect(frames.size() == 1 && is_pattern(frames[0].bytes(), 1), "what was sent before the death is lost");
+  expect(frames.size() == 1 && is_pattern(frames[0].bytes(), 1), "the frame sent before the crash was lost");
 }
 
 void death_inside_a_frame(Stage& stage) {
@@ -86,7 +88,8 @@ void death_inside_a_frame(Stage& stage) {
     raw.stream->write(Bytes(whole).first(size));
     raw.stream.reset();
     stage.wait_for_end(raw.other, {errc::unreachable});
-    expect(stage.look([&] { return raw.other.record->frames_count; }) == 1, "only the whole frame may come");
+    expect(stage.look([&] { return raw.other.record->frames_count; }) == 1,
+           "only the complete frame must be delivered");
   }
 }
 
@@ -101,7 +104,7 @@ void one_byte_at_a_time(Stage& stage) {
   const auto frames = stage.look([&] { return raw.other.record->frames; });
   for (std::size_t size = 1; size <= count; ++size) {
     expect(frames[size - 1].size() == size && is_pattern(frames[size - 1].bytes(), size),
-           "a frame that came byte by byte has other bytes");
+           "a frame received byte by byte arrived corrupted");
   }
 }
 
@@ -120,7 +123,7 @@ void layout_of_the_stream(Stage& stage) {
     expect(count != 0, "the stream ended early");
     at += count;
   }
-  expect(came == expected, "the stream is not laid out as peerq/port/framing.hpp says");
+  expect(came == expected, "the stream layout does not match peerq/port/framing.hpp");
 }
 
 void garbage(Stage& stage) {
@@ -138,7 +141,7 @@ void size_without_memory(Stage& stage) {
   expect_refused(stage, head_of(port::frame_magic, 8'193), {errc::frame_too_large});  // threads are there now
   const std::size_t before = peak_kib();
   expect_refused(stage, head_of(port::frame_magic, largest), {errc::frame_too_large});
-  expect(peak_kib() - before < largest / 1'024 / 2, "memory was taken for a frame that is refused");
+  expect(peak_kib() - before < largest / 1'024 / 2, "memory was allocated for a rejected frame");
 }
 
 }  // namespace peerq::testkit::stage
