@@ -95,6 +95,12 @@ Error check_owner(const std::string& path, int file) {
                                                path, status.st_uid, geteuid())};
   }
   if (detail::input::is_private_mode(status.st_mode, own)) return {};
+  if (!own) {  // Mode 600 would make the file unreadable for this process.
+    return {errc::config_insecure,
+            fmt::format("{} belongs to root and has mode {:04o}, so other users have access; "
+                        "run chgrp {} and chmod 440 on it",
+                        path, status.st_mode & 07777, getegid())};
+  }
   return {errc::config_insecure,
           fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 to "
                       "let its group read it",

@@ -63,11 +63,11 @@ Result<std::string> path_of(const std::string& address) {
   if (!address.starts_with(scheme) || address.size() <= scheme.size() + 1 || address[scheme.size()] != '/' ||
       address.ends_with('/') || address.find('\0') != std::string::npos) {
     return Error(errc::invalid_argument,
-                 "an address is shm:// and an absolute path, not \"" + address + "\"");
+                 "the address must be shm:// followed by an absolute path, not \"" + address + "\"");
   }
   std::string path = address.substr(scheme.size());
   if (path.size() >= sizeof(sockaddr_un::sun_path)) {
-    return Error(errc::invalid_argument, "the system takes paths of at most 107 bytes for sockets: " + path);
+    return Error(errc::invalid_argument, "the socket path exceeds the system limit of 107 bytes: " + path);
   }
   return path;
 }

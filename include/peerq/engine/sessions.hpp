@@ -153,7 +153,8 @@ class Sessions {
     constexpr auto least = limits::session_idle_min.count();
     constexpr auto most = limits::session_idle_max.count();
     if (idle_ms >= least && idle_ms <= most) return {};
-    return out_of_range("a session's idle", Milliseconds(idle_ms), Milliseconds(least), Milliseconds(most));
+    return out_of_range("SessionOptions::idle", Milliseconds(idle_ms), Milliseconds(least),
+                        Milliseconds(most));
   }
   static Course refuse(Reply& reply, Error error) {
     reply.code = error.code;

@@ -79,7 +79,7 @@ TEST_CASE("a session ends when its own idle time is over, and is kept alive for 
   CHECK(queues.memory.in(patient.request(1)).send("x"));
   const Error short_one = queues.node.open_session({.idle = 9'999ms}).error();
   CHECK(short_one == errc::invalid_argument);
-  CHECK(short_one.detail == "a session's idle is 9s999ms, but must be between 10s and 1d");
+  CHECK(short_one.detail == "SessionOptions::idle is 9s999ms, but must be between 10s and 1d");
 }
 
 TEST_CASE("no session has the last of all ids, on no shard (S18)") {
