@@ -234,6 +234,10 @@ Result<Milliseconds> read_duration(std::string_view text, Milliseconds bare_unit
     const auto unit =
         size_of_unit(duration_units, part->unit, bare ? static_cast<std::uint64_t>(bare_unit.count()) : 0);
     if (unit == 0) return not_a_value(text, kind);
+    if (part->unit == "m" && previous_unit == 0 && rest.empty() && text.find('M') != text.npos) {
+      return unreadable(text, fmt::format("is ambiguous; write {:g}m for minutes or {:g}d for months",
+                                          part->value(), part->value() * 30));
+    }
     // In 1m30d the m is meant as a month, and 5m5m is a slip.
     if (previous_unit != 0 && unit >= previous_unit)
       return unreadable(text, "must name each unit once, the largest first, as in 1h30m (m is minutes)");

@@ -56,6 +56,7 @@ TEST_CASE("a duration may be compound or fractional, and must be exact") {
   check_readings(read, {"0", "0s"}, "0");
   check_readings(read, {"30"}, "needs a unit, as in 30ms, 30s");
   check_readings(read, {"1,500s"}, "is ambiguous; write 1.500s or 1500s");
+  check_readings(read, {"6M", "6 M"}, "is ambiguous; write 6m for minutes or 180d for months");
   check_readings(read, {"0.5ms", "0.0001s"}, "is not a whole number of milliseconds");
   check_readings(read, {"1m30d", "5s5s"}, "must name each unit once");
   check_readings(read, {"36501d"}, "is too long");
