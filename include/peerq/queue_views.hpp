@@ -41,6 +41,9 @@ struct MessageSummary {
   Failure failure = {};
   /// The log entry as of which it was read; see `ListPage::applied`.
   std::uint64_t applied = 0;
+  /// As set in `SendOptions`. Like the attributes, both are empty unless the body was requested.
+  std::string reply_to = {};
+  std::string correlation_id = {};
 };
 
 struct PeekOptions {

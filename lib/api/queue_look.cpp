@@ -58,6 +58,8 @@ Result<MessageSummary> summary_of(const port::Codec& codec, const engine::Messag
   auto view = codec.read_message(info.payload.bytes);
   if (!view) return Error(errc::corrupt, "message " + to_string(info.id) + " cannot be decoded");
   out.body = as_text(view->body);
+  out.reply_to = view->reply_to;
+  out.correlation_id = as_text(view->correlation_id);
   for (const auto& attribute : view->attributes)
     out.attributes.emplace(attribute.key, as_text(attribute.value));
   return out;

@@ -45,7 +45,7 @@ fill() {
   soon 0 '"parked":1' "$tool" --json stats plain
   printf 'a\000\377\r\n' >binary
   "$tool" send plain --file binary --priority 9 --attribute "raw=$(printf '\376')" --attribute 'q="é"'
-  "$tool" send plain ''
+  "$tool" send plain '' --reply-to answers --correlation-id 'book 7'
 }
 
 export_round_trip() {
@@ -56,10 +56,13 @@ export_round_trip() {
   "$tool" export | cmp - first || fail "an export changed the queues"
   for state in ready delayed in_flight parked; do has first "\"state\":\"$state\""; done
   has first '"body":{"base64":"YQD/DQo="},"attributes":{"q":"\"é\"","raw":{"base64":"/g=="}},"priority":9'
+  has first '"reply_to":"answers","correlation_id":"book 7"'
   "$tool" export plain | tail -n 1 | grep -qx '{"type":"end","queues":1,"messages":3}' || fail "one queue"
 
   # As an editor on Windows saves it.
   { printf '\357\273\277'; sed 's/$/\r\n \r\n\r/' first; } >saved
+  if "$tool" --dir typo import saved --from-line 5 2>errors; then fail "continued in a new directory"; fi
+  [ ! -e typo ] || fail "--from-line created the directory"
   expect 0 'imported 4 queues and 8 messages; 2 in flight or parked' "$tool" --dir copy import saved
   "$tool" --dir copy export >second
   carried first >expected

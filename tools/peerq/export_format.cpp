@@ -49,10 +49,13 @@ void check_header(const std::string& text) {
   }
 }
 
+void check_field_size(std::string_view name, const std::string& value, std::size_t limit) {
+  if (value.size() <= limit) return;
+  throw BadExportValue{fmt::format("\"{}\" has {} bytes, but the limit is {}", name, value.size(), limit)};
+}
+
 void check_group_id(const std::string& group_id) {
-  if (group_id.size() <= limits::group_id_size_max) return;
-  throw BadExportValue{
-      fmt::format("\"group\" has {} bytes, but the limit is {}", group_id.size(), limits::group_id_size_max)};
+  check_field_size("group", group_id, limits::group_id_size_max);
 }
 
 /// What messages and schedules share. It checks the library's limits, so that a file fails before any change.
@@ -81,6 +84,10 @@ ExportedMessage read_message(Fields& fields) {
   fields.required("queue", out.queue);
   fields.required("body", out.message.body);
   read_send_options(fields, options);
+  fields.optional("reply_to", options.reply_to);
+  fields.optional("correlation_id", options.correlation_id);
+  check_field_size("reply_to", options.reply_to, limits::queue_name_size_max);
+  check_field_size("correlation_id", options.correlation_id, limits::correlation_id_size_max);
   fields.optional("deliver_at", options.deliver_at);
   fields.optional("expires_at", out.expires_at);
   fields.with("info", [&](const Json& info) {
@@ -179,6 +186,8 @@ Json export_line(const std::string& queue, const MessageSummary& message) {
   if (!message.attributes.empty()) out["attributes"] = exported::pairs_json(message.attributes);
   if (!message.group_id.empty()) out["group"] = exported::bytes_json(message.group_id);
   out["priority"] = message.priority;
+  if (!message.reply_to.empty()) out["reply_to"] = exported::bytes_json(message.reply_to);
+  if (!message.correlation_id.empty()) out["correlation_id"] = exported::bytes_json(message.correlation_id);
   if (message.due_at) out["deliver_at"] = text_of(*message.due_at);
   if (message.expires_at) out["expires_at"] = text_of(*message.expires_at);
   out["info"] = exported::message_info(message);

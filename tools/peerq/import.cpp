@@ -111,7 +111,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
     check_export(first_pass);
   }
   ExportReader reader = input.read_from_start();
-  if (!common.directory.empty()) create_if_new(common.directory);
+  if (!common.directory.empty() && wanted.options.from_line <= 1) create_if_new(common.directory);
   Reached service = reach(common);
   ImportLoader loader(service, wanted.options);
   catch_import_interrupts();
