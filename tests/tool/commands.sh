@@ -34,8 +34,12 @@ sending() {
 
   printf '\357\273\277a\r\n\r\n b \r\nc' >windows
   same "$(peerq send q <windows 2>errors)" 'sent 3'
-  same "$(cat errors)" 'peerq: warning: skipped 1 empty line'
+  same "$(cat errors)" 'peerq: warning: skipped 1 empty line; --keep-empty sends empty lines'
   same "$(peerq receive q -n 9 | tr '\n' '|')" 'a| b |c|'
+  same "$(peerq send q --keep-empty <windows 2>&1)" 'sent 4'
+  same "$(peerq receive q -n 9 | tr '\n' '|')" 'a|| b |c|'
+  printf '\377\376a\n' >wide
+  expect 2 'use --file for binary data' sh -c "'$tool' send q --keep-empty <wide"
   peerq get q "$(peerq --json send q --file windows | field id)" --raw | cmp - windows
   peerq get q "$(peerq --json send q --file - <windows | field id)" --raw | cmp - windows
   expect 0 'purged 2' peerq queue purge q
@@ -61,7 +65,9 @@ send_options() {
   expect 2 'cannot be combined' peerq send q x --at "$year-01-31T09:00:00Z" --delay 1s
   expect 2 '' peerq send q x --at 9999-01-31T09:00:00Z
   expect 2 'sent 0, then message 1 failed: --time-to-live' peerq send q x --ttl 0
-  expect 2 'given twice' peerq send q x -a k=1 -a k=2
+  expect 0 'warning: --attribute k is given twice' peerq send q x -a k=1 -a k=2
+  expect 6 'count is 0' peerq receive q -n 0
+  expect 0 '"attributes":{"k":"1"}' peerq --json receive q --visibility-timeout 0s
   expect 0 'sent 1' peerq send q x --priority 09 --reply-to r --correlation-id c
   expect 0 '"sent_at_ms":[0-9]*,"priority":9,"reply_to":"r","correlation_id":"c"' peerq --json receive q
 }
@@ -74,10 +80,12 @@ pipes() {
   same "$(cat status)" ended
   expect 0 '"ready":49,"delayed":0,"in_flight":0' peerq --json stats q
   same "$(peerq --json receive q -n 49 | head -1 | field receive_count)" 1
-  same "$(peerq receive q --follow | { read -r a && read -r b && read -r c && echo "$a $b $c"; })" '3 4 5'
+  same "$(peerq receive q --follow -n 1 --wait 1s 2>errors |
+    { read -r a && read -r b && read -r c && echo "$a $b $c"; })" '3 4 5'
+  same "$(cat errors)" 'peerq: warning: --wait has no effect with --follow'
   peerq receive q --follow 2>errors | true
   grep -q 'no message was deleted' errors || fail "$(cat errors)"
-  same "$(peerq receive q --follow -n 44 | tr '\n' ' ')" "$(seq 6 49 | tr '\n' ' ')"
+  same "$(peerq receive q -n 44 | tr '\n' ' ')" "$(seq 6 49 | tr '\n' ' ')"
   same "$(peerq receive q --follow | head -1)" 50 # ends although no further message arrives
 
   head -c 200000 /dev/zero >large
@@ -91,7 +99,7 @@ slow_readers() {
   start
   seq 9 | peerq send q >/dev/null
   # While the reader pauses, one message waits for it and the others are free for other consumers.
-  peerq receive q --follow -n 9 --visibility-timeout 1h | {
+  peerq receive q -n 9 --visibility-timeout 1h | {
     read -r _
     soon 0 '"ready":7,"delayed":0,"in_flight":1,.*"deleted":1,' peerq --json stats q
     cat >rest
@@ -99,8 +107,13 @@ slow_readers() {
   same "$(cat rest)" "$(seq 2 9)"
   # This reader starts only when the command has ended.
   peerq send q a b >/dev/null
-  { peerq receive q -n 2 && echo ended >status; } | { soon 0 ended cat status && cat >rest; }
+  { peerq receive q -n 2 2>warned && echo ended >status; } | { soon 0 ended cat status && cat >rest; }
   same "$(tr '\n' ' ' <rest)" 'a b '
+  same "$(grep -c 'warning: nothing has read the output' warned)" 1
+  # A reader that has taken a message is waited for, however long it pauses.
+  seq 50 | peerq send q >/dev/null
+  peerq receive q -n 50 | { read -r _ && sleep 4; }
+  expect 0 '"ready":49,"delayed":0,"in_flight":0' peerq --json stats q
 }
 
 failed_output() {

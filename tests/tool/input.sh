@@ -38,6 +38,8 @@ typed_values() {
   expect 0 'rounded to 0.017/s' "$tool" queue update q --rate 1/m --max-bytes NONE --max-receives none \
     --window '08:00-09:00 america/lima'
   shows q '"rate":0.017' '"max_bytes":null' '"max_receives":0' '["08:00-09:00 America/Lima"]'
+  expect 0 '' "$tool" queue update q --window 'mon-fri 09:00-17:00'
+  shows q '["09:00-17:00 UTC mon,tue,wed,thu,fri"]'
   for pair in 'every 5 minutes=every 5m' '@midnight=@daily' '0/15 * * * *=0-59/15 * * * *'; do
     expect 0 '' "$tool" schedule set q tick "${pair%=*}" body --group g --zone utc
     "$tool" --json schedule list q | grep -qF "\"${pair#*=}\"" || fail "$pair is not stored"

@@ -132,8 +132,8 @@ Result<Secret> read_open_secret(int file, const std::string& path, std::string_v
 
 bool is_utf16(std::string_view text) { return text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"); }
 
-LineReader::LineReader(int file, std::string name, std::size_t line_max)
-    : file_(file), name_(std::move(name)), line_max_(line_max) {}
+LineReader::LineReader(int file, std::string name, std::size_t line_max, LineOptions options)
+    : file_(file), name_(std::move(name)), line_max_(line_max), options_(std::move(options)) {}
 
 Result<void> LineReader::fill() {
   buffer_.erase(0, std::exchange(begin_, 0));
@@ -152,7 +152,7 @@ Result<std::optional<std::string>> LineReader::next(const std::function<void()>&
     const std::size_t end = feed == std::string::npos ? buffer_.size() : feed;
     const auto raw = std::string_view(buffer_).substr(begin_, end - begin_);
     if (number_ == 0 && is_utf16(raw))
-      return Error(errc::invalid_argument, name_ + " is UTF-16 text; save it as UTF-8");
+      return Error(errc::invalid_argument, name_ + " is UTF-16 text; " + options_.utf16_advice);
     const std::string_view line = line_content(raw, number_ == 0);
     const bool complete = feed != std::string::npos || ended_;
     if (!complete && line.size() <= line_max_) {
@@ -168,7 +168,7 @@ Result<std::optional<std::string>> LineReader::next(const std::function<void()>&
       return Error(errc::message_too_large,
                    fmt::format("line {} of {} is longer than {} bytes", number_, name_, line_max_));
     }
-    if (!line.empty()) return std::optional<std::string>(line);
+    if (!line.empty() || options_.keep_empty) return std::optional<std::string>(line);
   }
 }
 

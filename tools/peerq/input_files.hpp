@@ -11,11 +11,18 @@
 
 namespace peerq::tool {
 
-/// Reads the lines of a file or a pipe in bounded memory. Empty lines are skipped, but counted.
+struct LineOptions {
+  /// Otherwise empty lines are skipped, but counted.
+  bool keep_empty = false;
+  /// Ends the error about UTF-16 text.
+  std::string utf16_advice = "save it as UTF-8";
+};
+
+/// Reads the lines of a file or a pipe in bounded memory.
 class LineReader {
  public:
   /// The caller keeps ownership of `file`. Errors call it `name`. A line may have `line_max` bytes.
-  LineReader(int file, std::string name, std::size_t line_max);
+  LineReader(int file, std::string name, std::size_t line_max, LineOptions options = {});
 
   /// The next line, or none at the end of the input. `before_read` is called before each read, which may
   /// block: the caller can flush its work there.
@@ -33,6 +40,7 @@ class LineReader {
   int file_;
   std::string name_;
   std::size_t line_max_;
+  LineOptions options_;
   std::string buffer_;
   std::size_t begin_ = 0;    ///< where the next line begins in `buffer_`
   std::size_t scanned_ = 0;  ///< there is no line feed between `begin_` and this position

@@ -182,14 +182,19 @@ Result<std::uint8_t> read_weekdays(std::string_view text) {
 
 Result<DeliveryWindow> read_window(std::string_view text) {
   const std::string clean = with_plain_ranges(text);
-  TimeScanner in(clean);
+  // The times begin at the first word that starts with a digit. Days and a zone may stand on either side.
+  std::size_t times = clean.find_first_of("0123456789");
+  while (times != clean.npos && times != 0 && clean[times - 1] != ' ')
+    times = clean.find_first_of("0123456789", times + 1);
+  times = std::min(times, clean.size());
+  TimeScanner in(std::string_view(clean).substr(times));
   DeliveryWindow window;
   window.from = scan_time_of_day(in);
   in.require(in.skip("-"));
   window.to = scan_time_of_day(in);
   if (in.failed())
     return unreadable(text, "is not a window such as 09:00-17:00 or '22:00-06:00 Europe/Berlin mon-fri'");
-  std::istringstream words{std::string(in.rest())};
+  std::istringstream words{clean.substr(0, times) + std::string(in.rest())};
   std::string zone;
   std::string days;
   for (std::string word; words >> word;) {

@@ -33,10 +33,10 @@ int poll_standard_output(short events, Milliseconds wait) {
   return ::poll(&output, 1, ms) == 1 ? output.revents : 0;
 }
 
-bool output_pipe_is_empty() {
+std::uint64_t unread_output_bytes() {
   int unread = 0;
   if (::ioctl(STDOUT_FILENO, FIONREAD, &unread) != 0) fail_standard_output();
-  return unread == 0;
+  return static_cast<std::uint64_t>(unread);
 }
 
 }  // namespace
@@ -52,8 +52,11 @@ MessageOutput::MessageOutput(bool await_reader) {
 
 void MessageOutput::begin(std::string text) {
   text_ = std::move(text);
+  earlier_bytes_ += offset_;
   offset_ = 0;
 }
+
+bool MessageOutput::reader_has_started() const { return unread_output_bytes() < earlier_bytes_ + offset_; }
 
 bool MessageOutput::is_closed() const {
   return can_close_ && (poll_standard_output(0, Milliseconds(0)) & (POLLERR | POLLHUP)) != 0;
@@ -83,7 +86,7 @@ MessageOutput::State MessageOutput::advance(Clock::time_point deadline) {
   // No event reports that a pipe has become empty, so poll, less often the longer it takes.
   for (const auto start = Clock::now();;) {
     const bool closed = is_closed();  // first, or a reader that reads and exits in between would be missed
-    if (output_pipe_is_empty()) return State::written;
+    if (unread_output_bytes() == 0) return State::written;
     if (closed) return State::closed;
     const auto now = Clock::now();
     if (now >= deadline) return State::pending;

@@ -25,6 +25,8 @@ class MessageOutput {
   void sync() const;
 
   bool awaits_reader() const noexcept { return awaits_reader_; }
+  /// Whether the reader of the pipe has taken any of what was written.
+  bool reader_has_started() const;
   void stop_awaiting_reader() noexcept { awaits_reader_ = false; }
   /// Whether this is a pipe or socket, whose reader can go away.
   bool can_close() const noexcept { return can_close_; }
@@ -39,6 +41,8 @@ class MessageOutput {
   std::string text_;
   /// How much of `text_` the kernel has accepted.
   std::size_t offset_ = 0;
+  /// How much of the earlier messages it has accepted.
+  std::uint64_t earlier_bytes_ = 0;
 };
 
 }  // namespace peerq::tool

@@ -20,12 +20,13 @@ namespace peerq::tool {
 namespace {
 
 struct ReceiveArguments {
-  /// Unset: one message, or no limit with --follow.
+  /// Unset: one message. With --follow it limits each batch, not the total.
   std::optional<std::uint64_t> count;
   bool follow = false;
   bool keep = false;
   std::int64_t wait_ms = 0;
-  std::optional<std::int64_t> visibility_ms;
+  /// 0 means the queue's default.
+  std::int64_t visibility_ms = 0;
   std::string directory;
 };
 
@@ -102,10 +103,12 @@ class MessagePrinter {
         common_(common),
         queue_(std::move(queue)),
         output_(!wanted.keep),
-        limit_(wanted.count.value_or(wanted.follow ? UINT64_MAX : 1)),
+        limit_(wanted.follow ? UINT64_MAX : wanted.count.value_or(1)),
         batch_size_(output_.awaits_reader() ? 1 : batch_size_max) {}
 
   void run() {
+    if (limit_ == 0) throw Failure{{errc::message_not_found, "no message was received: --count is 0"}, true};
+    if (wanted_.follow && wanted_.wait_ms != 0) warn(common_, "--wait has no effect with --follow");
     while (!closed_ && written_ < limit_) {
       const std::vector<Delivery> batch = next_batch();
       if (batch.empty()) break;
@@ -127,15 +130,16 @@ class MessagePrinter {
   static constexpr std::uint64_t batch_size_max = 100;
   /// How long a slow reader may hold up a batch before the rest of it is released for other consumers.
   static constexpr Milliseconds batch_time{200};
-  /// A parent process may read the pipe only after this one has exited. So without --follow, a message that
-  /// has waited this long in an open pipe counts as written.
+  /// A parent process may read the pipe only after this one has exited. So without --follow, messages
+  /// count as written if the reader has taken nothing at all for this long.
   static constexpr Milliseconds reader_time{3'000};
 
   /// Empty when the wait is over or the output was closed.
   std::vector<Delivery> next_batch() {
-    const std::uint64_t count = std::min(batch_size_, limit_ - written_);
+    std::uint64_t count = std::min(batch_size_, limit_ - written_);
+    if (wanted_.count && *wanted_.count != 0) count = std::min(count, *wanted_.count);
     ReceiveOptions options{.max_messages = static_cast<std::uint32_t>(count)};
-    if (wanted_.visibility_ms) options.visibility_timeout = Milliseconds(*wanted_.visibility_ms);
+    if (wanted_.visibility_ms != 0) options.visibility_timeout = Milliseconds(wanted_.visibility_ms);
     const Milliseconds slice = output_.can_close() ? std::chrono::seconds(1) : std::chrono::hours(1);
     for (Milliseconds left(wanted_.wait_ms);; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
       closed_ = output_.is_closed();
@@ -188,7 +192,12 @@ class MessagePrinter {
     State state = State::pending;
     while (state == State::pending) {
       if (one[0].lease_left() < lease / 2) (void)one[0].extend(lease);  // the delete reports a lost lease
-      if (!wanted_.follow && Clock::now() >= give_up) output_.stop_awaiting_reader();
+      if (!wanted_.follow && output_.awaits_reader() && Clock::now() >= give_up &&
+          !output_.reader_has_started() && !output_.is_closed()) {
+        warn(common_,
+             "nothing has read the output for 3s; messages are now deleted once they are in the pipe");
+        output_.stop_awaiting_reader();
+      }
       state = output_.advance(Clock::now() + batch_time);
     }
     closed_ = state == State::closed;
@@ -227,12 +236,11 @@ void add_receive(CLI::App& app, const Common& common) {
   auto* command =
       add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
                         [wanted, &common](const Queue& queue) {
-                          if (wanted->count == 0U) refuse_usage("--count must be at least 1");
                           MessagePrinter(*wanted, common, queue).run();
                           end_progress();
                         });
   command->add_option("-n,--count", wanted->count,
-                      "Receive up to this many messages (default: 1, or no limit with --follow)");
+                      "Receive up to this many messages (default: 1); with --follow, per batch");
   command->add_flag("--follow", wanted->follow, "Keep receiving until interrupted or the output is closed");
   take_time(command->add_option("-w,--wait", wanted->wait_ms, "Wait this long for each next message"));
   command->add_flag("--keep", wanted->keep,

@@ -51,7 +51,7 @@ void set_schedule(const Common& common, const Queue& queue, const ScheduleArgume
     options.body = read_message_body(wanted.file.empty() ? "-" : wanted.file);
   options.missed = static_cast<MissedRuns>(std::ranges::find(missed_runs_words, wanted.missed) -
                                            missed_runs_words.begin());
-  options.message = wanted.message.send_options();
+  options.message = wanted.message.send_options(common);
   need(queue.put_schedule(wanted.name, options));
   std::string text = "set schedule " + wanted.name;
   Json json{{"queue", queue.name()}, {"set", wanted.name}};

@@ -22,6 +22,7 @@ struct SendArguments {
   std::vector<std::string> bodies;
   std::vector<std::string> files;
   bool lines = false;
+  bool keep_empty = false;
   std::string deduplication_id;
   std::optional<std::int64_t> delay_ms;
   std::optional<std::int64_t> deliver_at_ms;
@@ -112,10 +113,12 @@ class BatchSender {
 };
 
 /// Sends what has arrived before it waits for more, so `tail -f log | peerq send lines` holds nothing back.
-void send_input_lines(const Common& common, BatchSender& sender) {
+void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender) {
   const bool typed = ::isatty(STDIN_FILENO) == 1;
   if (typed) hint_on_terminal(common, "Type one message per line. Ctrl-D ends the input.");
-  LineReader reader(STDIN_FILENO, "standard input", limits::max_message_size_max);
+  LineReader reader(
+      STDIN_FILENO, "standard input", limits::max_message_size_max,
+      {.keep_empty = keep_empty, .utf16_advice = "save it as UTF-8, or use --file for binary data"});
   const auto before_read = [&] {
     sender.flush();
     if (typed) end_progress();
@@ -125,27 +128,29 @@ void send_input_lines(const Common& common, BatchSender& sender) {
     sender.add(std::move(*line), {"line", reader.number()});
   sender.flush();
   end_progress();
-  if (reader.number() > lines)
-    warn(common, "skipped " + count_with_noun(reader.number() - lines, "empty line"));
+  if (reader.number() == lines) return;
+  warn(common, fmt::format("skipped {}; --keep-empty sends empty lines",
+                           count_with_noun(reader.number() - lines, "empty line")));
 }
 
 void send_everything(const Common& common, const SendArguments& wanted, BatchSender& sender) {
   std::uint64_t number = 0;
   for (const std::string& body : wanted.bodies) {
     if (body == "-")
-      send_input_lines(common, sender);
+      send_input_lines(common, wanted.keep_empty, sender);
     else
       sender.add(body, {"message", ++number});
   }
   number = 0;
   for (const std::string& file : wanted.files) sender.add(read_message_body(file), {"file", ++number});
-  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty())) send_input_lines(common, sender);
+  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty()))
+    send_input_lines(common, wanted.keep_empty, sender);
   sender.flush();
 }
 
 void send_messages(const Common& common, const SendArguments& wanted) {
   if (wanted.delay_ms && wanted.deliver_at_ms) refuse_usage("--delay and --at cannot be combined");
-  SendOptions options = wanted.message.send_options();
+  SendOptions options = wanted.message.send_options(common);
   options.deduplication_id = wanted.deduplication_id;
   if (wanted.delay_ms) options.delay = Milliseconds(*wanted.delay_ms);
   if (wanted.deliver_at_ms)
@@ -199,14 +204,14 @@ void MessageArguments::add_to(CLI::App& command) {
                      "Id that connects a reply with its request");
 }
 
-SendOptions MessageArguments::send_options() const {
+SendOptions MessageArguments::send_options(const Common& common) const {
   SendOptions options = options_;
   options.priority = static_cast<std::uint8_t>(priority_);
   if (time_to_live_ms_) options.time_to_live = Milliseconds(*time_to_live_ms_);
   for (const std::string& text : attributes_) {
     const auto [key, value] = pair_of(text, "--attribute must be KEY=VALUE");
-    if (options.attributes.emplace(key, value).first->second != value)
-      refuse_usage(fmt::format("--attribute {} is given twice, with different values", key));
+    if (!options.attributes.emplace(key, value).second)
+      warn(common, fmt::format("--attribute {} is given twice; the first value is used", key));
   }
   return options;
 }
@@ -224,6 +229,7 @@ void add_send(CLI::App& app, const Common& common) {
       command->add_option("-f,--file", wanted->files,
                           "Send a file as one message, byte for byte; - is standard input; repeatable"));
   command->add_flag("-i,--lines", wanted->lines, "Also send the lines of standard input");
+  command->add_flag("--keep-empty", wanted->keep_empty, "Send empty lines too, as empty messages");
   take_time(command->add_option("--delay", wanted->delay_ms, "Deliver only after this time has passed"));
   take_timestamp(command->add_option("--at,--deliver-at", wanted->deliver_at_ms,
                                      "Deliver only from this time on, such as 2030-01-31T09:00:00Z"));
