@@ -46,7 +46,7 @@ use_library() {
 }
 
 remove_packages() {
-  apt-get -qq -y purge peerq 'libpeerq*' >/dev/null
+  apt-get -qq -y -o Dpkg::Use-Pty=0 purge peerq 'libpeerq*' >/dev/null
   test ! -e /usr/bin/peerq
   test ! -e /etc/peerq
   test -e /var/lib/peerq/FORMAT
