@@ -1,7 +1,7 @@
 #pragma once
 // Whether a queue's name and parameters are within their limits, and in what two sets of parameters differ.
 // Pure; the gate asks before an entry is made, the catalog again when it is applied.
-// **Source** docs/semantics.md, parameters and limits; S5, S6, S9.
+// **Source** docs/reference.md, QueueOptions; S5, S6, S9.
 
 #include <algorithm>
 #include <array>
@@ -82,7 +82,7 @@ ShownValue shown(const Enum& value) {
 }
 
 /// Calls `visit(name, value of a, value of b)` for every parameter that counts in a comparison, in the order
-/// of the table in docs/semantics.md (tags do not count), until it returns false.
+/// of the table in docs/reference.md (tags do not count), until it returns false.
 template <class Visit>
 void visit_pairs(const QueueOptions& a, const QueueOptions& b, Visit visit) {
 #define PEERQ_FIELD(name, field) \
