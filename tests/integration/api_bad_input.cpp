@@ -111,7 +111,7 @@ TEST_CASE("a FIFO send without a group says what it lacks (S62)", "[api][bad-inp
   const std::vector<Message> mixed{{"a", {.group_id = "g"}}, {"b", {}}, {"c", {.group_id = "g"}}};
   const auto refused = queue.send(mixed, {.atomic = true});
   CHECK(refused.error() == errc::invalid_argument);
-  CHECK_THAT(refused.error().text(), ContainsSubstring("message 1: group_id"));
+  CHECK_THAT(refused.error().text(), ContainsSubstring(R"(message 1: queue "lines" is a FIFO queue)"));
   CHECK(queue.statistics().value().sent == 0);
 }
 

@@ -65,7 +65,7 @@ TEST_CASE("S18 a batch in a session has one outcome, however many messages go ba
   Leased shard(7);
   const SessionId session{5};
   shard.apply(OpenSession{session});
-  const Reply reply = shard.settle_all(Verb::release, shard.leases, {.session = session, .sequence = 1});
+  const Reply reply = shard.settle_all(Verb::release, shard.leases, {session, 1, PrincipalId()});
   CHECK(deferred_of(reply, shard.leases).empty());
   CHECK(shard.counters(shard.queue).in_flight == 0);
 }

@@ -90,7 +90,11 @@ struct StagedConnection final : port::Connection {
   void close() override { is_closed = true; }
   void cancel() override { is_cancelled = true; }
 
-  port::PeerIdentity identity{.address = "tcp://192.0.2.1:9"};
+  port::PeerIdentity identity = [] {
+    port::PeerIdentity remote;
+    remote.address = "tcp://192.0.2.1:9";
+    return remote;
+  }();
   std::vector<SharedBytes> said;
   std::size_t unsent = 0;
   bool is_paused = false;
@@ -189,7 +193,7 @@ struct StagedClient {
     handler->on_frame(test::joined(scene.protocol->encode(message)));
   }
   void receive(std::uint64_t number) const {
-    port::Call call{.number = number, .shard = data_shard, .wait_ms = 1'000};
+    port::Call call{.number = number, .shard = data_shard, .wait_ms = 1'000, .proofs = {}, .body = {}};
     call.body = engine::Command{{}, engine::Receive{.queue = QueueId(1), .max_bytes = 64 * mebibyte}};
     say(call);
   }
@@ -201,7 +205,7 @@ struct StagedClient {
   }
   void send(std::uint64_t number, const SharedBytes& message, WallTime outcome_until = {}) const {
     const engine::SendItem item{.payload = message.bytes(), .own = &message, .outcome_until = outcome_until};
-    port::Call call{.number = number, .shard = data_shard};
+    port::Call call{.number = number, .shard = data_shard, .proofs = {}, .body = {}};
     call.body = engine::Command{{}, engine::Send{.queue = QueueId(1), .items = {&item, 1}}};
     say(call);
   }
@@ -399,7 +403,7 @@ struct CallsToAShard {
     add(engine::RemoveSchedule{queue, "s"});
     add(engine::OpenSession{SessionId(7)});
     add(engine::CloseSession{SessionId(7)});
-    bodies.emplace_back(engine::Command{{.session = SessionId(7)}, engine::Tick{}});
+    bodies.emplace_back(engine::Command{{.session = SessionId(7), .principal = {}}, engine::Tick{}});
     for (const auto question :
          {port::Question::facts, port::Question::page, port::Question::get, port::Question::explain,
           port::Question::groups, port::Question::redrive_status, port::Question::schedules,
@@ -429,7 +433,7 @@ TEST_CASE("server: a call to a shard that has no queues is refused, whatever it 
   const SharedBytes message = client.message(1);
   const CallsToAShard calls(message);
   const port::LeaseProof proof;
-  port::Call call{.number = 1, .proofs = {&proof, 1}};
+  port::Call call{.number = 1, .shard = {}, .proofs = {&proof, 1}, .body = {}};
   for (const auto& body : calls.bodies) {
     INFO("command " << (body.index() == 0 ? std::get<0>(body).body.index() : 0) << ", call " << call.number);
     call.body = body;
@@ -448,7 +452,8 @@ TEST_CASE("server: a call to a shard that has no queues is refused, whatever it 
   }
   // What is the node's goes to no shard.
   call.shard = catalog_shard;
-  call.body = port::Ask{.question = port::Question::list_queues, .name = {}, .after = {}, .page = {}};
+  call.body =
+      port::Ask{.question = port::Question::list_queues, .queue = {}, .name = {}, .after = {}, .page = {}};
   client.say(call);
   CHECK(scene.service->requests.size() == 1);
 }
@@ -523,7 +528,7 @@ TEST_CASE("server: who is turned away hears the error's name, and the log says w
   }
   SECTION("for another version, which he may know") {
     const StagedClient client(scene);
-    client.say(port::Hello{.version_min = 8, .version_max = 9});
+    client.say(port::Hello{.version_min = 8, .version_max = 9, .cluster = {}});
     const std::string versions = "the client speaks versions 8 to 9, this server 1 to 1";
     CHECK(client.heard<port::Refusal>().error.detail == versions);
     CHECK(scene.lines() == std::vector{from + ": version_mismatch: " + versions});
