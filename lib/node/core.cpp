@@ -369,6 +369,8 @@ Error Core::check_room(const Shard& shard, std::size_t bytes) {
   if (!is_stuck) refresh_usage();
   for (auto& other : shards_) other.pressed = true;
   if (has_room(bytes)) return {};
+  // The trim after a checkpoint waits for the next write, and none may come while sends are refused.
+  if (writer_.has_work()) writer_.hurry();
   const std::string limit = parts_.store->capacity_limit();
   return {errc::storage_full, limit.empty() ? limit : "there is no room for more data: " + limit};
 }

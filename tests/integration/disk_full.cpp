@@ -437,6 +437,27 @@ TEST_CASE("api node: with large pages a full queue is drained and takes messages
   CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
 }
 
+TEST_CASE("api node: a refused send makes the log drop what the last checkpoint holds (S54)", "[disk]") {
+  struct Checkpoints final : Observer {
+    void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+      if (event == NodeEvent::checkpoint_done) ++done;
+    }
+    std::atomic<int> done = 0;
+  };
+  const TemporaryDirectory directory;
+  const auto checkpoints = std::make_shared<Checkpoints>();
+  const std::string data = directory.inside("data");
+  auto node = Node::open({.data_dir = data, .max_disk_bytes = 32 << 20, .observer = checkpoints}).value();
+  const auto queue = node.create_queue("orders", {.max_message_size = 16 << 20}).value();
+  REQUIRE(queue.send(std::string(5 << 20, 'x')));
+  REQUIRE(eventually([&] { return checkpoints->done > 0; }));
+  CHECK(queue.send(std::string(15 << 20, 'x')).error() == errc::storage_full);
+  CHECK(eventually([&] {
+    const auto found = inspect(data);
+    return found && found->shards.at(1).first_index > found->shards.at(1).last_index;
+  }));
+}
+
 TEST_CASE("api node: what expires on a full disk leaves room, also with dead letters (S38, S54)", "[disk]") {
   TemporaryDirectory directory;
   const NodeOptions options{
