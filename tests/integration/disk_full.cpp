@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -449,13 +450,19 @@ TEST_CASE("api node: a refused send makes the log drop what the last checkpoint 
   const std::string data = directory.inside("data");
   auto node = Node::open({.data_dir = data, .max_disk_bytes = 32 << 20, .observer = checkpoints}).value();
   const auto queue = node.create_queue("orders", {.max_message_size = 16 << 20}).value();
+  const auto refusal_empties_the_log = [&] {
+    CHECK(queue.send(std::string(15 << 20, 'x')).error() == errc::storage_full);
+    return eventually([&] {
+      const auto found = inspect(data);
+      const auto is_empty = [](const ShardInspection& one) { return one.first_index > one.last_index; };
+      return found && std::ranges::all_of(found->shards, is_empty);
+    });
+  };
+  REQUIRE(refusal_empties_the_log());  // so that the next refusal finds no shard to checkpoint
+  const int before = checkpoints->done;
   REQUIRE(queue.send(std::string(5 << 20, 'x')));
-  REQUIRE(eventually([&] { return checkpoints->done > 0; }));
-  CHECK(queue.send(std::string(15 << 20, 'x')).error() == errc::storage_full);
-  CHECK(eventually([&] {
-    const auto found = inspect(data);
-    return found && found->shards.at(1).first_index > found->shards.at(1).last_index;
-  }));
+  REQUIRE(eventually([&] { return checkpoints->done > before; }));
+  CHECK(refusal_empties_the_log());
 }
 
 TEST_CASE("api node: what expires on a full disk leaves room, also with dead letters (S38, S54)", "[disk]") {
@@ -613,9 +620,11 @@ TEST_CASE("api node: dead letters from memory wait until the disk has room for t
   for (int i = 0; i < 60; ++i) REQUIRE(work.send(large));
   for (const auto& delivery : work.receive({.max_messages = 60, .max_bytes = 60 << 20}).value())
     REQUIRE(delivery.reject("bad"));
-  CHECK(small.queue.send("beside them"));
+  bool sent = false;
   std::size_t arrived = 0;
   CHECK(eventually([&] {
+    // The dead letters may have taken the last of the room already.
+    sent = sent || small.queue.send("beside them").has_value();
     arrived += small.queue.receive_and_delete({.max_messages = 5}).value().size();
     return arrived == 61;
   }));
