@@ -1,5 +1,11 @@
 # Helpers for tests/, benchmarks/, examples/ and tools/.
 
+# The share of a core that a test needs, in thirds (tools/tests.sh). Under a sanitizer it hardly waits.
+set(peerq_test_thirds 2)
+if(PEERQ_SANITIZE)
+  set(peerq_test_thirds 3)
+endif()
+
 # peerq_test_support: what every test program links: helpers of tests/support, the libraries, and the
 # private headers. A test may include "support/<x>.hpp", "wire/<x>.hpp" (of lib/), "transports/<m>/<x>.hpp"
 # and everything public.
@@ -112,10 +118,10 @@ function(peerq_test_suite name)
     endif()
     # Containers seldom have loop devices, so only ./run test --all runs these.
     peerq_discover(${name} "" "[loop_device]"
-      PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS 2)
+      PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
   endif()
   peerq_discover(${name} "" "${others}" ${seeds_args}
-    PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS 2 ${seeds_environment})
+    PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds} ${seeds_environment})
   foreach(way IN LISTS arg_WAYS)
     peerq_discover_way(${name} ${way} ${arg_TIMEOUT} "${arg_USUAL_WAYS}")
   endforeach()
@@ -137,8 +143,8 @@ function(peerq_discover_way name way timeout usual_ways)
     if(kind STREQUAL "cluster" AND way STREQUAL "node")
       continue()
     endif()
-    # In thirds of a core (tools/tests.sh). API tests mostly wait: for leases, timers and the disk.
-    set(thirds 2)
+    # API tests mostly wait: for leases, timers and the disk.
+    set(thirds ${peerq_test_thirds})
     if(kind STREQUAL "api" AND NOT PEERQ_SANITIZE)
       set(thirds 1)
     endif()
