@@ -68,7 +68,7 @@ class FlagNames {
     const bool in_name = at > 0 && std::string_view("\"'/-").find(text_[at - 1]) != std::string_view::npos;
     if (in_name || was_typed(word)) return word;
     if (word == "key_file") return key_file_flag();
-    if (const std::string flag = renamed_flag(word); !flag.empty()) return flag;
+    if (std::string flag = renamed_flag(word); !flag.empty()) return flag;
     // A plain word such as "rate" names an option only as the subject of "rate must be ...".
     const std::string_view rest = text_.substr(at + word.size());
     const bool is_subject =

@@ -26,7 +26,7 @@ bool works_on_local_files(const std::string& path) {
 
 /// Why the command has no use for a connection option; empty if it has.
 std::string why_option_is_unused(const std::string& option, const CLI::App& command, const Common& common) {
-  const std::string path = path_of(command);
+  std::string path = path_of(command);
   if (works_on_local_files(path))
     return fmt::format("{}, which works on local files; usage: {}", path, usage_of(command));
   if (prints_a_document(path) || path == "peerq version") return path;

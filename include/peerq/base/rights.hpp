@@ -32,8 +32,8 @@ constexpr std::string_view name_of(Right right) noexcept {
 class Rights {
  public:
   constexpr Rights() noexcept = default;
-  constexpr Rights(Right one) noexcept
-      : bits_(static_cast<std::uint8_t>(one)) {}  // NOLINT: converts to a set
+  constexpr Rights(Right one) noexcept  // NOLINT(google-explicit-constructor): a right converts to a set
+      : bits_(static_cast<std::uint8_t>(one)) {}
 
   static constexpr Rights all() noexcept { return of_bits(0x0f); }
   /// Builds a set from a bit mask, ignoring unknown bits.
