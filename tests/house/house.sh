@@ -247,9 +247,15 @@ ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds
   expect 1 '^status 1$' status_of $planted
 }
 
+# A copy of ./run that installs no packages.
+copy_run() {
+  cp -r "${tools%/tools}/run" "$tools" .
+  echo 'need() { :; }' >>tools/packages.sh
+}
+
 # The count of random steps comes before ctest's summary, and a run of all tests needs a million of them.
 test_tests() {
-  cp -r "${tools%/tools}/run" "$tools" .
+  copy_run
   program cmake 'exit 0'
   for tree in release asan tsan; do
     put build/$tree/build.ninja ''
@@ -278,8 +284,7 @@ test_tests() {
 
 # A suite that fails loses neither its own lines nor those of the others.
 test_bench() {
-  root=${tools%/tools}
-  cp -r "$root/run" "$tools" .
+  copy_run
   bin=build/release/bin
   program cmake 'exit 0'
   put build/release/build.ninja ''
