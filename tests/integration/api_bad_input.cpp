@@ -98,7 +98,7 @@ TEST_CASE("priority, group and deduplication id are checked at the bound and one
   refused({.deduplication_id = too_long}, "deduplication_id", "128");
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.group_id = too_long}}};
   CHECK_THAT(queue.send(second_is_bad, {.atomic = true}).error().text(),
-             ContainsSubstring(R"(message 1: queue "lines" is a FIFO queue)"));
+             ContainsSubstring("message 1: group_id"));
   CHECK(queue.statistics().value().sent == 1);
 }
 
