@@ -157,11 +157,11 @@ debian() {
   dpkg-deb --field "$scratch"/libpeerq[0-9]*.deb Depends | tee "$scratch/depends"
   for name in tzdata libsodium libraft libssl; do grep -q $name "$scratch/depends"; done
   dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq[0-9.]* (= .*libboost'
-  for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/root"; done
-  test -s "$scratch/root/usr/share/doc/libpeerq-dev/copyright"
+  for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/unpacked"; done
+  test -s "$scratch/unpacked/usr/share/doc/libpeerq-dev/copyright"
   # Together they have every file of an installation.
   (cd "$work/prefix_shared" && find lib include | sort) >"$scratch/installed"
-  (cd "$scratch/root/usr" && find lib include | sort) | diff "$scratch/installed" -
+  (cd "$scratch/unpacked/usr" && find lib include | sort) | diff "$scratch/installed" -
 }
 
 case $step in

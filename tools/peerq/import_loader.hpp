@@ -51,7 +51,7 @@ class ImportLoader {
     QueueOptions options;
     std::uint64_t messages = 0;  ///< its depth, including the batch
     std::uint64_t bytes = 0;
-    bool lifted = false;  ///< it has `without_limits(options)` for now
+    bool lifted = false;  ///< its limits are removed until its messages are loaded
   };
   struct Batch {
     std::vector<Message> messages;
