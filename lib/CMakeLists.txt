@@ -18,11 +18,13 @@ function(peerq_library target output)
   endif()
 endfunction()
 
-# peerq_folder(<target> [ALONE <files>...]): adds the sources of the calling folder to a target. ALONE names
-# files that take long to compile: they stay out of the groups, so that editing a neighbour is cheap.
+# peerq_folder(<target> [ALONE <files>...]): adds the sources in and below the calling folder to a target,
+# except those in disabled/. ALONE names files that take long to compile: they stay out of the groups, so that
+# editing a neighbour is cheap.
 function(peerq_folder target)
   cmake_parse_arguments(arg "" "" "ALONE" ${ARGN})
-  file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
+  list(FILTER sources EXCLUDE REGEX "/disabled/[^/]*$")
   target_sources(${target} PRIVATE ${sources})
   foreach(file IN LISTS arg_ALONE)
     list(REMOVE_ITEM sources "${CMAKE_CURRENT_SOURCE_DIR}/${file}")
