@@ -9,7 +9,7 @@ function layer_of(path) {
   if (path ~ /^include\/peerq\/transports\//) return 2
   if (path ~ /^lib\/(checksum|os|wire|storage|replication|runtime|security|calendar)\//) return 3
   if (path ~ /^transports\//) return 3
-  if (path ~ /^lib\/(node|remote)\//) return 4
+  if (path ~ /^lib\/(node|shard|catalog|cluster|remote)\//) return 4
   if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/api\//) return 5
