@@ -17,7 +17,7 @@
 
 namespace peerq::node {
 
-/// **Thread** the core.
+/// **Thread** the strand.
 class AppliedChanges {
  public:
   static constexpr std::size_t capacity = 4'096;

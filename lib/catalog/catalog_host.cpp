@@ -1,129 +1,106 @@
-// Creating, updating and deleting a queue: first the catalog's entry, then Configure in the queue's shard,
-// then the answer, then the catalog's note that it was confirmed. A crash anywhere in between is repaired by
-// `resume_catalog`.
-
-#include <algorithm>
-#include <functional>
-#include <map>
-
-#include "node/homes.hpp"
-
 namespace peerq::node {
+namespace {
 
-void Core::catalog_applied(const std::shared_ptr<CatalogRequest>& request) {
-  auto& reply = request->reply;
-  request->configs.push_back(*reply.config);
-  std::vector<engine::Configure> targets = std::move(reply.to_configure);
-  // An existing queue whose first creator has not got that far yet.
-  const auto named = [&reply](const engine::Configure& target) {
-    return target.config.id == reply.config->id;
-  };
-  if (request->kind != Kind::delete_queue && std::none_of(targets.begin(), targets.end(), named) &&
-      !is_configured(*reply.config)) {
-    targets.push_back({*reply.config, false});
+/// The approximate size of a change in an entry.
+constexpr std::size_t change_bytes = 1024;
+
+}  // namespace
+
+void CatalogHost::admit_queues(const RequestPointer& request) {
+  Results& results = context_.results;
+  ShardRunner& catalog = shards_[catalog_shard];
+  if (results.refuse(request, catalog.replica.stopped) || results.refuse(request, access_.check_catalog(*request))) return;
+  if (auto* query = request->as<QueryRequest>()) {
+    if (!catalog.replica.may_read_for(*query)) return catalog.intake.push(request);
+    if (asks(*query, port::Question::find_queue)) return catalog.finish_read(request, find_queue(*query));
+    list_queues(*query);
+    return catalog.finish_read(request, {});
   }
-  if (targets.empty()) return finish(request);
-  request->unconfirmed = targets.size();
-  for (const auto& target : targets) configure(target, request);
+  if (results.refuse(request, placement_.check_home(*request))) return;
+  const auto* create = command_if<engine::CreateQueue>(*request);
+  Error no_room = create != nullptr ? catalog.replica.check_room(0) : Error();
+  if (no_room == errc::ok) return catalog.intake.push(request, change_bytes);
+  // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
+  request->reply.config = find_equal(*create);
+  results.finish(request, request->reply.config ? Error() : std::move(no_room));
 }
 
-/// Another peer that alone has the queue learns it from its own catalog, also when it is away now.
-void Core::configure(const engine::Configure& what, std::shared_ptr<CatalogRequest> parent) {
-  if (homes_ != nullptr && homes_->is_elsewhere(what.config)) {
-    tell_catalog(what);
-    return confirmed(parent);
-  }
-  auto request = std::make_shared<ConfigureRequest>(Kind::configure);
-  request->configure = what;
-  request->queue = what.config.id;
-  request->shard = engine::shard_of(what.config.options.durability);
-  request->parent = std::move(parent);
-  Shard& shard = this->shard(request->shard);
-  if (shard.is_stopped()) return finish(request, shard.stopped);
-  push_pending(shard, std::move(request), 1024);
+std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQueue& command) const {
+  auto found = context_.catalog().find(command.name);
+  if (!found) return std::nullopt;
+  const QueueOptions wanted = engine::at_home(found->options, command.options, command.any_home);
+  if (!engine::first_difference(found->options, wanted).empty() || !placement_.is_configured(*found)) found.reset();
+  return found;
 }
 
-void Core::tell_catalog(const engine::Configure& configured) {
-  auto confirmation = std::make_shared<ConfigureRequest>(Kind::configured);
-  confirmation->configure = configured;
-  confirmation->queue = configured.config.id;
-  confirmation->shard = catalog_shard;
-  Shard& catalog = shard(catalog_shard);
-  if (!catalog.is_stopped()) push_pending(catalog, std::move(confirmation), 64);
+Error CatalogHost::find_queue(QueryRequest& query) {
+  auto found = context_.catalog().find(query.ask.name);
+  if (!found) return engine::no_such_queue(query.ask.name);
+  const bool is_configured = placement_.is_configured(*found);
+  ShardRunner& shard = shards_.of(*found);
+  if (!placement_.is_remote(*found) && shard.has_stopped()) return shard.replica.stopped;
+  if (!is_configured) return engine::no_such_queue(query.ask.name);
+  query.answer.configs.push_back(std::move(*found));
+  return {};
 }
 
-void Core::configure_applied(const std::shared_ptr<ConfigureRequest>& request) {
-  tell_catalog(request->configure);
-  if (request->shard == interval_shard) note_sync_interval(request->queue);
-  shard(request->shard).rooms.insert(request->queue);  // its limits may have changed
-  if (!resolve_at_once(shard(request->shard), request->queue, request->parent)) confirmed(request->parent);
-  finish(request);
-}
-
-/// One of the queues is as its creator wants it.
-void Core::confirmed(const std::shared_ptr<CatalogRequest>& parent) {
-  if (parent != nullptr && --parent->unconfirmed == 0) finish(parent);
-}
-
-/// A configuration that failed ends its creator's request too. The catalog's entry stands: the next open goes
-/// on.
-void Core::creator_failed(const std::shared_ptr<CatalogRequest>& parent, const Error& error) {
-  if (parent == nullptr) return;
-  const bool unknown = error.happened() == Happened::unknown;
-  finish(parent, unknown ? error
-                         : Error(errc::outcome_unknown,
-                                 "the change is stored, but has not reached the queue yet: " + error.text()));
-}
-
-/// After recovery: what the catalog decided and a queue's shard does not know yet. The memory shard knows
-/// nothing.
-void Core::resume_catalog() {
-  auto& machine = parts_.store->catalog();
-  std::map<QueueId, engine::Configure> targets;
-  for (auto& target : machine.unconfirmed()) targets.emplace(target.config.id, std::move(target));
-  std::string after;
-  for (;;) {
-    auto page = machine.list("", after, limits::page_max);
-    if (page.empty()) break;
+/// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the queues
+/// on which they have a right. The rest is skipped by name, so the work is bounded by what they were granted.
+void CatalogHost::list_queues(QueryRequest& query) const {
+  constexpr std::string_view own = "_sys.";
+  const bool is_administrator = access_.current().administrator(query.origin.principal);
+  const auto user = access_.current().find(query.origin.principal);
+  const bool shows_own = is_administrator && query.ask.name.starts_with(own);
+  auto& listed = query.answer.configs;
+  for (std::string after(query.ask.after); listed.size() < query.ask.max;) {
+    const std::size_t step = is_administrator ? limits::page_max : 16;
+    auto page = context_.catalog().list(query.ask.name, after, std::min(step, query.ask.max - listed.size()));
+    if (page.empty()) return;
     after = page.back().name;
+    if (!shows_own && after.starts_with(own)) after = "_sys/";  // after the last of them
     for (auto& config : page) {
-      const QueueId id = config.id;
-      if (!is_configured(config)) targets.try_emplace(id, engine::Configure{std::move(config), false});
+      if (!shows_own && config.name.starts_with(own)) continue;
+      if (is_administrator || !user->rights(config.name).empty()) listed.push_back(std::move(config));
     }
-    trim_queues();
-  }
-  // A queue comes after the one that gets its dead letters, which find no queue there otherwise.
-  const std::function<void(QueueId)> tell = [&](QueueId id) {
-    const auto target = targets.extract(id);
-    if (target.empty()) return;
-    tell(target.mapped().config.dead_letter);
-    configure(target.mapped(), nullptr);
-  };
-  while (!targets.empty()) tell(targets.begin()->first);
-}
-
-/// Once, at the open: later ones are noted as they change.
-void Core::note_sync_intervals() {
-  auto& machine = *shard(interval_shard).queues;
-  for (const auto& [queue, version] : machine.queues()) {
-    note_sync_interval(queue);
-    machine.trim();
+    if (is_administrator || !user->rights(after).empty()) continue;
+    const auto next = user->next(after);
+    if (!next) return;
+    after = *next;
+    --after.back();
+    after.push_back('\x7f');  // just before it
   }
 }
 
-void Core::note_sync_interval(QueueId queue) {
-  const engine::QueueConfig* config = shard(interval_shard).queues->config(queue);
-  if (config == nullptr) {
-    sync_intervals_.erase(queue);
-  } else {
-    sync_intervals_.set(queue, config->options.sync_interval);
+void CatalogHost::admit_users(const RequestPointer& request) {
+  Results& results = context_.results;
+  ShardRunner& catalog = shards_[catalog_shard];
+  if (catalog.has_stopped()) return results.finish(request, catalog.replica.stopped);
+  if (results.refuse(request, access_.check_administrator(*request, "list or change users"))) return;
+  if (auto* query = request->as<QueryRequest>()) {
+    list_users(*query);
+    return results.finish(request);
   }
+  const auto* put = command_if<engine::PutUser>(*request);
+  const bool grows = holds<engine::GrantRights>(*request) || (put != nullptr && put->create);
+  if (!grows || !results.refuse(request, catalog.replica.check_room(0))) catalog.intake.push(request, change_bytes);
 }
 
-/// What was read to answer about many queues does not stay in memory.
-void Core::trim_queues() {
-  for (auto& shard : shards_) {
-    if (shard.queues != nullptr) shard.queues->trim();
+void CatalogHost::list_users(QueryRequest& query) const {
+  constexpr std::size_t page_patterns_max = 10'000;
+  const auto& all = access_.current().users();
+  const auto is_before = [&](const auto& user) { return user->name() <= query.ask.after; };
+  auto& listed = query.answer.users;
+  std::size_t patterns = 0;
+  for (auto at = std::partition_point(all.begin(), all.end(), is_before); at != all.end(); ++at) {
+    const engine::UserInfo& user = (*at)->info();
+    patterns += user.rights.size();
+    if (!listed.empty() && (listed.size() == query.ask.max || patterns > page_patterns_max)) return;
+    listed.push_back({.name = user.name,
+                      .principal = user.row.principal,
+                      .administrator = user.row.administrator,
+                      .has_password = !user.row.password.empty(),
+                      .keys = user.row.keys,
+                      .rights = user.rights});
   }
 }
 

@@ -6,45 +6,32 @@
 // nothing: another caller may have reverted it since.
 //
 // A change whose condition does not hold, or cannot be decided because an earlier change of the same queue,
-// user or membership is not applied yet, takes a tick's place in the entry. Once that entry is applied, the
-// change is refused or admitted again.
-
-#include <cstdint>
-
-#include "peerq/base/errc.hpp"
-#include "peerq/base/time.hpp"
-#include "peerq/port/state_machine.hpp"
+// user or membership is not applied yet, is replaced by a tick. Once that entry is applied, the change is
+// refused or admitted again.
 
 namespace peerq::node {
 
-struct EntryUnderWay;
-struct Request;
-struct Shard;
+/// **Thread** the strand.
+class ChangeGuard {
+ public:
+  explicit ChangeGuard(const Context& context) noexcept : context_(context) {}
 
-struct CatalogGuard {
-  /// The queue is updated only if it still has this version; 0 = any.
-  std::uint64_t expected_version = 0;
-  /// An earlier attempt may have been applied.
-  bool repeated = false;
-  /// No attempt was sent before this time; 0 = unknown.
-  SteadyTime first_sent_at;
-  /// Set by the leader: the request's entry has a tick instead of its command.
-  bool skipped = false;
+  void note_applied(std::span<const engine::Command> commands) {
+    for (const engine::Command& command : commands) applied_.record(command, context_.now);
+  }
+  /// The catalog was opened or replaced, so the ids of earlier changes are unknown.
+  void note_gap() noexcept { applied_.note_gap(context_.now); }
 
-  bool is_set() const noexcept { return expected_version != 0 || repeated; }
+  /// Checks the request's condition, if it has one, against the applied catalog. **Errors** in_use.
+  Error check(const Request& request) const;
+  /// Whether the condition is certain to hold when the request is applied as the next command of `entry`.
+  bool may_propose(const Request& request, const InFlightLog& log, const InFlightEntry& entry) const;
+
+ private:
+  bool has_condition(const Request& request) const;
+
+  const Context& context_;
+  AppliedChanges applied_;
 };
-
-/// Whether the request is a catalog change that could revert a later one if it were applied twice.
-bool can_undo_later_change(const Request& request);
-
-/// Whether the request gets an id when it is sent to a server, so that a second copy is recognised.
-bool has_change_id(const Request& request);
-
-/// Checks the request's condition, if it has one, against the applied catalog. **Errors** in_use.
-Error check_guard(const Request& request, port::CatalogMachine& catalog, const Shard& shard);
-
-/// Whether the condition is certain to hold when the request is applied as the next command of `entry`.
-bool may_propose_change(const Request& request, port::CatalogMachine& catalog, const Shard& shard,
-                        const EntryUnderWay& entry);
 
 }  // namespace peerq::node

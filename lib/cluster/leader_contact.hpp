@@ -15,7 +15,7 @@
 
 namespace peerq::node {
 
-/// One for each shard. **Thread** the core.
+/// One for each shard. **Thread** the strand.
 class LeaderContact {
  public:
   /// An AppendEntries of this shard has come from the leader of `term`.

@@ -1,12 +1,3 @@
-#include "node/health.hpp"
-
-#include <algorithm>
-#include <chrono>
-#include <string>
-#include <utility>
-
-#include "node/peer_problems.hpp"
-
 namespace peerq::node {
 
 using port::PeerProblem;
@@ -17,27 +8,19 @@ namespace {
 /// A disk at its limit can change between full and not full with every write.
 constexpr auto problem_log_pause = std::chrono::seconds(1);
 constexpr auto disk_measure_pause = std::chrono::seconds(1);
-/// Spans the pause between two attempts to receive a snapshot.
-constexpr auto no_space_memory = std::chrono::seconds(3);
 /// A follower that lacks entries and applies none for this long, plus two election timeouts, has a problem.
 constexpr auto progress_patience = std::chrono::seconds(5);
-
-const port::PeerView* row_of(const port::ClusterView& view, PeerId id) {
-  const auto found = std::find_if(view.peers.begin(), view.peers.end(),
-                                  [id](const port::PeerView& peer) { return peer.server.id == id; });
-  return found == view.peers.end() ? nullptr : &*found;
-}
+/// How often the leader sends its view. With every heartbeat would be too much.
+constexpr auto view_interval = std::chrono::milliseconds(250);
 
 /// A follower hears only from the leader. It takes the members from its own logs.
-void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
-                       port::PeerView& peer) {
+void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self, port::PeerView& peer) {
   peer.has = told.has;
   peer.lacks_bytes = told.lacks_bytes;
   if (peer.problem == PeerProblem::none) peer.problem = told.problem;
   if (peer.server.id == self) return;
   peer.progress = told.progress;
-  if (peer.stage == port::PeerStage::member && told.stage == port::PeerStage::damaged)
-    peer.stage = told.stage;
+  if (peer.stage == port::PeerStage::member && told.stage == port::PeerStage::damaged) peer.stage = told.stage;
   if (peer.server.id == leaders.self) return;
   peer.silent_for = told.silent_for;
   peer.reachability = told.reachability;
@@ -45,53 +28,53 @@ void merge_leaders_row(const port::PeerView& told, const port::ClusterView& lead
 
 }  // namespace
 
-// This peer.
+const port::PeerView* row_of(const port::ClusterView& view, PeerId peer) {
+  const auto found = std::ranges::find_if(view.peers, [peer](const port::PeerView& row) { return row.server.id == peer; });
+  return found == view.peers.end() ? nullptr : &*found;
+}
 
-void Core::Health::poll() {
-  if (core_.is_failed() || core_.closing_.load(std::memory_order_relaxed)) return;
+void PeerHealth::poll() {
+  const Context& context = services_.context;
+  StorageMonitor& storage = services_.storage;
+  if (!context.is_running()) return;
   // Without writes, nothing else would notice that there is space again.
-  const bool retries =
-      core_.retry_write_at_ != SteadyTime::never() || core_.retry_checkpoint_at_ != SteadyTime::never();
-  if (!core_.accepts_sends() && !retries && core_.now_ >= measure_disk_at_) {
-    measure_disk_at_ = core_.now_ + disk_measure_pause;
-    core_.refresh_usage();
+  if (!storage.accepts_sends() && !storage.is_retrying() && context.now >= measure_disk_at_) {
+    measure_disk_at_ = context.now + disk_measure_pause;
+    storage.refresh();
   }
   // The other problems are logged where they arise, with their details.
   const PeerProblem problem = own_problem();
   const bool is_disk = problem == PeerProblem::disk_full || problem == PeerProblem::disk_stalled;
-  if (is_disk || problem == PeerProblem::none) log_change(core_.parts_.store->identity().peer, problem);
+  if (is_disk || problem == PeerProblem::none) log_change(context.self, problem);
 }
 
-PeerProblem Core::Health::own_problem() const {
-  const Shard& catalog = core_.shard(catalog_shard);
-  const Shard& data = core_.shard(data_shard);
-  const auto either = [&](auto has) { return has(catalog) || has(data); };
-  if (either([](const Shard& shard) { return shard.stopped.code == errc::version_mismatch; }))
-    return PeerProblem::version_too_old;
+PeerProblem PeerHealth::own_problem() const {
+  const auto any_shard = [this](auto has) {
+    return std::ranges::any_of(shards_.replicated(), [&has](const ShardRunner& shard) { return has(shard.replica); });
+  };
+  if (any_shard([](const Replica& one) { return one.stopped == errc::version_mismatch; })) return PeerProblem::version_too_old;
   // Before the rest, because a rebuild needs space too.
-  const bool lacked_space = no_space_at_ && core_.now_ - *no_space_at_ < no_space_memory;
-  if (!core_.accepts_sends() || core_.retry_write_at_ != SteadyTime::never() || lacked_space)
-    return PeerProblem::disk_full;
-  if (core_.is_disk_full()) return PeerProblem::disk_stalled;
-  if (either([](const Shard& shard) { return shard.lost_through.has_value(); })) return PeerProblem::old_copy;
-  if (!core_.can_lead()) return PeerProblem::shard_stopped;
-  const bool receives = either([](const Shard& shard) { return shard.transfer.arrival.has_value(); });
+  if (!services_.storage.accepts_sends() || services_.writer.is_retrying() || receiver_.lacks_space()) return PeerProblem::disk_full;
+  if (services_.storage.is_full_or_stalled()) return PeerProblem::disk_stalled;
+  if (any_shard([](const Replica& one) { return one.raft.lost_through.has_value(); })) return PeerProblem::old_copy;
+  if (!shards_.can_lead()) return PeerProblem::shard_stopped;
+  const bool receives = any_shard([this](const Replica& one) { return receiver_.is_receiving(one); });
   return receives ? PeerProblem::receiving_snapshot : PeerProblem::none;
 }
 
-void Core::Health::log_change(PeerId peer, PeerProblem problem) {
+void PeerHealth::log_change(PeerId peer, PeerProblem problem) {
+  const Context& context = services_.context;
   Logged& logged = logged_[peer];
-  if (problem == logged.problem || core_.now_ < logged.quiet_until) return;
-  logged = {problem, core_.now_ + problem_log_pause};
-  const bool is_self = peer == core_.parts_.store->identity().peer;
-  const std::string name = is_self ? "this peer " : "peer " + std::to_string(peer.value) + " ";
-  if (problem == PeerProblem::none) return core_.parts_.observer->log(LogLevel::info, name + "has recovered");
-  core_.parts_.observer->log(LogLevel::warning, name + std::string(explain(problem)));
+  if (problem == logged.problem || context.now < logged.quiet_until) return;
+  logged = {problem, context.now + problem_log_pause};
+  const std::string name = peer == context.self ? "this peer " : "peer " + std::to_string(peer.value) + " ";
+  if (problem == PeerProblem::none) return context.observer->log(LogLevel::info, name + "has recovered");
+  context.observer->log(LogLevel::warning, name + std::string(explain(problem)));
 }
 
-// The leader.
-
-void Core::Health::assess_followers(port::ClusterView& view) {
+void PeerHealth::view_for_followers(port::ClusterView& view) {
+  if (services_.context.now < leaders_view_at_ + view_interval) return;
+  list_members(view);
   if (std::exchange(term_, view.progress.term) != view.progress.term) progress_.clear();
   for (port::PeerView& peer : view.peers) {
     const PeerId id = peer.server.id;
@@ -103,130 +86,137 @@ void Core::Health::assess_followers(port::ClusterView& view) {
     // The start of a snapshot has its own log line.
     if (id != view.self && peer.problem != PeerProblem::receiving_snapshot) log_change(id, peer.problem);
   }
+  leaders_view_ = view;
+  leaders_view_at_ = services_.context.now;
 }
 
-void Core::Health::track_progress(const port::PeerView& peer) {
+void PeerHealth::track_progress(const port::PeerView& peer) {
   if (peer.reachability != Reachability::reachable || !peer.progress) {
     progress_.erase(peer.server.id);
     return;
   }
-  const Progress now{peer.progress->applied, core_.now_};
+  const Progress now{peer.progress->applied, services_.context.now};
   Progress& known = progress_.try_emplace(peer.server.id, now).first->second;
-  const Shard& data = core_.shard(data_shard);
-  const bool is_excused =
-      now.applied >= data.machine->applied() || reported_by(peer.server.id) != PeerProblem::none;
+  const bool is_excused = now.applied >= shards_.data().machine->applied() || reported_by(peer.server.id) != PeerProblem::none;
   if (now.applied != known.applied || is_excused) known = now;
 }
 
-/// By the peer's newest report on either shard.
-PeerProblem Core::Health::reported_by(PeerId peer) const {
-  const PeerStanding* newest = nullptr;
-  for (const Shard& shard : core_.shards_) {
-    const auto found = shard.standings.find(peer);
-    if (found == shard.standings.end() || !core_.is_recent(found->second.at)) continue;
-    if (newest == nullptr || found->second.at >= newest->at) newest = &found->second;
+/// By the peer's newest report on any shard.
+PeerProblem PeerHealth::reported_by(PeerId peer) const {
+  const PeerReports::Report* newest = nullptr;
+  for (const ShardRunner& shard : shards_.replicated()) {
+    const auto* found = reports_.recent(shard.replica.id, peer);
+    if (found != nullptr && (newest == nullptr || found->at >= newest->at)) newest = found;
   }
   if (newest == nullptr) return PeerProblem::none;
-  const port::Standing& report = newest->said;
+  const port::Standing& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
   // An older version names no problem.
-  if (report.entry_version != 0 && report.entry_version < core_.shard(data_shard).entry_version)
-    return PeerProblem::version_too_old;
+  if (report.entry_version != 0 && report.entry_version < shards_.data().raft.entry_version) return PeerProblem::version_too_old;
   if (!report.may_lead) return PeerProblem::shard_stopped;
   return report.is_full ? PeerProblem::disk_full_or_stalled : PeerProblem::none;
 }
 
-PeerProblem Core::Health::problem_of(PeerId peer) const {
-  if (peer == core_.parts_.store->identity().peer) return own_problem();
+PeerProblem PeerHealth::problem_of(PeerId peer) const {
+  const Context& context = services_.context;
+  if (peer == context.self) return own_problem();
   if (const PeerProblem reported = reported_by(peer); reported != PeerProblem::none) return reported;
-  for (const Shard& shard : core_.shards_) {
-    const auto source = shard.transfer.sources.find(peer);
-    if (source != shard.transfer.sources.end() && shard.group->match(peer) < source->second.index)
-      return PeerProblem::receiving_snapshot;
+  for (const ShardRunner& shard : shards_.replicated()) {
+    if (sender_.in_progress(shard.replica, peer) != nullptr) return PeerProblem::receiving_snapshot;
   }
   const auto progress = progress_.find(peer);
-  const Shard& data = core_.shard(data_shard);
-  const bool is_stuck =
-      data.group->leading() && data.group->term() == term_ && progress != progress_.end() &&
-      core_.now_ - progress->second.at >= progress_patience + 2 * core_.parts_.handover_time;
+  const port::Consensus& data = *shards_.data().group;
+  const bool is_stuck = data.leading() && data.term() == term_ && progress != progress_.end() &&
+                        context.now - progress->second.at >= progress_patience + 2 * context.election_timeout;
   return is_stuck ? PeerProblem::not_applying : PeerProblem::none;
 }
 
-/// Silence means something only from a peer that `expects_messages` would have answered.
-Reachability Core::Health::reachability_of(PeerId peer, bool expects_messages) const {
-  if (peer == core_.parts_.store->identity().peer) return Reachability::reachable;
-  if (!core_.parts_.network->unsent_bytes(peer)) return Reachability::unreachable;
-  if (core_.is_heard(peer)) return Reachability::reachable;
+/// Silence means something only from a peer that would have answered, as `expects_messages` says.
+Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) const {
+  if (peer == services_.context.self) return Reachability::reachable;
+  if (!services_.context.network->unsent_bytes(peer)) return Reachability::unreachable;
+  if (reports_.is_heard(peer)) return Reachability::reachable;
   return expects_messages ? Reachability::unreachable : Reachability::unknown;
 }
 
-// A follower.
-
-void Core::Health::take_view(Shard& shard, const port::Standing& report) {
+void PeerHealth::take_view(const port::Standing& report) {
   if (!report.view || report.view->peers.empty()) return;
-  shard.leaders_view = *report.view;
-  shard.view_told_at = core_.now_;
-  const port::PeerView* const self = row_of(*report.view, core_.parts_.store->identity().peer);
+  leaders_view_ = *report.view;
+  leaders_view_at_ = services_.context.now;
+  const port::PeerView* const self = row_of(*report.view, services_.context.self);
   const bool is_unreachable = self != nullptr && self->reachability == Reachability::unreachable;
   views_unreachable_ = is_unreachable ? views_unreachable_ + 1 : 0;
 }
 
-/// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
-/// silent until the others have committed an entry that is newer than the report (docs/raft.md, old copies).
-bool Core::Health::detect_old_copy(Shard& shard, const port::Standing& report) {
-  Term term = report.term;
-  LogIndex last = report.last;
-  LogIndex acknowledged = report.acknowledged;
-  if (term == Term(0) && report.view) {  // an older leader tells this of the data shard only
-    const port::PeerView* const self = row_of(*report.view, core_.parts_.store->identity().peer);
-    term = report.view->progress.term;
-    last = report.view->last;
-    acknowledged = self == nullptr ? LogIndex() : self->has.value_or(LogIndex());
+/// The members by this peer's own logs and catalog.
+void PeerHealth::list_members(port::ClusterView& view) const {
+  const Replica& data = shards_.data();
+  const Replica& catalog = shards_.catalog();
+  view.self = services_.context.self;
+  view.serving = shards_.active_leader();
+  view.last = data.group->last();
+  view.progress = data.progress();
+  const auto actual = data.group->members();
+  for (const port::Server& server : actual) view.peers.push_back(describe(server));
+
+  const auto add = [&view](const port::Server& server, port::PeerStage stage, bool drained) {
+    port::PeerView& peer = view.peers.emplace_back();
+    peer.server = server;
+    peer.stage = stage;
+    peer.drained = drained;
+  };
+  // After a crash the tables may still name peers that were removed. A new peer has no other list yet.
+  if (!catalog.knows_access() && find_server(actual, view.self) != nullptr) return;
+  for (const auto& [address, row] : members_.desired()) {
+    if (row.peer != PeerId(0) && find_server(actual, row.peer) != nullptr) continue;
+    const auto stage = row.peer == PeerId(0) ? port::PeerStage::awaited : port::PeerStage::joining;
+    add({row.peer, address, port::ServerRole::standby}, stage, row.drained);
   }
-  if (term != shard.group->term() || acknowledged <= shard.group->last()) return false;
-  if (shard.transfer.installed) return false;
-  rebuild_beyond(shard, last,
-                 "the log ends at entry " + std::to_string(shard.group->last().value) + " instead of " +
-                     std::to_string(acknowledged.value));
-  // An older leader would never get the catalog going again either, and does not say what it lacks.
-  Shard& catalog = core_.shard(catalog_shard);
-  if (report.term == Term(0) && !catalog.is_stopped() && !catalog.transfer.installed)
-    rebuild_beyond(catalog, catalog.comparison.index, "the catalog log is as old as the data log");
-  return true;
+  if (catalog.is_stopped()) return;  // it learns of no changes
+  for (const port::Server& server : catalog.group->members()) {
+    if (find_server(actual, server.id) == nullptr && members_.stage_of(server) == port::PeerStage::leaving)
+      add(server, port::PeerStage::leaving, false);
+  }
 }
 
-void Core::Health::rebuild_beyond(Shard& shard, LogIndex index, const std::string& evidence) {
-  shard.lost_through = index;
-  shard.horizon.await_snapshot();
-  core_.stop_shard(
-      shard, Error(errc::corrupt, evidence + ": this peer " + std::string(explain(PeerProblem::old_copy))));
-  // The files are old, not damaged: no copy of them is kept.
-  if (shard.rebuild == Rebuild::begun) shard.rebuild = Rebuild::asking;
+/// A member of the data shard.
+port::PeerView PeerHealth::describe(const port::Server& server) const {
+  const Replica& data = shards_.data();
+  port::PeerView peer;
+  peer.server = server;
+  peer.stage = members_.stage_of(server);
+  if (peer.stage == port::PeerStage::catching_up) peer.server.role = port::ServerRole::standby;
+  if (peer.stage == port::PeerStage::member && members_.has_lost_shard(server.id)) peer.stage = port::PeerStage::damaged;
+  peer.drained = members_.is_drained(server.id);
+  if (const auto heard = reports_.heard_at(server.id))
+    peer.silent_for = std::chrono::duration_cast<Milliseconds>(services_.context.now - *heard);
+  if (server.id == services_.context.self) {
+    peer.progress = data.progress();
+    if (data.group->leading()) peer.has = data.group->last();
+  } else if (data.group->leading()) {
+    peer.has = data.group->match(server.id);
+    peer.lacks_bytes = data.group->bytes_behind(*peer.has);
+    if (const auto* snapshot = sender_.in_progress(data, server.id)) peer.lacks_bytes += snapshot->bytes_to_send();
+    const auto* report = reports_.last(data.id, server.id);
+    if (report != nullptr && report->status.view) peer.progress = report->status.view->progress;
+  }
+  return peer;
 }
 
-void Core::Health::answer_while_stopped(Shard& shard, PeerId from, const port::Standing& report) {
-  if (!shard.is_stopped() || core_.abandoned_ || core_.has_left_) return;
-  take_view(shard, report);
-  if (report.term == Term(0)) return;  // an answer itself, or from an older leader
-  const port::Standing own{.entry_version = core_.parts_.entry_versions.newest,
-                           .is_full = core_.is_disk_full(),
-                           .problem = own_problem()};
-  core_.words_[from].push_back({shard.id, own});
-}
-
-// The status.
-
-void Core::Health::complete(port::ClusterView& view) const {
-  const Shard& data = core_.shard(data_shard);
-  const port::ClusterView& leaders = data.leaders_view;
+port::ClusterView PeerHealth::view() const {
+  port::ClusterView view;
+  list_members(view);
+  const Replica& data = shards_.data();
+  const port::ClusterView& leaders = leaders_view_;
   const bool leads = !data.is_stopped() && data.group->leading();
-  const bool was_told = !leads && leaders.self != view.self && !leaders.peers.empty() &&
-                        core_.is_recent(data.view_told_at) &&
+  const bool was_told = !leads && leaders.self != view.self && !leaders.peers.empty() && reports_.is_recent(leaders_view_at_) &&
                         (data.is_stopped() || leaders.self == data.group->leader());
   if (was_told && data.is_stopped()) view.serving = leaders.serving;
-  if (view.serving != PeerId(0) && reachability_of(view.serving, true) != Reachability::reachable)
-    view.serving = PeerId(0);
-  if (!leads && view.serving == PeerId(0)) return complete_alone(view);
+  if (view.serving != PeerId(0) && reachability_of(view.serving, true) != Reachability::reachable) view.serving = PeerId(0);
+  if (!leads && view.serving == PeerId(0)) {
+    complete_without_leader(view);
+    return view;
+  }
   if (was_told) view.last = leaders.last;
   for (port::PeerView& peer : view.peers) {
     const PeerId id = peer.server.id;
@@ -239,17 +229,17 @@ void Core::Health::complete(port::ClusterView& view) const {
     // The first view after a reconnection was made before this peer could answer.
     if (id == view.self && views_unreachable_ > 1) peer.reachability = Reachability::unreachable;
   }
+  return view;
 }
 
 /// Without a leader, only voters talk to each other: they ask for votes.
-void Core::Health::complete_alone(port::ClusterView& view) const {
-  const Shard& data = core_.shard(data_shard);
-  const bool campaigns = core_.can_lead() && core_.votes_on(data);
+void PeerHealth::complete_without_leader(port::ClusterView& view) const {
+  const Replica& data = shards_.data();
+  const bool campaigns = shards_.can_lead() && votes_on(data, view.self);
   for (port::PeerView& peer : view.peers) {
     const PeerId id = peer.server.id;
     if (id == PeerId(0)) continue;
-    const bool is_asked = campaigns && peer.server.role == port::ServerRole::voter;
-    peer.reachability = reachability_of(id, is_asked || id == data.group->leader());
+    peer.reachability = reachability_of(id, (campaigns && is_voter(peer.server)) || id == data.group->leader());
     if (id == view.self) peer.problem = own_problem();
   }
 }

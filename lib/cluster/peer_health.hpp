@@ -1,36 +1,25 @@
 #pragma once
 // Finds out which peers are reachable and why one does not keep up, for the log and the cluster status.
 
-#include <map>
-#include <optional>
-#include <string>
-
-#include "node/core.hpp"
-
 namespace peerq::node {
 
-/// Exists only in a cluster. **Thread** the core.
-class Core::Health {
+/// **Thread** the strand.
+class PeerHealth {
  public:
-  explicit Health(Core& core) noexcept : core_(core) {}
+  PeerHealth(const ShardServices& services, const ShardSet& shards, const PeerReports& reports, const ClusterMembers& members,
+             const SnapshotSender& sender, const SnapshotReceiver& receiver) noexcept
+      : services_(services), shards_(shards), reports_(reports), members_(members), sender_(sender), receiver_(receiver) {}
 
-  /// At the end of each step: logs a change of this peer's own problem.
+  /// Logs a change of this peer's own problem.
   void poll();
   port::PeerProblem own_problem() const;
-  /// A snapshot could not be stored for lack of space.
-  void snapshot_found_no_space() { no_space_at_ = core_.now_; }
 
-  /// On the leader: adds reachability and problems to the view for its followers, and logs changes.
-  void assess_followers(port::ClusterView& view);
+  /// On the leader: fills in the view for its followers if one is due, and logs changes of their problems.
+  void view_for_followers(port::ClusterView& view);
   /// On a follower: keeps the view that the leader's report may carry.
-  void take_view(Shard& shard, const port::Standing& report);
-  /// If the leader's report shows that entries were lost here, stops the shard for a rebuild.
-  bool detect_old_copy(Shard& shard, const port::Standing& report);
-  /// A stopped shard takes no part in Raft, but still tells the leader why.
-  void answer_while_stopped(Shard& shard, PeerId from, const port::Standing& report);
-
-  /// Adds reachability, problems and what the leader has reported to this peer's own view.
-  void complete(port::ClusterView& view) const;
+  void take_view(const port::Standing& report);
+  /// What this peer knows of the cluster, including what the leader has reported.
+  port::ClusterView view() const;
 
  private:
   /// The problem that was last logged for a peer.
@@ -44,23 +33,34 @@ class Core::Health {
     SteadyTime at;
   };
 
+  void list_members(port::ClusterView& view) const;
+  port::PeerView describe(const port::Server& server) const;
+  void complete_without_leader(port::ClusterView& view) const;
   port::Reachability reachability_of(PeerId peer, bool expects_messages) const;
   port::PeerProblem reported_by(PeerId peer) const;
   port::PeerProblem problem_of(PeerId peer) const;
   void track_progress(const port::PeerView& peer);
-  void complete_alone(port::ClusterView& view) const;
-  void rebuild_beyond(Shard& shard, LogIndex index, const std::string& evidence);
   void log_change(PeerId peer, port::PeerProblem problem);
 
-  Core& core_;
+  ShardServices services_;
+  const ShardSet& shards_;
+  const PeerReports& reports_;
+  const ClusterMembers& members_;
+  const SnapshotSender& sender_;
+  const SnapshotReceiver& receiver_;
   std::map<PeerId, Logged> logged_;
   std::map<PeerId, Progress> progress_;
   /// The term in which `progress_` was collected.
   Term term_;
-  std::optional<SteadyTime> no_space_at_;
   SteadyTime measure_disk_at_;
+  /// The leader's last view, which may be this peer's own, and when it was made or received.
+  port::ClusterView leaders_view_;
+  SteadyTime leaders_view_at_;
   /// How many views in a row have called this peer unreachable.
   std::uint64_t views_unreachable_ = 0;
 };
+
+/// The peer's row, or null.
+const port::PeerView* row_of(const port::ClusterView& view, PeerId peer);
 
 }  // namespace peerq::node

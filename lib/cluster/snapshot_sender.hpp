@@ -1,126 +1,81 @@
 #pragma once
-// The state of a shard on its way from one peer to another, as the core of either keeps it (docs/raft.md,
-// state). The rules are in transfer.cpp.
-//
-//   source    offer ------------------------------>  arrival
-//             <------------- wanted 0, wanted 1, ...
-//             chunk 0, chunk 1, ... ------------->   stored in spare tables
-//             an empty chunk -------------------->   all of it: the log names it, then it is the shard's
-//
-// Invariant: of what was sent the source keeps whatever the arrival may still lack, so a break costs nothing.
-
-#include <algorithm>
-#include <cstddef>
-#include <cstdint>
-#include <deque>
-#include <map>
-#include <memory>
-#include <optional>
-#include <set>
-#include <vector>
-
-#include "node/request.hpp"
-#include "peerq/base/bytes.hpp"
-#include "peerq/base/ids.hpp"
-#include "peerq/base/limits.hpp"
-#include "peerq/base/time.hpp"
-#include "peerq/port/peer_network.hpp"
-#include "peerq/port/state_machine.hpp"
-#include "peerq/port/store.hpp"
+// The leader's side of a snapshot transfer; see snapshot_protocol.hpp.
 
 namespace peerq::node {
 
-/// What a peer gets from this one, which leads.
-struct StateSource {
+/// A snapshot on its way to one follower.
+struct OutgoingSnapshot {
   port::StateOffer offer;
-  /// The log keeps what comes behind this entry: the peer goes on from there.
+  /// The log keeps the entries after this one, from which the follower continues.
   LogIndex index;
-  /// Null when it was read to its end: it keeps pages of the disk from being used again.
+  /// Null once it was read to its end. It keeps disk pages from being reused.
   std::shared_ptr<port::StateStream> stream;
   bool is_reading = false;
-
-  /// Read, and not known to be stored over there; the last of all is empty.
+  /// Read, and not known to be stored by the follower: the chunks from number `first_chunk` on, and their size.
   std::deque<SharedBytes> chunks;
   std::uint64_t first_chunk = 0;
   std::size_t bytes = 0;
-  /// Behind the last one that was asked for; the next one to be sent.
+  /// One past the last chunk that was requested, and the next one to send.
   std::uint64_t wanted_end = 0;
   std::uint64_t next_chunk = 0;
-
-  /// When something of it was last asked for or sent, and when it was last offered.
-  SteadyTime moved_at;
+  /// When a chunk was last requested or sent, and when the offer was last sent.
+  SteadyTime progress_at;
   SteadyTime offered_at;
 
   std::uint64_t read_end() const noexcept { return first_chunk + chunks.size(); }
-  /// Roughly, of what was offered.
+  /// An estimate.
   std::uint64_t bytes_to_send() const noexcept {
-    const std::uint64_t sent = next_chunk * limits::state_chunk_size;
-    return offer.bytes > sent ? offer.bytes - sent : 0;
+    return offer.bytes - std::min<std::uint64_t>(offer.bytes, next_chunk * limits::state_chunk_size);
   }
 };
 
-/// What this peer gets from the one that leads.
-struct StateArrival {
-  PeerId from;
-  Term term;
-  std::uint64_t stream = 0;
-  /// Also a task's that stores something.
-  std::shared_ptr<port::StateReceiver> receiver;
-  bool is_storing = false;
+using OutgoingSnapshots = std::map<PeerId, OutgoingSnapshot>;
 
-  /// Here, and not given to the receiver yet.
-  std::vector<SharedBytes> chunks;
-  /// How many came, how many of these are stored; behind the last one that was asked for.
-  std::uint64_t arrived = 0;
-  std::uint64_t stored = 0;
-  std::uint64_t asked_end = 0;
-  /// There are no more.
-  bool is_over = false;
-  SteadyTime moved_at;
-};
+/// How large the log may grow for the sake of these transfers. A large snapshot takes long.
+inline std::uint64_t log_bytes_kept_for(const OutgoingSnapshots& snapshots) noexcept {
+  std::uint64_t bytes = limits::kept_log_bytes;
+  for (const auto& [peer, snapshot] : snapshots) bytes = std::max(bytes, snapshot.offer.bytes);
+  return bytes;
+}
 
-/// Of one shard. **Thread** the core.
-struct StateTransfer {
-  std::map<PeerId, StateSource> sources;
-  /// These lack what the log has forgotten, and are to be offered the state.
-  std::set<PeerId> behind;
+/// **Thread** the strand.
+class SnapshotSender {
+ public:
+  SnapshotSender(const ShardServices& services, const ShardSet& shards, PeerReports& reports)
+      : services_(services), reports_(reports), outgoing_(shards.size()) {}
 
-  std::optional<StateArrival> arrival;
-  /// After a failure none is begun before.
-  SteadyTime retry_at;
-  /// It is complete, and the log is to name it: nothing is applied until it has taken the place of the one
-  /// here.
-  std::optional<port::SnapshotMeta> installed;
-  /// The log does.
-  bool is_named = false;
+  /// Offers, reads and sends what the shard's followers need.
+  void poll(ShardRunner& shard);
+  /// When `poll` must run again. Valid after all shards were polled since `begin_poll`.
+  SteadyTime next_deadline() const noexcept { return poll_at_; }
+  void begin_poll() noexcept { poll_at_ = SteadyTime::never(); }
+  void on_wanted(ShardRunner& shard, PeerId from, const port::StateWanted& wanted);
 
-  /// How long the log may become for the sources: what is large takes long.
-  std::uint64_t log_bytes_max() const noexcept {
-    std::uint64_t bytes = limits::kept_log_bytes;
-    for (const auto& [peer, source] : sources) bytes = std::max(bytes, source.offer.bytes);
-    return bytes;
-  }
-};
+  /// Trims the log up to the last checkpoint, except for what followers need after their snapshots.
+  void trim_log(Replica& replica);
+  /// The snapshot that the peer is receiving and has not installed yet, or null.
+  const OutgoingSnapshot* in_progress(const Replica& replica, PeerId peer) const;
+  void reset(Replica& replica);
 
-struct StateReadRequest final : Request {
-  StateReadRequest() noexcept : Request(Kind::state_read) {}
-  PeerId peer;
-  std::shared_ptr<port::StateStream> stream;
-  Result<SharedBytes> chunk = SharedBytes();
-};
+ private:
+  void start(Replica& replica);
+  bool advance(ShardRunner& shard, PeerId peer, OutgoingSnapshot& snapshot);
+  void offer(ShardId shard, PeerId peer, OutgoingSnapshot& snapshot) const;
+  void send_chunks(ShardId shard, PeerId peer, OutgoingSnapshot& snapshot);
+  void read_chunk(ShardRunner& shard, PeerId peer, OutgoingSnapshot& snapshot);
+  void serve_rebuild(ShardRunner& shard, PeerId from, LogIndex promised);
 
-struct StateStoredRequest final : Request {
-  StateStoredRequest() noexcept : Request(Kind::state_stored) {}
-  std::shared_ptr<port::StateReceiver> receiver;
-  std::vector<SharedBytes> chunks;
-  /// These are the last.
-  bool is_over = false;
-  Result<void> stored;
-  /// Of the whole, when all went well.
-  std::optional<port::SnapshotMeta> state;
-
-  /// **Thread** checkpoint lane; blocks on the disk.
-  void store();
+  ShardServices services_;
+  PeerReports& reports_;
+  /// By shard id.
+  std::vector<OutgoingSnapshots> outgoing_;
+  SteadyTime poll_at_ = SteadyTime::never();
+  /// All transfers share one rate: no chunk leaves before this time.
+  SteadyTime next_chunk_at_;
+  std::uint64_t last_stream_ = 0;
+  /// The follower being rebuilt, and when its turn expires. Followers are rebuilt one at a time.
+  PeerId rebuilding_;
+  SteadyTime rebuilding_until_;
 };
 
 }  // namespace peerq::node

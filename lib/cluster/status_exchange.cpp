@@ -1,158 +1,154 @@
-// What peers tell each other of themselves with the beats: whether they can lead, which entries they read,
-// the digest of their state, and their wall clock (docs/raft.md; docs/cluster.md, upgrades).
-//
-// Queues are made in both shards at once, so one peer leads both: who has lost one of them (a damaged table,
-// say) serves neither, gives way, and is asked by nobody to lead again. It still votes, and keeps what it has
-// of the other shard: without it there may be no majority.
-
-#include <algorithm>
-#include <optional>
-#include <string>
-#include <utility>
-#include <vector>
-
-#include "node/health.hpp"
-
 namespace peerq::node {
-
 namespace {
 
-/// So long who leads asks for the digest as of one entry: others may have yet to apply it.
-constexpr auto comparison_time = std::chrono::seconds(1);
-/// So often who leads tells all how it is with all, for the status: at each beat that would be much.
-constexpr auto view_interval = std::chrono::milliseconds(250);
-/// Of a peer that has been silent for longer, there is nothing new in such a view.
+/// How long the leader asks for the digest at one entry. Followers may have yet to apply it.
+constexpr auto digest_check_time = std::chrono::seconds(1);
+/// The leader's word that it has heard a peer is worth nothing if that is longer ago.
 constexpr auto hearsay_max = std::chrono::seconds(1);
-/// A commit that takes so many election timeouts says that the disk stands still.
-constexpr int disk_timeouts = 5;
 
-/// The digest that most of those who vote have; none: too few have told theirs, or they all differ.
-std::optional<StateDigest> agreed_digest(const Shard& shard, PeerId self) {
-  std::vector<StateDigest> told;
-  std::size_t voters = 0;
-  for (const port::Server& server : shard.group->members()) {
-    if (server.role != port::ServerRole::voter) continue;
-    ++voters;
-    const auto other = shard.standings.find(server.id);
-    if (server.id == self) {
-      told.push_back(*shard.comparison.digest);
-    } else if (other != shard.standings.end() && other->second.said.compared_at == shard.comparison.index) {
-      told.push_back(other->second.said.digest);
-    }
-  }
-  const auto is_of_most = [&](const StateDigest& one) {
-    return 2 * static_cast<std::size_t>(std::count(told.begin(), told.end(), one)) > voters;
-  };
-  const auto found = std::find_if(told.begin(), told.end(), is_of_most);
-  return found == told.end() ? std::nullopt : std::optional(*found);
+Error state_differs(const DigestCheck& check) {
+  return {errc::corrupt, "the state of this peer differs from that of the majority at entry " +
+                             std::to_string(check.index.value) + "; keep the directory and replace this peer"};
 }
 
-Error differs(const Comparison& comparison) {
-  return {errc::corrupt, "the state of this peer differs from that of the majority at entry " +
-                             std::to_string(comparison.index.value) +
-                             "; keep the directory and replace this peer"};
+void rebuild_beyond(ShardRunner& shard, LogIndex index, const std::string& evidence) {
+  shard.replica.raft.lost_through = index;
+  shard.replica.raft.horizon.await_snapshot();
+  shard.stop({errc::corrupt, evidence + ": this peer " + std::string(explain(port::PeerProblem::old_copy))});
 }
 
 }  // namespace
 
-bool Core::can_lead() const {
-  return !shards_[catalog_shard.value].is_stopped() && !shards_[data_shard.value].is_stopped();
-}
-
-/// Whether new data finds no room here, or has waited for the disk for long.
-bool Core::is_disk_full() const {
-  return !accepts_sends() || now_ - writer_.busy_since() >= disk_timeouts * parts_.handover_time;
-}
-
-port::Standing Core::own_standing(const Shard& shard) const {
-  const auto& digest = shard.comparison.digest;
-  port::Standing own{.may_lead = can_lead(),
-                     .entry_version = parts_.entry_versions.newest,
-                     .compared_at = digest ? shard.comparison.index : LogIndex(),
-                     .digest = digest.value_or(StateDigest()),
-                     .is_full = is_disk_full(),
-                     .wall = parts_.clock->wall(),
-                     .problem = health_->own_problem()};
-  if (shard.id == data_shard) own.view.emplace().progress = shard.progress();
+port::Standing StatusExchange::own_report(const Replica& replica) const {
+  const DigestCheck& check = replica.raft.digest_check;
+  port::Standing own{.may_lead = shards_.can_lead(),
+                     .entry_version = context_.entry_versions.newest,
+                     .compared_at = check.digest ? check.index : LogIndex(),
+                     .digest = check.digest.value_or(StateDigest()),
+                     .is_full = storage_.is_full_or_stalled(),
+                     .wall = context_.clock->wall(),
+                     .problem = health_.own_problem()};
+  if (replica.id == data_shard) own.view.emplace().progress = replica.progress();
   return own;
 }
 
-/// Who leads does not go by its calendar alone. What the others said of theirs was on its way for up to a
-/// second, by which they seem to be behind: that is little beside the lead that is allowed. Who said it
-/// counts as connected as long as it is recent.
-void Core::compare_clocks(Shard& shard) const {
-  std::vector<WallTime> clocks{parts_.clock->wall()};
-  for (const port::Server& server : shard.group->members()) {
-    const auto other = shard.standings.find(server.id);
-    if (server.role != port::ServerRole::voter || other == shard.standings.end()) continue;
-    const auto& [said, at] = other->second;
-    if (said.wall <= WallTime() || !is_recent(at)) continue;
-    clocks.push_back(said.wall + std::chrono::duration_cast<Milliseconds>(now_ - at));
+/// A report may have taken up to a second, by which its clock seems behind. That is little beside the allowed lead.
+void StatusExchange::compare_clocks(Replica& replica) const {
+  std::vector<WallTime> clocks{context_.clock->wall()};
+  for (const port::Server& server : replica.group->members()) {
+    const auto* report = reports_.recent(replica.id, server.id);
+    if (!is_voter(server) || report == nullptr || report->status.wall <= WallTime()) continue;
+    clocks.push_back(report->status.wall + std::chrono::duration_cast<Milliseconds>(context_.now - report->at));
   }
-  shard.stamper->take_median(median(std::move(clocks)));
+  replica.stamper->take_median(median(std::move(clocks)));
 }
 
-/// To all others, from who leads. By their answers entries become newer, when all of them read that; and
-/// whose state is another than that of most stops, who leads as well as others.
-void Core::say_standing(Shard& shard) {
-  compare_clocks(shard);
-  const PeerId self = parts_.store->identity().peer;
-  Comparison& comparison = shard.comparison;
-  if (!comparison.digest || now_ >= comparison.until)
-    comparison = {shard.machine->applied(), shard.machine->digest(), now_ + comparison_time};
-  const auto agreed = agreed_digest(shard, self);
-  if (agreed && *agreed != *comparison.digest) return stop_shard(shard, differs(comparison));
-  port::Standing own = own_standing(shard);
-  own.is_agreed = agreed.has_value();
-  own.term = shard.group->term();
-  own.last = shard.group->last();
-  if (own.view && now_ >= shard.view_told_at + view_interval) {
-    describe_members(*own.view);
-    health_->assess_followers(*own.view);
-    shard.leaders_view = *own.view;
-    shard.view_told_at = now_;
-  }
-  std::uint16_t lowest = parts_.entry_versions.newest;
-  for (const port::Server& server : shard.group->members()) {
-    if (server.id == self) continue;
-    own.acknowledged = shard.group->match(server.id);
-    words_[server.id].push_back({shard.id, own});
-    const auto other = shard.standings.find(server.id);
-    const bool is_known = other != shard.standings.end();
-    lowest = std::min(lowest, is_known ? other->second.said.entry_version : parts_.entry_versions.common);
-  }
-  shard.entry_version = std::max(shard.entry_version, lowest);
-}
-
-void Core::take_standing(Shard& shard, PeerId from, const port::Standing& said) {
-  shard.standings[from] = {said, now_};
-  if (from != shard.group->leader()) return;
-  health_->take_view(shard, said);
-  if (health_->detect_old_copy(shard, said)) return;
-  if (said.view) {
-    // If this peer leads next, it knows from its first moment who can be counted on.
-    for (const port::PeerView& peer : said.view->peers) {
-      const bool is_other = peer.server.id != parts_.store->identity().peer;
-      if (!is_other || !peer.silent_for || *peer.silent_for > hearsay_max) continue;
-      SteadyTime& heard = heard_at_[peer.server.id];
-      heard = std::max(heard, now_ + (-*peer.silent_for));
+/// The digest of a majority of the voters; none if too few have reported one, or if they differ.
+std::optional<StateDigest> StatusExchange::agreed_digest(const Replica& replica) const {
+  const DigestCheck& check = replica.raft.digest_check;
+  std::vector<StateDigest> digests;
+  std::ptrdiff_t voters = 0;
+  for (const port::Server& server : replica.group->members()) {
+    if (!is_voter(server)) continue;
+    ++voters;
+    const auto* report = reports_.last(replica.id, server.id);
+    if (server.id == context_.self) {
+      digests.push_back(*check.digest);
+    } else if (report != nullptr && report->status.compared_at == check.index) {
+      digests.push_back(report->status.digest);
     }
   }
-  Comparison& comparison = shard.comparison;
-  if (comparison.index != said.compared_at) {
-    comparison = {.index = said.compared_at};
-    comparison.look(*shard.machine);
-  }
-  if (said.is_agreed && comparison.digest && *comparison.digest != said.digest)
-    return stop_shard(shard, differs(comparison));
-  words_[from].push_back({shard.id, own_standing(shard)});
+  const auto found = std::ranges::find_if(digests, [&](const auto& one) { return 2 * std::ranges::count(digests, one) > voters; });
+  return found == digests.end() ? std::nullopt : std::optional(*found);
 }
 
-void Core::give_way_if_damaged() {
-  const Shard& left = shard(shard(catalog_shard).is_stopped() ? data_shard : catalog_shard);
-  if (!takes_part(left) || !left.group->takes_entries()) return;
-  const PeerId heir = find_heir(Heirs::any);
-  if (heir != PeerId(0)) hand_over_to(heir);
+void StatusExchange::send_reports(ShardRunner& shard) {
+  Replica& replica = shard.replica;
+  compare_clocks(replica);
+  DigestCheck& check = replica.raft.digest_check;
+  if (!check.digest || context_.now >= check.until)
+    check = {replica.machine->applied(), replica.machine->digest(), context_.now + digest_check_time};
+  const auto agreed = agreed_digest(replica);
+  if (agreed && *agreed != *check.digest) return shard.stop(state_differs(check));
+
+  port::Standing own = own_report(replica);
+  own.is_agreed = agreed.has_value();
+  own.term = replica.group->term();
+  own.last = replica.group->last();
+  if (own.view) health_.view_for_followers(*own.view);
+  std::uint16_t common_version = context_.entry_versions.newest;
+  for (const port::Server& server : replica.group->members()) {
+    if (server.id == context_.self) continue;
+    own.acknowledged = replica.group->match(server.id);
+    context_.send(server.id, {replica.id, own});
+    const auto* report = reports_.last(replica.id, server.id);
+    common_version = std::min(common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);
+  }
+  replica.raft.entry_version = std::max(replica.raft.entry_version, common_version);
+}
+
+void StatusExchange::on_report(ShardRunner& shard, PeerId from, const port::Standing& report) {
+  Replica& replica = shard.replica;
+  reports_.update(replica.id, from) = report;
+  if (from != replica.group->leader()) return;
+  health_.take_view(report);
+  if (detect_old_copy(shard, report)) return;
+  // If this peer leads next, it knows from the start which peers it can count on.
+  for (std::size_t i = 0; report.view && i < report.view->peers.size(); ++i) {
+    const port::PeerView& peer = report.view->peers[i];
+    if (peer.server.id != context_.self && peer.silent_for && *peer.silent_for <= hearsay_max)
+      reports_.note_heard(peer.server.id, context_.now + (-*peer.silent_for));
+  }
+  DigestCheck& check = replica.raft.digest_check;
+  if (check.index != report.compared_at) {
+    check = {.index = report.compared_at};
+    check.observe(*replica.machine);
+  }
+  if (report.is_agreed && check.digest && *check.digest != report.digest) return shard.stop(state_differs(check));
+  context_.send(from, {replica.id, own_report(replica)});
+}
+
+/// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
+/// silent until the others have committed an entry that is newer than the report (docs/raft.md, old copies).
+bool StatusExchange::detect_old_copy(ShardRunner& shard, const port::Standing& report) {
+  const port::Consensus& group = *shard.replica.group;
+  Term term = report.term;
+  LogIndex last = report.last;
+  LogIndex acknowledged = report.acknowledged;
+  if (term == Term(0) && report.view) {  // an older leader tells this of the data shard only
+    const port::PeerView* const self = row_of(*report.view, context_.self);
+    term = report.view->progress.term;
+    last = report.view->last;
+    acknowledged = self == nullptr ? LogIndex() : self->has.value_or(LogIndex());
+  }
+  if (term != group.term() || acknowledged <= group.last() || shard.replica.raft.installing) return false;
+  rebuild_beyond(shard, last,
+                 "the log ends at entry " + std::to_string(group.last().value) + " instead of " + std::to_string(acknowledged.value));
+  // An older leader would never get the catalog going again either, and does not say what it lacks.
+  const Replica& catalog = shards_.catalog();
+  if (report.term == Term(0) && !catalog.is_stopped() && !catalog.raft.installing)
+    rebuild_beyond(shards_[catalog_shard], catalog.raft.digest_check.index, "the catalog log is as old as the data log");
+  return true;
+}
+
+void StatusExchange::on_report_while_stopped(const Replica& replica, PeerId from, const port::Standing& report) {
+  health_.take_view(report);
+  if (report.term == Term(0)) return;  // an answer itself, or from an older leader
+  context_.send(from, {replica.id, port::Standing{.entry_version = context_.entry_versions.newest,
+                                                  .is_full = storage_.is_full_or_stalled(),
+                                                  .problem = health_.own_problem()}});
+}
+
+port::Freshness StatusExchange::freshness() const {
+  const Replica& catalog = shards_.catalog();
+  if (!catalog.knows_access()) return port::Freshness::unknown;
+  if (catalog.is_stopped()) return port::Freshness::stale;
+  const auto* leader = reports_.recent(catalog_shard, catalog.group->leader());
+  const bool is_current = catalog.group->leading()
+                              ? catalog.serves
+                              : leader != nullptr && catalog.log.empty() &&
+                                    catalog.machine->applied() >= std::max(leader->status.last, leader->status.compared_at);
+  return is_current ? port::Freshness::current : port::Freshness::stale;
 }
 
 }  // namespace peerq::node

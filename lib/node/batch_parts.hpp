@@ -1,5 +1,5 @@
 #pragma once
-// A batch that takes several entries and is answered once.
+// A batch that takes several log entries and is answered once.
 
 #include <cstddef>
 #include <utility>
@@ -11,14 +11,14 @@
 
 namespace peerq::node {
 
-/// **Thread** the core.
+/// **Thread** the strand.
 template <class Item>
 class BatchParts {
  public:
-  /// Whether some of the batch was decided and the rest goes on.
+  /// Whether a part of the batch is decided and the rest continues.
   bool any() const noexcept { return !asked_.empty(); }
 
-  /// Notes what was decided; of `items` those stay whose reply `is_open`.
+  /// Records the replies, and leaves in `items` only those whose reply `is_open`.
   template <class IsOpen>
   void keep(std::vector<Item>& items, const std::vector<engine::ItemReply>& replies, IsOpen is_open) {
     if (asked_.empty()) {
@@ -38,8 +38,7 @@ class BatchParts {
     open_ = std::move(open);
   }
 
-  /// Puts the answer together, for all that was asked. What ends the last part ends it alone: the error is
-  /// then that of its items.
+  /// Restores all items and assembles their reply. An error of the last part becomes that of its items.
   Error join(std::vector<Item>& items, engine::Reply& reply, Error error) {
     if (!any()) return error;
     for (std::size_t i = 0; i < open_.size(); ++i) {
@@ -54,7 +53,7 @@ class BatchParts {
  private:
   std::vector<Item> asked_;
   std::vector<engine::ItemReply> decided_;
-  /// Which of those asked for the items are now.
+  /// For each remaining item, its index in `asked_`.
   std::vector<std::size_t> open_;
 };
 

@@ -1,54 +1,27 @@
-#include "node/completion.hpp"
-
-#include <utility>
-
 namespace peerq::node {
-
 namespace {
 
-class Inside;
-thread_local const Inside* innermost = nullptr;
+class HandlerScope;
+thread_local const HandlerScope* innermost = nullptr;
 
-/// The handlers that this thread is inside of, the innermost first.
-class Inside {
+/// Marks the calling thread as inside a completion handler. Scopes nest.
+class HandlerScope {
  public:
-  explicit Inside(const port::Executor& executor) noexcept
+  explicit HandlerScope(const port::Executor& executor) noexcept
       : executor_(&executor.owner()), outer_(std::exchange(innermost, this)) {}
-  ~Inside() { innermost = outer_; }
-  Inside(const Inside&) = delete;
-  Inside& operator=(const Inside&) = delete;
+  ~HandlerScope() { innermost = outer_; }
+  HandlerScope(const HandlerScope&) = delete;
+  HandlerScope& operator=(const HandlerScope&) = delete;
 
-  static bool of(const port::Executor& executor) noexcept {
-    const Inside* one = innermost;
-    while (one != nullptr && one->executor_ != &executor.owner()) one = one->outer_;
-    return one != nullptr;
+  static bool is_open(const port::Executor& executor) noexcept {
+    const HandlerScope* scope = innermost;
+    while (scope != nullptr && scope->executor_ != &executor.owner()) scope = scope->outer_;
+    return scope != nullptr;
   }
 
  private:
   const port::Executor* const executor_;
-  const Inside* const outer_;
-};
-
-/// Runs completion handlers; if their lane was stopped, the thread that stops it runs them: each runs exactly
-/// once.
-class CallbackTask {
- public:
-  explicit CallbackTask(Done requests) noexcept : requests_(std::move(requests)) {}
-  CallbackTask(CallbackTask&&) noexcept = default;
-  CallbackTask& operator=(CallbackTask&&) = delete;
-  ~CallbackTask() { run(); }
-  void operator()() { run(); }
-
- private:
-  void run() {
-    for (auto& request : std::exchange(requests_, {})) {
-      auto on_done = std::move(request->on_done);
-      request->done.store(Request::ended, std::memory_order_release);
-      on_done(*request);
-    }
-  }
-
-  Done requests_;
+  const HandlerScope* const outer_;
 };
 
 }  // namespace
@@ -60,19 +33,26 @@ void complete(port::Executor& executor, Done& done) {
       callbacks.push_back(std::move(request));
       continue;
     }
-    // The callback is taken off first: it may hold the request, and a blocked caller may go on at once.
+    // The handler is moved out first: it may own the request, and a blocked caller may continue at once.
     auto on_done = std::move(request->on_done);
     if (request->done.exchange(Request::ended, std::memory_order_acq_rel) == Request::awaited) {
       executor.wake(request->done);
     }
     if (!on_done) continue;
-    const Inside inside(executor);
+    const HandlerScope scope(executor);
     on_done(*request);
   }
   done.clear();
-  if (!callbacks.empty()) executor.post(port::Lane::callback, CallbackTask(std::move(callbacks)));
+  if (callbacks.empty()) return;
+  executor.post(port::Lane::callback, CertainTask([requests = std::move(callbacks)](bool) {
+                  for (const auto& request : requests) {
+                    auto on_done = std::move(request->on_done);
+                    request->done.store(Request::ended, std::memory_order_release);
+                    on_done(*request);
+                  }
+                }));
 }
 
-bool completes_here(const port::Executor& executor) noexcept { return Inside::of(executor); }
+bool completes_here(const port::Executor& executor) noexcept { return HandlerScope::is_open(executor); }
 
 }  // namespace peerq::node

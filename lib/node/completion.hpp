@@ -1,34 +1,27 @@
 #pragma once
-// How finished requests reach who asked: a word that wakes a blocked caller, or a call of `on_done`.
-
-#include <memory>
-#include <vector>
-
-#include "node/request.hpp"
-#include "peerq/port/executor.hpp"
+// How a finished request reaches its caller: by waking a blocked thread, or by a call of `on_done`.
 
 namespace peerq::node {
 
-using Done = std::vector<std::shared_ptr<Request>>;
+using Done = std::vector<RequestPointer>;
 
-/// Tells the ends of requests whose outcome is set; `done` is empty afterwards. Handlers that may block run
-/// on the callback lane, each exactly once, also when the lane was stopped. Never under a lock or the core's
-/// token.
+/// Completes requests whose result is set, and empties `done`. Handlers that may block run on the callback
+/// lane, exactly once, even if the lane was stopped. Must not be called under a lock or on the strand.
 void complete(port::Executor& executor, Done& done);
 
-/// Whether the caller runs inside a completion handler of this executor's requests.
+/// Whether the calling thread is inside a completion handler of this executor's requests.
 bool completes_here(const port::Executor& executor) noexcept;
 
-/// Blocks until `request` is finished. `look` is called when the executor no longer lets anybody wait: it
-/// sees to it that everything ends.
-template <class Look>
-void await_end(port::Executor& executor, Request& request, Look look) {
+/// Blocks until `request` is finished. A stopped executor does not block, so `poll` is called after each
+/// wake-up to end the request in that case.
+template <class Poll>
+void await_end(port::Executor& executor, Request& request, Poll poll) {
   for (;;) {
     std::uint32_t seen = Request::open;
     request.done.compare_exchange_strong(seen, Request::awaited, std::memory_order_acq_rel);
     if (seen == Request::ended) return;
     executor.wait(request.done, Request::awaited, SteadyTime::never());
-    if (!request.finished()) look();
+    if (!request.finished()) poll();
   }
 }
 

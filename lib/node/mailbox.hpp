@@ -1,56 +1,54 @@
 #pragma once
-// Requests on their way into the core: many producers, one consumer, first in first out.
-
-#include <atomic>
-#include <memory>
-#include <utility>
-
-#include "node/request.hpp"
+// Requests and tasks on their way to one consumer, first in first out.
 
 namespace peerq::node {
 
-/// Lock-free. **Thread** `push` any; `take` under the core's token. A producer's requests keep their order.
+/// Lock-free. **Thread** `push` any; `drain` one at a time.
 class Mailbox {
  public:
   Mailbox() = default;
   Mailbox(const Mailbox&) = delete;
   Mailbox& operator=(const Mailbox&) = delete;
   ~Mailbox() {
-    for (auto request = take(); request != nullptr;) request = follow(*request);
+    drain([](const RequestPointer&) {}, [](Task&) {});
   }
 
-  void push(std::shared_ptr<Request> request) noexcept {
-    Request* raw = request.get();
-    raw->self = std::move(request);
-    raw->next = head_.load(std::memory_order_relaxed);
-    while (
-        !head_.compare_exchange_weak(raw->next, raw, std::memory_order_release, std::memory_order_relaxed)) {
-    }
+  /// A request can be in only one mailbox at a time.
+  void push(RequestPointer request) noexcept {
+    Mail& mail = request->mail;
+    mail.request = std::move(request);
+    link(mail);
   }
+  void push(Task task) { link(*new Mail{nullptr, nullptr, std::move(task)}); }
 
   bool empty() const noexcept { return head_.load(std::memory_order_relaxed) == nullptr; }
 
-  /// All of them, oldest first; go on with `follow`.
-  std::shared_ptr<Request> take() noexcept {
-    Request* newest = head_.exchange(nullptr, std::memory_order_acquire);
-    Request* oldest = nullptr;
-    while (newest != nullptr) {
-      Request* older = newest->next;
-      newest->next = oldest;
-      oldest = newest;
-      newest = older;
+  /// Removes everything that is there now and passes each item to its function, oldest first.
+  template <class OnRequest, class OnTask>
+  void drain(OnRequest on_request, OnTask on_task) {
+    Mail* oldest = nullptr;
+    for (Mail* newest = head_.exchange(nullptr, std::memory_order_acquire); newest != nullptr;) {
+      Mail* const older = std::exchange(newest->next, oldest);
+      oldest = std::exchange(newest, older);
     }
-    return oldest == nullptr ? nullptr : std::move(oldest->self);
-  }
-
-  /// The one after `request` in what `take` returned.
-  static std::shared_ptr<Request> follow(Request& request) noexcept {
-    Request* after = std::exchange(request.next, nullptr);
-    return after == nullptr ? nullptr : std::move(after->self);
+    while (oldest != nullptr) {
+      Mail* const mail = std::exchange(oldest, oldest->next);
+      if (RequestPointer request = std::move(mail->request)) {
+        on_request(std::move(request));
+      } else {
+        on_task(std::unique_ptr<Mail>(mail)->task);
+      }
+    }
   }
 
  private:
-  std::atomic<Request*> head_{nullptr};
+  void link(Mail& mail) noexcept {
+    mail.next = head_.load(std::memory_order_relaxed);
+    while (!head_.compare_exchange_weak(mail.next, &mail, std::memory_order_release, std::memory_order_relaxed)) {
+    }
+  }
+
+  std::atomic<Mail*> head_{nullptr};
 };
 
 }  // namespace peerq::node

@@ -1,288 +1,265 @@
 #pragma once
-// What the facade asks of the core, and where the answer is put. A request is shared by the caller and the
-// core; the core alone touches it between `submit` and the moment `done` becomes `ended`.
-
-#include <atomic>
-#include <cstdint>
-#include <list>
-#include <memory>
-#include <optional>
-#include <string>
-#include <vector>
-
-#include "node/batch_parts.hpp"
-#include "node/catalog_guard.hpp"
-#include "peerq/base/bytes.hpp"
-#include "peerq/base/errc.hpp"
-#include "peerq/base/ids.hpp"
-#include "peerq/base/time.hpp"
-#include "peerq/base/unique_function.hpp"
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/query.hpp"
-#include "peerq/engine/reply.hpp"
-#include "peerq/port/digest.hpp"
-#include "peerq/port/peer_network.hpp"
-#include "peerq/port/replicator.hpp"
-#include "peerq/port/store.hpp"
+// What a caller asks of a node, and where the answer goes. The caller and the node share a request. Between
+// `submit` and the moment `done` becomes `ended`, only the node touches it.
 
 namespace peerq::node {
 
-enum class Kind : std::uint8_t {
-  send,
-  receive,
-  settle,
-  kick,
-  purge,
-  cancel_messages,
-  change_group,
-  transact,
-  session,
-  create_queue,
-  update_queue,
-  pause_queue,
-  delete_queue,
-  find_queue,
-  list_queues,
-  put_user,
-  remove_user,
-  grant_rights,
-  revoke_rights,
-  change_members,
-  list_users,
-  facts,
-  page,
-  get,
-  explain,
-  groups,
-  redrive_status,
-  schedules,
-  start_redrive,
-  stop_redrive,
-  put_schedule,
-  remove_schedule,
-  outcome,          ///< waits for what becomes of a message
-  move,             ///< internal: a message for another shard
-  moves_read,       ///< internal: the payloads of such messages are in memory
-  moved,            ///< internal: the other shard's answer
-  set_window,       ///< internal: turns of a delivery window
-  extend_schedule,  ///< internal: more runs
-  configure,        ///< internal: the catalog's word for a queue's shard
-  configured,       ///< internal: the shard's answer for the catalog
-  epoch,            ///< internal: numbers and receipts of a shard start anew
-  cancel,           ///< gives up another request
-  call_at,          ///< runs a function at a time
-  leader,           ///< internal: who serves now, for `Elsewhere`
-  usage,            ///< what the store takes on disk
-  cluster,          ///< what is known here of the peers
-  copier,           ///< for a backup
-  words,            ///< of another peer
-  records,          ///< of the log, for another peer
-  state_read,       ///< a part of a state for another peer (`transfer.hpp`)
-  state_stored,     ///< a part of another peer's state (`transfer.hpp`)
-  damage,           ///< somebody outside of the core read what is damaged
+/// The class of a request: each value belongs to exactly one struct below.
+enum class Kind : std::uint8_t { send, receive, settle, transact, session, command, query, backup, timer };
+
+/// What a request is about. It decides which component admits the request.
+enum class Scope : std::uint8_t {
+  queue,     ///< The messages of a queue, or a session. Goes to a shard of queues.
+  catalog,   ///< Which queues exist, and their options.
+  users,     ///< Users and their rights.
+  members,   ///< The members of the cluster.
+  node,      ///< The peer that is asked: its disk usage, its view of the cluster.
+  internal,  ///< A command that a node proposes for itself. It is never forwarded.
 };
 
-/// Asked of the node; all else that a client may ask is asked of a shard of queues.
-constexpr bool is_for_node(Kind kind) noexcept {
-  return (kind >= Kind::create_queue && kind <= Kind::list_users) || kind == Kind::usage ||
-         kind == Kind::cluster;
-}
-
-/// Without an entry; it waits for one only when the state may be old (`Core::is_sure`).
-constexpr bool is_answered_by_state(Kind kind) noexcept {
-  return kind == Kind::find_queue || kind == Kind::list_queues ||
-         (kind >= Kind::facts && kind <= Kind::schedules);
-}
-
-/// Rough size of a small command inside an entry.
-inline constexpr std::size_t command_bytes = 96;
-
-/// Where a request stands; touched by the core alone.
+/// Where a request is. Only the node's strand reads or writes it.
 enum class Stage : std::uint8_t {
   fresh,
-  pending,
-  waiting,
-  proposed,
-  fetching,
-  finished,
-  elsewhere,  ///< another peer's (`Elsewhere`), until it comes here again
-  held,       ///< until it overtakes nobody (`OrderGate`)
+  pending,    ///< Waits to become part of a log entry.
+  waiting,    ///< Waits for a message, for capacity or for an outcome.
+  proposed,   ///< Is in a log entry that is not applied yet.
+  fetching,   ///< Its payloads are being read from the disk.
+  finished,   ///< Its result is set.
+  forwarded,  ///< The `Forwarder` has it.
+  held,       ///< Waits in a `ReorderBuffer`.
 };
 
-/// Told of a send that waits for room: who hands over others' requests goes on with the next ones, which may
-/// make that room.
+/// The approximate size of a small command in a log entry.
+inline constexpr std::size_t command_bytes = 96;
+
+/// Learns that a send waits for capacity, so that a server can go on with the connection's next calls, which
+/// may free that capacity.
 class WaitObserver {
  public:
   virtual ~WaitObserver() = default;
-  /// Once at most for each request, on any thread, as `Request::on_done`: perhaps only after that.
-  /// `is_elsewhere`: another peer has it in line, behind and before others of its caller, and keeps it there
-  /// when that one goes.
-  virtual void waits(std::uint64_t call_number, bool is_elsewhere) = 0;
+
+  /// Called at most once per request, on any thread, possibly after `Request::on_done`. `is_forwarded`: the
+  /// send waits at another peer, which keeps it in its place even if the caller disconnects.
+  virtual void waits(std::uint64_t call_number, bool is_forwarded) = 0;
 };
 
-struct PassingWay;
+/// A connection on which another peer forwards sends. A send that is refused for lack of a leader comes again
+/// on a new connection, so the later sends of this one must be refused too (S61). **Thread** the strand.
+struct ForwardingConnection {
+  bool is_broken = false;
+};
+
+/// The condition of a catalog change; see `ChangeGuard`.
+struct ChangeCondition {
+  /// The queue is updated only if it still has this version; 0 = any.
+  std::uint64_t expected_version = 0;
+  /// An earlier attempt may have been applied.
+  bool repeated = false;
+  /// No attempt was sent before this time; 0 = unknown.
+  SteadyTime first_sent_at;
+  /// Set by the leader: the request's entry has a tick instead of its command.
+  bool skipped = false;
+};
+
+struct Request;
+
+/// An item of a `Mailbox`: a request or a task.
+struct Mail {
+  Mail* next = nullptr;
+  std::shared_ptr<Request> request;
+  Task task;
+};
 
 struct Request {
-  explicit Request(Kind k) noexcept : kind(k) {}
+  explicit Request(Kind own_kind, Scope own_scope = Scope::queue) noexcept : kind(own_kind), scope(own_scope) {}
   virtual ~Request() = default;
   Request(const Request&) = delete;
   Request& operator=(const Request&) = delete;
 
-  const Kind kind;
-  Stage stage = Stage::fresh;
-  /// The caller cancelled it while its entry was under way: what it is granted goes back (S23). Or while it
-  /// was on its way: whoever gets it ends it.
-  std::atomic<bool> cancelled{false};
-  /// But not then: the caller has gone and may ask again, which gives the same messages (S21).
-  bool keeps_leases = false;
-  /// Another peer sent it here: it is not sent on.
-  bool is_forwarded = false;
-  /// Passed on to the peer on which its queue lives, not to who leads.
-  PeerId home;
-  /// Until when this peer may still have to hear of its session (`Core::Homes`).
-  SteadyTime heard_by;
-  /// Of a send that it sent here (`OrderGate`).
-  std::shared_ptr<PassingWay> way;
-  /// Of what a state answers: this peer's will do, however old that is, and nobody else is asked (S28).
-  bool stale_ok = false;
-  /// It came back from another peer, which may have made it.
-  bool may_have_happened = false;
-  /// `on_done` is short and never blocks: it may run on whatever thread finished the request.
-  bool inline_done = false;
-  /// Its session has its outcome: nothing but that is asked for.
-  bool answered = false;
-  /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
-  bool in_order = false;
-  CatalogGuard guard;
-  QueueId queue;
-  ShardId shard;
-  /// What it will take in an entry, roughly, and its place among those that wait for one.
-  std::size_t pending_bytes = 0;
-  std::uint64_t pending_place = 0;
-  /// Of a send: its place among all that came to this peer, kept wherever it goes. 0 = it has yet to come.
-  std::uint64_t arrival = 0;
-  /// Its caller does nothing else meanwhile.
-  bool holds_caller = false;
-  SteadyTime deadline = SteadyTime::never();
-  engine::Origin origin;
-  /// Of a client's request at the server: what its views point into.
-  SharedBytes source;
-  /// At the server: the call that it was. At the client, or where a peer passes it on: the call that it
-  /// became.
-  std::uint64_t call_number = 0;
-  std::uint64_t sent_number = 0;
-  std::shared_ptr<WaitObserver> wait_observer;
+  /// This request as a `T`; null if it is of another kind.
+  template <class T>
+  T* as() noexcept {
+    return kind == T::own_kind ? static_cast<T*>(this) : nullptr;
+  }
+  template <class T>
+  const T* as() const noexcept {
+    return kind == T::own_kind ? static_cast<const T*>(this) : nullptr;
+  }
+  /// This request, which must be a `T`.
+  template <class T>
+  T& get() noexcept {
+    PEERQ_ASSERT(kind == T::own_kind);
+    return static_cast<T&>(*this);
+  }
+  template <class T>
+  const T& get() const noexcept {
+    PEERQ_ASSERT(kind == T::own_kind);
+    return static_cast<const T&>(*this);
+  }
 
-  /// The outcome; `reply` is valid when `error.code` is ok.
-  Error error;
-  engine::Reply reply;
-  /// Local time of the stamps of the entry that carried it: leases granted count from here (S65).
-  SteadyTime stamped_at;
-  LeaseTime stamped_lease;
-
-  /// See the constants below; callers wait on it.
-  std::atomic<std::uint32_t> done{open};
-  static constexpr std::uint32_t open = 0;
-  static constexpr std::uint32_t awaited = 1;
-  static constexpr std::uint32_t ended = 2;
-  /// Runs once when the outcome is there.
-  UniqueFunction<void(Request&)> on_done;
-
-  /// Mailbox link; keeps the request alive while it is in the mailbox.
-  Request* next = nullptr;
-  std::shared_ptr<Request> self;
-
-  bool finished() const noexcept { return done.load(std::memory_order_acquire) == ended; }
-
-  /// As it was when it came: for another core, after this one made nothing of it.
+  /// The engine command, as a view of the request. A request that changes nothing is a tick.
+  virtual engine::CommandBody command() const { return engine::Tick{}; }
+  /// Undoes admission, so that another peer can admit the request. None of it may have been applied.
   virtual void renew() {
     stage = Stage::fresh;
     answered = guard.skipped = false;
     reply = {};
   }
+  bool finished() const noexcept { return done.load(std::memory_order_acquire) == ended; }
+
+  const Kind kind;
+  const Scope scope;
+
+  // Set by the caller.
+
+  QueueId queue;
+  ShardId shard;
+  engine::Origin origin;
+  SteadyTime deadline = SteadyTime::never();
+  ChangeCondition guard;
+  /// For a query: this peer answers from its own state, however old that is (S28).
+  bool stale_ok = false;
+  /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
+  bool in_order = false;
+  /// Its caller is blocked until it ends.
+  bool holds_caller = false;
+  /// `on_done` is short and never blocks, so it may run on the thread that finished the request.
+  bool inline_done = false;
+  /// Runs once, when the result is set.
+  UniqueFunction<void(Request&)> on_done;
+
+  // Set by a server or a client.
+
+  /// Another peer forwarded it, so it is not forwarded again.
+  bool is_forwarded = false;
+  /// It came back unanswered from another peer, which may have applied it.
+  bool may_have_happened = false;
+  /// Of a send that another peer forwarded.
+  std::shared_ptr<ForwardingConnection> forwarded_on;
+  /// The frame that its views point into.
+  SharedBytes source;
+  /// The number of the call in which it arrived, and of the call in which it was sent on.
+  std::uint64_t call_number = 0;
+  std::uint64_t sent_number = 0;
+  std::shared_ptr<WaitObserver> wait_observer;
+
+  // Set by the node.
+
+  Stage stage = Stage::fresh;
+  /// It was cancelled while proposed or in transit. Whoever handles it next ends it, and what a receive was
+  /// granted is released (S23).
+  std::atomic<bool> cancelled{false};
+  /// The caller may ask for the same messages again (S21), so they are not released.
+  bool keeps_leases = false;
+  /// Its session already has its reply, which the engine only repeats.
+  bool answered = false;
+  /// It is forwarded to this peer, which stores its queue; 0 = to the leader.
+  PeerId home;
+  /// Until when a home waits to learn of its session; 0 = it has not waited yet.
+  SteadyTime session_known_by;
+  /// Its approximate size in an entry, and its position in `Pending`.
+  std::size_t pending_bytes = 0;
+  std::uint64_t pending_position = 0;
+  /// Its position among the blocked senders or the outcome waiters of its shard.
+  std::uint64_t wait_position = 0;
+  /// Its position among all requests that came to this peer, kept wherever it goes; 0 = none yet.
+  std::uint64_t arrival = 0;
+  Mail mail;
+
+  // The result.
+
+  /// `reply` is valid if this is ok.
+  Error error;
+  engine::Reply reply;
+  /// The stamps of the entry that carried it. Leases count from here (S65).
+  SteadyTime stamped_at;
+  LeaseTime stamped_lease;
+
+  /// One of the values below. Blocked callers wait on it.
+  std::atomic<std::uint32_t> done{open};
+  static constexpr std::uint32_t open = 0;
+  static constexpr std::uint32_t awaited = 1;
+  static constexpr std::uint32_t ended = 2;
 };
 
-/// Messages on their way into one queue, and what their items point into. May be moved, not copied.
-struct Outgoing {
-  std::vector<engine::SendItem> items;
-  /// What the items' payloads point into.
-  std::vector<SharedBytes> payloads;
-  /// What the items' group and deduplication ids point into.
-  std::list<std::string> names;
-  std::size_t payload_bytes = 0;
-  /// Of the bodies, one for each item or none at all: deduplication ids, should the queue make them of
-  /// bodies.
-  std::vector<port::Digest::Value> digests;
-  /// Set by the gate: the queue does.
-  bool content_based = false;
+using RequestPointer = std::shared_ptr<Request>;
 
+/// The request, which must be a `T`.
+template <class T>
+std::shared_ptr<T> pointer_as(const RequestPointer& request) noexcept {
+  return {request, &request->get<T>()};
+}
+
+/// Messages for one queue, and the storage that their items point into. Movable, not copyable.
+struct Outgoing {
   Outgoing() = default;
   Outgoing(Outgoing&&) = default;
   Outgoing& operator=(Outgoing&&) = default;
+
+  std::vector<engine::SendItem> items;
+  std::vector<SharedBytes> payloads;
+  /// Group and deduplication ids.
+  std::list<std::string> names;
+  std::size_t payload_bytes = 0;
+  /// Digests of the bodies for content-based deduplication: one for each item, or none at all.
+  std::vector<port::Digest::Value> digests;
+  /// Set at admission: the queue deduplicates by content.
+  bool content_based = false;
 };
 
 struct SendRequest final : Request, Outgoing {
-  SendRequest() noexcept : Request(Kind::send) {}
-  bool atomic = false;
+  static constexpr Kind own_kind = Kind::send;
+  SendRequest() noexcept : Request(own_kind) {}
 
-  // In a queue that lets its senders wait for room (blocked.cpp):
-  /// Place in line, whether it waits or not.
-  std::uint64_t place = 0;
-  /// Counted in its line while it is under way.
-  std::uint64_t ahead_messages = 0;
-  std::uint64_t ahead_bytes = 0;
-  /// What of it needs room: no duplicate does (S17). One that does not fit is counted once more when nobody
-  /// is ahead of it.
-  struct Needs {
-    std::uint64_t messages = 0;
-    std::uint64_t bytes = 0;
-    std::uint64_t bytes_of_first = 0;
-  };
-  Needs needs;
-  bool counted_alone = false;
-  BatchParts<engine::SendItem> parts;
-
+  engine::CommandBody command() const override { return engine::Send{queue, atomic, items}; }
   void renew() override {
     Request::renew();
-    ahead_messages = ahead_bytes = 0;
+    reserved = {};
     counted_alone = false;
   }
+
+  bool atomic = false;
+  BatchParts<engine::SendItem> parts;
+
+  // For `BlockedSenders`.
+
+  /// The capacity that it needs, and the bytes of its first message that needs any. Duplicates need none (S17).
+  engine::Depth needs;
+  std::uint64_t first_bytes = 0;
+  /// The capacity that is reserved for it while it is pending or proposed.
+  engine::Depth reserved;
+  /// `needs` was counted again after all sends ahead of it were applied.
+  bool counted_alone = false;
 };
 
-struct TransactRequest final : Request {
-  struct Part {
-    QueueId queue;
-    /// For texts.
-    std::string name;
-    std::vector<engine::SettleItem> erases;
-    std::vector<std::uint32_t> epochs;
-    std::vector<std::uint64_t> seals;
-    /// What the results of erases point into.
-    std::vector<SharedBytes> results;
-    Outgoing sends;
-    /// Of each send: its place among the caller's.
-    std::vector<std::size_t> places;
-  };
-
-  TransactRequest() noexcept : Request(Kind::transact) {}
-  std::vector<Part> parts;
-  /// Of the parts, made at the gate: the command points to them.
-  std::vector<engine::Transact::Part> views;
-
-  void renew() override {
-    Request::renew();
-    views.clear();
-  }
-};
-
-/// What receivers that wait may get: of a FIFO queue a group goes to one of them (S43).
-struct Supply {
+/// What waiting receivers can get. A group of a FIFO queue goes to only one of them (S43).
+struct Available {
   std::uint64_t messages = 0;
   std::uint64_t groups = 0;
 };
 
 struct ReceiveRequest final : Request {
-  ReceiveRequest() noexcept : Request(Kind::receive) {}
+  static constexpr Kind own_kind = Kind::receive;
+  ReceiveRequest() noexcept : Request(own_kind) {}
+
+  engine::CommandBody command() const override;
+  void renew() override {
+    Request::renew();
+    ticket = 0;
+    promised = {};
+    epochs.clear();
+  }
+  /// Calls `visit` with each queue that it receives from.
+  template <class Visit>
+  void visit_queues(Visit visit) const {
+    if (several.empty()) return visit(queue);
+    for (const auto& one : several) visit(one.queue);
+  }
+  std::uint32_t epoch_of(std::size_t grant) const { return epochs.empty() ? epoch : epochs[grant]; }
+  std::uint64_t seal_of(std::size_t grant) const { return seals.empty() ? 0 : seals[grant]; }
+
+  /// Queues of one shard; empty: `queue` alone.
+  std::vector<engine::WeightedQueue> several;
   std::uint32_t max_messages = 1;
   std::uint64_t max_bytes = limits::receive_bytes_default;
   std::int64_t visibility_ms = 0;
@@ -291,310 +268,183 @@ struct ReceiveRequest final : Request {
   std::string attempt_id;
   /// Until when to wait for a first message; never later than `deadline`.
   SteadyTime wait_until;
-  /// Place in the line of its queue's waiters; kept when it rode in vain.
+
+  /// Its position among the waiters. It keeps it if it was proposed and got nothing.
   std::uint64_t ticket = 0;
-  /// Counted in the promises of that queue while it rides.
-  Supply promised;
+  /// What is reserved for it in the queue `promised_on` while it is proposed.
+  Available promised;
   QueueId promised_on;
-  /// Epoch of the receipts of what it was granted; of several queues: of each grant.
+
+  /// The receipt epoch of all grants or, if `epochs` is not empty, of each.
   std::uint32_t epoch = 0;
   std::vector<std::uint32_t> epochs;
-  /// At a client: the server's seal of each grant.
+  /// At a client: the server's MAC of each grant.
   std::vector<std::uint64_t> seals;
-  /// From several queues of the shard; empty: from `queue`.
-  std::vector<engine::WeightedQueue> several;
-
-  /// Calls `visit` with each queue that it receives from.
-  template <class Visit>
-  void visit_queues(Visit visit) const {
-    if (several.empty()) return visit(queue);
-    for (const auto& one : several) visit(one.queue);
-  }
-  void renew() override {
-    Request::renew();
-    ticket = 0;
-    promised = {};
-    epochs.clear();
-  }
-  std::uint32_t epoch_of(std::size_t grant) const { return epochs.empty() ? epoch : epochs[grant]; }
-  std::uint64_t seal_of(std::size_t grant) const { return seals.empty() ? 0 : seals[grant]; }
 };
 
-/// Whether its caller may ask for the same messages again, and perhaps has: by the number of a session (S18),
-/// or an attempt id (S21). What it was granted stays leased then, or others would get what it works on.
-inline bool is_repeatable(const Request& request) {
-  if (request.kind != Kind::receive) return false;
-  return request.origin.session.value != 0 || !static_cast<const ReceiveRequest&>(request).attempt_id.empty();
-}
-
 struct SettleRequest final : Request {
-  SettleRequest() noexcept : Request(Kind::settle) {}
+  static constexpr Kind own_kind = Kind::settle;
+  SettleRequest() noexcept : Request(own_kind) {}
+
+  engine::CommandBody command() const override { return engine::Settle{queue, verb, items}; }
+
   engine::Verb verb = engine::Verb::erase;
   std::vector<engine::SettleItem> items;
-  /// What the items' results point into.
-  std::vector<SharedBytes> results;
+  /// The receipt epoch and the MAC of each item. The MAC is 0 for a lease taken in this process.
   std::vector<std::uint32_t> epochs;
-  /// Shown to a server, or to the peer that it is passed on to; 0 of who asks in this process.
   std::vector<std::uint64_t> seals;
-  /// What the items' reasons point into.
+  /// What the items' results and reasons point into.
+  std::vector<SharedBytes> results;
   std::string reason;
   BatchParts<engine::SettleItem> parts;
 };
 
-struct KickRequest final : Request {
-  KickRequest() noexcept : Request(Kind::kick) {}
-  std::vector<MessageId> ids;
-  std::uint32_t max_messages = 0;
-};
+struct TransactRequest final : Request {
+  /// The deletes and sends of one queue; the fields are those of `SettleRequest` and `SendRequest`.
+  struct Part {
+    QueueId queue;
+    /// For error messages.
+    std::string name;
+    std::vector<engine::SettleItem> erases;
+    std::vector<std::uint32_t> epochs;
+    std::vector<std::uint64_t> seals;
+    std::vector<SharedBytes> results;
+    Outgoing sends;
+    /// The position of each send in the caller's transaction.
+    std::vector<std::size_t> places;
+  };
 
-struct CancelMessagesRequest final : Request {
-  CancelMessagesRequest() noexcept : Request(Kind::cancel_messages) {}
-  std::vector<MessageId> ids;
-};
+  static constexpr Kind own_kind = Kind::transact;
+  TransactRequest() noexcept : Request(own_kind) {}
 
-struct ChangeGroupRequest final : Request {
-  ChangeGroupRequest() noexcept : Request(Kind::change_group) {}
-  engine::GroupVerb verb = engine::GroupVerb::pause;
-  std::string group_id;
-};
+  /// Valid until the next call.
+  engine::CommandBody command() const override;
 
-/// start_redrive, stop_redrive
-struct RedriveRequest final : Request {
-  using Request::Request;
-  engine::StartRedrive command;
-  /// The command's.
-  std::string source;
-};
+  std::vector<Part> parts;
 
-struct OutcomeRequest final : Request {
-  OutcomeRequest() noexcept : Request(Kind::outcome) {}
-  MessageId id;
-  /// Place among those who wait.
-  std::uint64_t place = 0;
-  engine::OutcomeRow outcome;
-  /// The outcome is known: there is none.
-  Error failure;
-};
-
-struct MoveRequest final : Request {
-  MoveRequest() noexcept : Request(Kind::move) {}
-  engine::MovingMessage message;
-  ShardId source;
-  /// The message's note, encoded.
-  std::string note;
-};
-
-struct ReadMovesRequest final : Request {
-  ReadMovesRequest() noexcept : Request(Kind::moves_read) {}
-  std::vector<std::shared_ptr<MoveRequest>> batch;
-  Error failure;
-};
-
-struct MovedRequest final : Request {
-  MovedRequest() noexcept : Request(Kind::moved) {}
-  engine::MovingRow::Key key;
-  errc refused = errc::ok;
-};
-
-struct CatalogRequest;
-
-/// set_window, extend_schedule
-struct CalendarRequest final : Request {
-  using Request::Request;
-  /// set_window: whom to answer when the windows of all of its queues are set.
-  std::shared_ptr<CatalogRequest> parent;
-  std::string name;
-  std::uint64_t version = 0;
-  bool open = false;
-  std::vector<std::int64_t> times_ms;
-  /// extend_schedule: so many between the last known run and the first of these were passed over.
-  std::uint64_t missed = 0;
-  std::int64_t after_ms = 0;
-};
-
-/// put_schedule, remove_schedule
-struct ScheduleRequest final : Request, Outgoing {
-  using Request::Request;
-  std::string name;
-  std::string specification;
-  std::string zone;
-  MissedRuns missed = MissedRuns::one;
-  /// Set by the gate: the shard's time, and the first runs from there.
-  WallTime anchor;
-  std::vector<std::int64_t> runs_ms;
-  /// So many schedules the other shards have.
-  std::uint32_t elsewhere = 0;
-
-  void renew() override {
-    Request::renew();
-    runs_ms.clear();
-    elsewhere = 0;
-  }
-};
-
-struct PurgeRequest final : Request {
-  PurgeRequest() noexcept : Request(Kind::purge) {}
+ private:
+  mutable std::vector<engine::Transact::Part> views_;
 };
 
 struct SessionRequest final : Request {
   enum class Verb : std::uint8_t { open, keep, close };
-  SessionRequest() noexcept : Request(Kind::session) {}
+
+  static constexpr Kind own_kind = Kind::session;
+  SessionRequest() noexcept : Request(own_kind) {}
+
+  engine::CommandBody command() const override;
+
   Verb verb = Verb::open;
   SessionId session;
-  /// open: see engine::OpenSession
+  /// For `open`; see `engine::OpenSession`.
   std::int64_t idle_ms = limits::session_idle_default.count();
 };
 
-struct UsageRequest final : Request {
-  UsageRequest() noexcept : Request(Kind::usage) {}
-  port::StoreUsage usage;
-};
+/// Any other engine command. A change of a queue answers with the queue in `reply.config`.
+struct CommandRequest final : Request {
+  static constexpr Kind own_kind = Kind::command;
+  /// Copies what the command's views point to. Takes `queue` from the command.
+  explicit CommandRequest(engine::CommandBody command);
 
-/// What this peer knows of all.
-struct ClusterRequest final : Request {
-  ClusterRequest() noexcept : Request(Kind::cluster) {}
-  port::ClusterView view;
-};
-
-struct MembersRequest final : Request {
-  MembersRequest() noexcept : Request(Kind::change_members) {}
-  engine::MemberVerb verb = engine::MemberVerb::add;
-  /// See `engine::ChangeMembers`.
-  PeerId peer;
-  std::string address;
-  bool votes = true;
-  /// Set by the gate: the members by the log, and views of them.
-  std::vector<port::Server> there;
-  std::vector<engine::PresentMember> present;
-
-  void renew() override {
-    Request::renew();
-    present.clear();
-    there.clear();
+  engine::CommandBody command() const override { return body; }
+  /// Stores a value for as long as the request lives, so that `body` can point into it.
+  template <class T>
+  const T& keep(T value) {
+    const auto kept = std::make_shared<const T>(std::move(value));
+    kept_.push_back(kept);
+    return *kept;
   }
+
+  engine::CommandBody body;
+  /// For a command of the node itself: runs on the strand when it has ended, instead of `on_done`.
+  UniqueFunction<void(const CommandRequest&)> on_outcome;
+
+ private:
+  std::vector<std::shared_ptr<const void>> kept_;
 };
 
-/// Ends when everything that was acknowledged before it is durable, of interval queues too: the entry that it
-/// becomes is written behind all that.
-struct CopierRequest final : Request {
-  CopierRequest() noexcept : Request(Kind::copier) { shard = data_shard; }
+/// A question that changes nothing.
+struct QueryRequest final : Request {
+  static constexpr Kind own_kind = Kind::query;
+  /// Copies what the views point to. `Request::queue` and `Request::stale_ok` replace those of `asked`.
+  explicit QueryRequest(const port::Ask& asked);
+
+  port::Ask ask;
+  /// Only the field that the question asks for is set.
+  port::Answer answer;
+
+ private:
+  std::string name_;
+  std::string after_;
+};
+
+/// Ends when everything that was acknowledged before it is durable, in interval queues too, because its entry
+/// is written after theirs.
+struct BackupRequest final : Request {
+  static constexpr Kind own_kind = Kind::backup;
+  BackupRequest() noexcept : Request(own_kind) { shard = data_shard; }
+
   std::shared_ptr<port::StoreCopier> copier;
 };
 
-/// create, update, pause, delete, find, list
-struct CatalogRequest final : Request {
-  using Request::Request;
-  std::string name;
-  QueueOptions options;
-  bool flag = false;  ///< pause: paused; delete: force
-  /// list
-  std::string prefix;
-  std::string after;
-  std::size_t max = 0;
-  std::vector<engine::QueueConfig> configs;
-  /// Shards that have yet to confirm.
-  std::size_t unconfirmed = 0;
-};
+/// Ends at a time. It is dropped without completing if the node closes first.
+struct TimerRequest final : Request {
+  static constexpr Kind own_kind = Kind::timer;
+  TimerRequest() noexcept : Request(own_kind) {}
 
-/// put_user, remove_user, grant_rights, revoke_rights, list_users
-struct UserRequest final : Request {
-  using Request::Request;
-  std::string name;
-  /// put_user: see `engine::PutUser`
-  bool create = false;
-  std::optional<bool> administrator;
-  std::optional<std::string> password;
-  std::optional<std::vector<PublicKey>> keys;
-  /// grant_rights, revoke_rights
-  std::string pattern;
-  Rights rights;
-  /// list_users: up to `max` behind `after`, by name
-  std::string after;
-  std::size_t max = 0;
-  std::vector<engine::UserSummary> users;
-};
-
-/// A session's own queue for replies (S77).
-std::string reply_queue_name(SessionId session);
-bool is_reply_queue(std::string_view name) noexcept;
-/// None when it is no such name.
-std::optional<SessionId> session_of_reply_queue(std::string_view name) noexcept;
-
-struct QueryRequest final : Request {
-  using Request::Request;
-  engine::PageRequest page_request;
-  MessageId id;
-  engine::QueueFacts facts;
-  engine::MessagePage page;
-  engine::Explanation explanation;
-  /// explain: of the receipts now given; at a client also the seal of the lease that is named
-  std::uint32_t epoch = 0;
-  std::uint64_t seal = 0;
-  /// groups
-  std::string after;
-  std::size_t max_groups = 0;
-  std::optional<GroupState> group_state;
-  engine::GroupPage groups;
-  std::optional<engine::RedriveRow> redrive;
-  std::vector<engine::ScheduleInfo> schedules;
-};
-
-/// configure, configured
-struct ConfigureRequest final : Request {
-  using Request::Request;
-  engine::Configure configure;
-  /// Whom to answer when all of its queues are configured.
-  std::shared_ptr<CatalogRequest> parent;
-};
-
-struct EpochRequest final : Request {
-  EpochRequest() noexcept : Request(Kind::epoch) {}
-  /// False: only a mark in the log that the shard was opened.
-  bool starts_anew = true;
-  std::uint64_t number_floor = 0;
-};
-
-struct DamageRequest final : Request {
-  DamageRequest() noexcept : Request(Kind::damage) {}
-  Error damage;
-};
-
-/// What another peer said.
-struct WordsRequest final : Request {
-  WordsRequest() noexcept : Request(Kind::words) {}
-  PeerId from;
-  std::vector<port::PeerWord> words;
-};
-
-struct RecordsRequest final : Request {
-  RecordsRequest() noexcept : Request(Kind::records) {}
-  port::RecordsWanted wanted;
-  std::vector<port::LogRecord> records;
-  /// What else was wanted is in the log, but cannot be read.
-  Error damage;
-};
-
-struct CancelRequest final : Request {
-  CancelRequest() noexcept : Request(Kind::cancel) {}
-  std::shared_ptr<Request> target;
-  /// See `Request::keeps_leases`.
-  bool may_ask_again = false;
-  /// It was looked for elsewhere already.
-  bool was_elsewhere = false;
-};
-
-/// Goes out behind what was turned away before, and comes back behind what comes back.
-struct LeaderRequest final : Request {
-  LeaderRequest() noexcept : Request(Kind::leader) {}
-  /// Who is to be asked; 0 = nobody knows.
-  PeerId peer;
-  /// This peer takes sends itself.
-  bool is_here = false;
-};
-
-struct CallAtRequest final : Request {
-  CallAtRequest() noexcept : Request(Kind::call_at) {}
   SteadyTime at;
 };
+
+/// Gives up a request.
+struct Cancellation {
+  RequestPointer target;
+  /// See `Request::keeps_leases`.
+  bool may_ask_again = false;
+  /// The `Forwarder` has already looked for the target.
+  bool was_forwarded = false;
+};
+
+inline std::shared_ptr<CommandRequest> make_command(engine::CommandBody command) {
+  return std::make_shared<CommandRequest>(std::move(command));
+}
+inline std::shared_ptr<QueryRequest> make_query(const port::Ask& ask) {
+  return std::make_shared<QueryRequest>(ask);
+}
+
+/// The command of a `CommandRequest` that holds a `Command`; otherwise null.
+template <class Command>
+const Command* command_if(const Request& request) noexcept {
+  const auto* holder = request.as<CommandRequest>();
+  return holder == nullptr ? nullptr : std::get_if<Command>(&holder->body);
+}
+template <class... Commands>
+bool holds(const Request& request) noexcept {
+  return ((command_if<Commands>(request) != nullptr) || ...);
+}
+inline bool asks(const Request& request, port::Question question) noexcept {
+  const auto* query = request.as<QueryRequest>();
+  return query != nullptr && query->ask.question == question;
+}
+
+Scope scope_of(const engine::CommandBody& body);
+/// Whether the request goes to the catalog shard or to the node, not to a shard of queues.
+inline bool is_for_node(const Request& request) noexcept { return request.scope != Scope::queue; }
+/// Whether it is a query that reads a shard's tables and answers at once.
+bool is_answered_by_state(const Request& request) noexcept;
+/// Whether it is a receive whose caller may ask for the same messages again, by its session number (S18) or
+/// its attempt id (S21). Its grants then stay leased, or others would get what the caller works on.
+bool is_repeatable(const Request& request);
+/// Whether a part of a batch was applied already.
+bool is_partly_applied(const Request& request);
+/// The name of the queue or user that a request of the scope `catalog` or `users` is about.
+std::string_view subject_of(const Request& request);
+/// The options of a request that creates or updates a queue; otherwise null.
+const QueueOptions* options_of(const Request& request) noexcept;
+/// The origin that goes into the log with the request's command (S18).
+engine::Origin origin_of(const Request& request);
+/// How many item results its reply must have.
+std::size_t items_of(const Request& request);
+/// Whether all grants are of queues that the request receives from.
+bool are_asked_for(const Request& request, const std::vector<engine::Grant>& grants);
 
 }  // namespace peerq::node

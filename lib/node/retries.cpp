@@ -1,22 +1,32 @@
-#include "node/retries.hpp"
-
-#include <string>
-
 namespace peerq::node {
 
 bool may_change(const Request& request) {
-  switch (request.kind) {
-    case Kind::outcome:
-    case Kind::usage:
-    case Kind::cluster:
-    case Kind::list_users: return false;
-    // What it leased comes again.
-    case Kind::receive: return static_cast<const ReceiveRequest&>(request).erase;
-    default: return !is_answered_by_state(request.kind);
+  const auto* receive = request.as<ReceiveRequest>();
+  return receive != nullptr ? receive->erase : request.kind != Kind::query;  // a lease expires by itself
+}
+
+/// Ids of queues and peers are never reused, a voter is never demoted, and leadership is not stored. Creating
+/// a queue is repeated unless it is known to have been applied: at worst an empty queue comes back.
+bool can_undo_later_change(const Request& request) {
+  if (request.kind != Kind::command || holds<engine::CreateQueue>(request)) return false;
+  if (holds<engine::DeleteQueue>(request)) return request.queue == QueueId();
+  const auto* change = command_if<engine::ChangeMembers>(request);
+  if (change == nullptr) return request.scope == Scope::catalog || request.scope == Scope::users;
+  switch (change->verb) {
+    case engine::MemberVerb::add:
+    case engine::MemberVerb::replace:
+    case engine::MemberVerb::drain:
+    case engine::MemberVerb::resume: return true;
+    case engine::MemberVerb::remove: return change->peer == PeerId();
+    default: return false;
   }
 }
 
-Error told_of_both_tries(const Request& request, Error error) {
+bool has_change_id(const Request& request) {
+  return holds<engine::CreateQueue>(request) || can_undo_later_change(request);
+}
+
+Error result_of_both_attempts(const Request& request, Error error) {
   const auto unknown = [&] {
     std::string met(name_of(error.code));
     if (!error.detail.empty()) met.append(" (").append(error.detail).append(")");
@@ -26,29 +36,29 @@ Error told_of_both_tries(const Request& request, Error error) {
   switch (error.code) {
     case errc::session_expired:
       return request.origin.session.value != 0 && may_change(request) ? unknown() : error;
-    // Whoever said this may not have looked for what became of the first.
+    // These can be returned before the session is checked for the first attempt.
     case errc::cancelled:
     case errc::closed:
     case errc::limit_exceeded:
     case errc::permission_denied:
     case errc::timeout:
     case errc::no_quorum: return may_change(request) ? unknown() : error;
-    // Nor has a shard that has stopped. A session goes on without that one, and has to know.
+    // So can the errors of a stopped shard. A session continues without that shard and must learn the cause.
     case errc::corrupt:
     case errc::version_mismatch:
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
-    // It is gone, as it was asked for.
+    // What was to be removed is gone.
     case errc::queue_deleted:
-    case errc::queue_not_found: return request.kind == Kind::delete_queue ? Error() : error;
-    case errc::user_not_found: return request.kind == Kind::remove_user ? Error() : error;
+    case errc::queue_not_found: return holds<engine::DeleteQueue>(request) ? Error() : error;
+    case errc::user_not_found: return holds<engine::RemoveUser>(request) ? Error() : error;
     case errc::queue_exists:
     case errc::user_exists: return unknown();
-    // The repeat was refused by its guard (catalog_guard.hpp), or by a server that has none.
+    // The retry was refused by the `ChangeGuard`, or by a server that has none.
     case errc::in_use:
     case errc::not_supported: return has_change_id(request) ? unknown() : error;
-    // There is nothing left to be revoked, or the peer has left.
+    // Nothing is left to revoke, or the peer has left.
     case errc::invalid_argument:
-      return request.kind == Kind::revoke_rights || request.kind == Kind::change_members ? unknown() : error;
+      return holds<engine::RevokeRights, engine::ChangeMembers>(request) ? unknown() : error;
     default: return error;
   }
 }

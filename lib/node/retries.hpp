@@ -1,14 +1,18 @@
 #pragma once
-// A call whose answer was lost is made again: by a client, or by the peer that passed it on and leads by now.
-
-#include "node/request.hpp"
+// A call whose answer was lost is repeated: by a client, or by a peer that forwarded it and is now the leader.
 
 namespace peerq::node {
 
-/// Whether a call that went out and has no answer may have changed something.
+/// Whether a call that was sent and not answered may have changed something.
 bool may_change(const Request& request);
 
-/// What the answer to a repeated call says of both tries: the first may have done what the second met (S57).
-Error told_of_both_tries(const Request& request, Error error);
+/// Whether the request is a catalog change that could revert a later one if it were applied twice.
+bool can_undo_later_change(const Request& request);
+
+/// Whether the request gets an id when it is sent to a server, so that a second copy is recognised.
+bool has_change_id(const Request& request);
+
+/// The result of both attempts, given that of the retry: the first attempt may have caused its error (S57).
+Error result_of_both_attempts(const Request& request, Error error);
 
 }  // namespace peerq::node

@@ -1,136 +1,22 @@
-// Senders that wait for room in a queue with `Overflow::block` (S15): one line per queue, first come, first
-// served, nobody overtakes. They live here and not in the log (S81).
-//
-// A send is proposed when it fits beside those ahead of it, which are proposed and not applied yet. A
-// duplicate needs no room (S17): it is not counted, and does not stand in line. The engine has the last word;
-// what it has no room for goes back to its place.
-
-#include <algorithm>
-#include <set>
-#include <string>
-#include <utility>
-
-#include "node/core.hpp"
-#include "peerq/engine/wording.hpp"
-
 namespace peerq::node {
-
 namespace {
 
-bool is_blocking(const engine::QueueConfig* config) {
-  return config != nullptr && config->options.overflow == Overflow::block;
-}
-
-/// A request of a session has one outcome, so all of it waits; else what fits may go ahead of the rest.
+/// A request of a session has one result, so all of it waits. Otherwise the part that fits may go first.
 bool goes_whole(const SendRequest& send) { return send.atomic || send.origin.session.value != 0; }
 
-/// What of it has to go at once.
-engine::Depth at_once(const SendRequest& send) {
-  const auto& needs = send.needs;
-  return goes_whole(send) ? engine::Depth{needs.messages, needs.bytes}
-                          : engine::Depth{1, needs.bytes_of_first};
+/// The capacity that it needs at once.
+engine::Depth least_needed(const SendRequest& send) {
+  return goes_whole(send) ? send.needs : engine::Depth{1, send.first_bytes};
 }
 
-std::size_t payload_bytes_of(const std::vector<engine::SendItem>& items) {
-  std::size_t bytes = 0;
-  for (const auto& item : items) bytes += item.payload.size();
-  return bytes;
-}
-
-Error above(const char* limit, std::uint64_t value, std::uint64_t wanted) {
+Error never_fits(const char* limit, std::uint64_t value, std::uint64_t wanted) {
   return {errc::queue_full, "the send can never fit: it needs room for " + std::to_string(wanted) +
                                 " at once, but the queue's " + limit + " is " + std::to_string(value)};
 }
 
-bool is_full(const engine::ItemReply& item) { return item.code == errc::queue_full; }
-
-}  // namespace
-
-std::size_t Core::entry_bytes_of(const SendRequest& send) {
-  return send.payload_bytes + command_bytes + 32 * send.items.size();
-}
-
-/// Proposes a send, or puts it in line.
-void Core::admit_to_line(Shard& shard, std::shared_ptr<SendRequest> send) {
-  send->place = ++shard.last_place;  // also here: the queue may let its senders wait when the answer comes
-  if (!is_blocking(shard.queues->config(send->queue))) {
-    const std::size_t bytes = entry_bytes_of(*send);
-    return push_pending(shard, std::move(send), bytes);
-  }
-  count_needs(shard, *send);
-  if (send->needs.messages == 0) {
-    send->in_order = false;  // it stores nothing, so it may pass earlier sends that wait for room
-    const std::size_t bytes = entry_bytes_of(*send);
-    return push_pending(shard, std::move(send), bytes);
-  }
-  if (Error error = check_limits(shard, *send); error.code != errc::ok) {
-    keep_duplicates(shard, *send);
-    return finish(send, std::move(error));
-  }
-  SendLine& line = shard.lines[send->queue];
-  if (line.waiting.empty() && fits(shard, line, *send)) return go_ahead(shard, line, std::move(send));
-  if (shard.blocked >= limits::waiters_max) {
-    return finish(send, engine::limit_reached(limits::waiters_max, "blocked sends"));
-  }
-  wait_for_room(shard, std::move(send));
-}
-
-/// An id that comes twice in a send counts once.
-void Core::count_needs(Shard& shard, SendRequest& send) {
-  send.needs = {};
-  const WallTime now = shard.stamper->peek().wall;
-  const QueueOptions& options = shard.queues->config(send.queue)->options;
-  const bool deduplicates = options.deduplication_window.count() > 0;
-  const bool by_group = options.deduplication_scope == DeduplicationScope::group;
-  std::set<std::pair<std::string_view, std::string_view>> ids;
-  for (const auto& item : send.items) {
-    if (item.counted_bytes > options.max_message_size) continue;  // refused alone
-    if (deduplicates && !item.deduplication_id.empty()) {
-      const Bytes group = by_group ? item.group_id : Bytes();
-      const bool is_new = ids.emplace(as_text(group), as_text(item.deduplication_id)).second;
-      if (!is_new || shard.queues->sent_as(send.queue, item, now)) continue;
-    }
-    if (send.needs.messages++ == 0) send.needs.bytes_of_first = item.counted_bytes;
-    send.needs.bytes += item.counted_bytes;
-  }
-}
-
-/// Whether it ever fits: what is more than the queue holds would wait in vain, and everybody behind it. A
-/// queue for no message at all is closed for a while, and holds its senders.
-Error Core::check_limits(const Shard& shard, const SendRequest& send) {
-  const QueueOptions& options = shard.queues->config(send.queue)->options;
-  const engine::Depth least = at_once(send);
-  const std::uint64_t messages = options.max_messages.value_or(0);
-  if (messages > 0 && least.messages > messages) return above("max_messages", messages, least.messages);
-  if (options.max_bytes && least.bytes > *options.max_bytes)
-    return above("max_bytes", *options.max_bytes, least.bytes);
-  return {};
-}
-
-/// As much of it as has to go at once.
-bool Core::fits(Shard& shard, const SendLine& line, const SendRequest& send) {
-  const QueueOptions& options = shard.queues->config(send.queue)->options;
-  if (options.overflow != Overflow::block || send.needs.messages == 0) return true;
-  const engine::Depth least = at_once(send);
-  const engine::Depth depth = shard.queues->depth(send.queue);
-  return (!options.max_messages ||
-          depth.messages + line.messages + least.messages <= *options.max_messages) &&
-         (!options.max_bytes || depth.bytes + line.bytes + least.bytes <= *options.max_bytes);
-}
-
-/// The first in line. Since it was counted, its messages may have been sent by somebody ahead, or windows may
-/// have ended.
-bool Core::may_go(Shard& shard, const SendLine& line, SendRequest& send) {
-  if (!fits(shard, line, send)) {
-    if (line.messages != 0 || std::exchange(send.counted_alone, true)) return false;
-  }
-  count_needs(shard, send);
-  return fits(shard, line, send);
-}
-
-/// The time that a requester has waited for room is gone: its message lives until its deadline (S77).
-void Core::shorten_wait(SendRequest& send) const {
-  const auto left = std::chrono::duration_cast<Milliseconds>(send.deadline - now_).count();
+/// The message of a request lives only until the request's deadline, however long it has waited (S77).
+void shorten_outcome_wait(SendRequest& send, SteadyTime now) {
+  const auto left = std::chrono::duration_cast<Milliseconds>(send.deadline - now).count();
   for (auto& item : send.items) {
     if (item.outcome_until.ms >= 0) continue;
     const std::int64_t wait = std::clamp<std::int64_t>(left, 1, -item.outcome_until.ms);
@@ -139,151 +25,217 @@ void Core::shorten_wait(SendRequest& send) const {
   }
 }
 
-void Core::go_ahead(Shard& shard, SendLine& line, std::shared_ptr<SendRequest> send) {
-  shorten_wait(*send);
-  send->ahead_messages = send->needs.messages;
-  send->ahead_bytes = send->needs.bytes;
-  line.messages += send->ahead_messages;
-  line.bytes += send->ahead_bytes;
-  // In line it was found by `shard.waits`; from now on by a look at all that is pending.
-  next_deadline_ = std::min(next_deadline_, send->deadline);
-  const std::size_t bytes = entry_bytes_of(*send);
-  push_pending(shard, std::move(send), bytes);
+}  // namespace
+
+void BlockedSenders::admit(Send send) {
+  send->wait_position = ++last_position_;  // in any case: the queue may block by the time of the reply
+  if (!blocks(send->queue)) return propose(std::move(send));
+  count_needs(*send);
+  if (send->needs.messages == 0) {
+    send->in_order = false;  // it stores nothing, so it may pass earlier sends that wait
+    return propose(std::move(send));
+  }
+  if (Error error = check_limits(*send); error != errc::ok) {
+    keep_duplicates(*send);
+    return context_.results.finish(send, std::move(error));
+  }
+  WaitQueue& queue = queues_[send->queue];
+  if (queue.waiting.empty() && fits(queue, *send)) return reserve_and_propose(queue, std::move(send));
+  if (by_deadline_.size() >= limits::waiters_max)
+    return context_.results.finish(send, engine::limit_reached(limits::waiters_max, "blocked sends"));
+  wait(std::move(send));
 }
 
-/// In line, before whoever came after it.
-void Core::wait_for_room(Shard& shard, std::shared_ptr<SendRequest> send) {
+bool BlockedSenders::blocks(QueueId queue) const {
+  const engine::QueueConfig* config = replica_.queues->config(queue);
+  return config != nullptr && config->options.overflow == Overflow::block;
+}
+
+/// A deduplication id that occurs twice in a send counts once.
+void BlockedSenders::count_needs(SendRequest& send) const {
+  send.needs = {};
+  send.first_bytes = 0;
+  const WallTime now = replica_.stamper->peek().wall;
+  const QueueOptions& options = replica_.queues->config(send.queue)->options;
+  const bool deduplicates = options.deduplication_window.count() > 0;
+  const bool by_group = options.deduplication_scope == DeduplicationScope::group;
+  std::set<std::pair<std::string_view, std::string_view>> ids;
+  for (const auto& item : send.items) {
+    if (item.counted_bytes > options.max_message_size) continue;  // the engine refuses it
+    if (deduplicates && !item.deduplication_id.empty()) {
+      const Bytes group = by_group ? item.group_id : Bytes();
+      const bool is_new = ids.emplace(as_text(group), as_text(item.deduplication_id)).second;
+      if (!is_new || replica_.queues->sent_as(send.queue, item, now)) continue;
+    }
+    if (send.needs.messages++ == 0) send.first_bytes = item.counted_bytes;
+    send.needs.bytes += item.counted_bytes;
+  }
+}
+
+/// A send that can never fit would block all sends behind it. With `max_messages` 0 the queue is only closed
+/// temporarily, so its senders wait.
+Error BlockedSenders::check_limits(const SendRequest& send) const {
+  const QueueOptions& options = replica_.queues->config(send.queue)->options;
+  const engine::Depth least = least_needed(send);
+  const std::uint64_t messages = options.max_messages.value_or(0);
+  if (messages > 0 && least.messages > messages) return never_fits("max_messages", messages, least.messages);
+  if (options.max_bytes && least.bytes > *options.max_bytes)
+    return never_fits("max_bytes", *options.max_bytes, least.bytes);
+  return {};
+}
+
+bool BlockedSenders::fits(const WaitQueue& queue, const SendRequest& send) const {
+  const QueueOptions& options = replica_.queues->config(send.queue)->options;
+  if (options.overflow != Overflow::block || send.needs.messages == 0) return true;
+  const engine::Depth least = least_needed(send);
+  const engine::Depth depth = replica_.queues->depth(send.queue);
+  return (!options.max_messages ||
+          depth.messages + queue.reserved.messages + least.messages <= *options.max_messages) &&
+         (!options.max_bytes || depth.bytes + queue.reserved.bytes + least.bytes <= *options.max_bytes);
+}
+
+/// For the first waiting send. Since it was counted, its messages may have become duplicates or ceased to be.
+bool BlockedSenders::may_go(const WaitQueue& queue, SendRequest& send) const {
+  if (!fits(queue, send) && (queue.reserved.messages != 0 || std::exchange(send.counted_alone, true))) return false;
+  count_needs(send);
+  return fits(queue, send);
+}
+
+void BlockedSenders::propose(Send send) {
+  const std::size_t bytes = send->payload_bytes + command_bytes + 32 * send->items.size();
+  intake_.push(std::move(send), bytes);
+}
+
+void BlockedSenders::reserve_and_propose(WaitQueue& queue, Send send) {
+  shorten_outcome_wait(*send, context_.now);
+  send->reserved = send->needs;
+  queue.reserved.messages += send->needs.messages;
+  queue.reserved.bytes += send->needs.bytes;
+  context_.note_deadline(send->deadline);
+  propose(std::move(send));
+}
+
+void BlockedSenders::wait(Send send) {
   send->stage = Stage::waiting;
-  ++shard.blocked;
-  shard.blocked_bytes += send->payload_bytes;
-  shard.waits.emplace(std::pair(send->deadline, send->place), send.get());
-  if (send->wait_observer != nullptr) tell_wait(*send);
-  SendLine& line = shard.lines[send->queue];
-  line.waiting.emplace(send->place, std::move(send));
+  bytes_ += send->payload_bytes;
+  by_deadline_.emplace(std::pair(send->deadline, send->wait_position), send.get());
+  if (send->wait_observer != nullptr) {
+    // The observer must be called off the strand, like a completion handler.
+    const auto note = std::make_shared<TimerRequest>();
+    note->inline_done = true;
+    note->on_done = [observer = std::exchange(send->wait_observer, nullptr), number = send->call_number](Request&) {
+      observer->waits(number, false);
+    };
+    context_.results.finish(note);
+  }
+  WaitQueue& queue = queues_[send->queue];
+  queue.waiting.emplace(send->wait_position, std::move(send));
 }
 
-/// As an end is told: outside of the token.
-void Core::tell_wait(SendRequest& send) {
-  auto note = std::make_shared<CallAtRequest>();
-  note->inline_done = true;
-  note->on_done = [observer = std::exchange(send.wait_observer, nullptr),
-                   number = send.call_number](Request&) { observer->waits(number, false); };
-  finish(note);
-}
-
-std::shared_ptr<SendRequest> Core::leave_line(Shard& shard, SendLine& line, std::uint64_t place) {
-  auto send = line.waiting.extract(place).mapped();
-  --shard.blocked;
-  shard.blocked_bytes -= send->payload_bytes;
-  shard.waits.erase({send->deadline, place});
+BlockedSenders::Send BlockedSenders::take(WaitQueue& queue, std::uint64_t position) {
+  Send send = std::move(queue.waiting.extract(position).mapped());
+  bytes_ -= send->payload_bytes;
+  by_deadline_.erase({send->deadline, position});
   return send;
 }
 
-/// It is not under way any more, whatever became of it.
-void Core::left_entry(Shard& shard, SendRequest& send) {
-  const auto found = shard.lines.find(send.queue);
-  if (found == shard.lines.end() || send.ahead_messages == 0) return;
-  SendLine& line = found->second;
-  line.messages -= std::exchange(send.ahead_messages, 0);
-  line.bytes -= std::exchange(send.ahead_bytes, 0);
-  shard.rooms.insert(send.queue);
+void BlockedSenders::release(SendRequest& send) {
+  const auto found = send.reserved.messages == 0 ? queues_.end() : queues_.find(send.queue);
+  if (found == queues_.end()) return;
+  const engine::Depth reserved = std::exchange(send.reserved, {});
+  found->second.reserved.messages -= reserved.messages;
+  found->second.reserved.bytes -= reserved.bytes;
+  wake(send.queue);
 }
 
-/// What may go now, of the queues in which something has changed.
-void Core::advance_lines(Shard& shard) {
-  while (!shard.rooms.empty() && !shard.is_stopped()) {
-    const QueueId queue = *shard.rooms.begin();
-    shard.rooms.erase(shard.rooms.begin());
-    const auto found = shard.lines.find(queue);
-    if (found == shard.lines.end()) continue;
-    SendLine& line = found->second;
-    while (!line.waiting.empty() && shard.queues->config(queue) != nullptr) {
-      SendRequest& first = *line.waiting.begin()->second;
-      const bool goes = may_go(shard, line, first);
-      // The disk had room when it came; it may have been taken since (S54).
-      Error error = goes ? check_room(shard, payload_bytes_of(first.items)) : check_limits(shard, first);
-      if (error.code != errc::ok) {
-        end_blocked(shard, first, std::move(error));
+void BlockedSenders::poll() {
+  while (!woken_.empty() && !replica_.is_stopped()) {
+    const QueueId id = woken_.extract(woken_.begin()).value();
+    const auto found = queues_.find(id);
+    if (found == queues_.end()) continue;
+    WaitQueue& queue = found->second;
+    while (!queue.waiting.empty() && replica_.queues->config(id) != nullptr) {
+      SendRequest& first = *queue.waiting.begin()->second;
+      const bool goes = may_go(queue, first);
+      std::size_t bytes = 0;
+      for (const auto& item : first.items) bytes += item.payload.size();
+      // The disk may have filled up since it was admitted (S54).
+      if (Error error = goes ? replica_.check_room(bytes) : check_limits(first); error != errc::ok) {
+        end(first, std::move(error));
       } else if (goes) {
-        go_ahead(shard, line, leave_line(shard, line, first.place));
+        reserve_and_propose(queue, take_first(queue));
       } else {
         break;
       }
     }
-    if (line.waiting.empty() && line.messages == 0) shard.lines.erase(found);
+    if (queue.waiting.empty() && queue.reserved.messages == 0) queues_.erase(found);
   }
 }
 
-/// Whether a send that was applied waits on for room. What was sent of a batch stays sent.
-bool Core::waits_on(Shard& shard, const std::shared_ptr<SendRequest>& send) {
-  engine::Reply& reply = send->reply;
-  const bool refused = reply.code == errc::queue_full;
-  const bool any = std::any_of(reply.items.begin(), reply.items.end(), is_full);
-  const bool all = std::all_of(reply.items.begin(), reply.items.end(), is_full);
-  if (refused || any) shard.send_fence.withdraw(*send);
-  if (send->stage == Stage::finished || send->answered || !(refused || any)) return false;
-  if (!is_blocking(shard.queues->config(send->queue)) || closing_.load(std::memory_order_relaxed))
-    return false;
-  if (send->deadline <= now_ || send->cancelled || (!all && goes_whole(*send))) return false;
-  if (!refused && !all) send->parts.keep(send->items, reply.items, is_full);
-  if (!shard.serves) {
-    turn_away(send);  // it waits on where its queue is served now (S81)
+/// The part of a batch that was stored stays stored.
+bool BlockedSenders::wait_again(const Send& send) {
+  const engine::Reply& reply = send->reply;
+  const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
+  if (send->answered || !blocks(send->queue) || context_.is_closing()) return false;
+  if (send->deadline <= context_.now || send->cancelled || (!all_refused && goes_whole(*send))) return false;
+  if (reply.code != errc::queue_full && !all_refused) send->parts.keep(send->items, reply.items, found_queue_full);
+  if (!replica_.serves) {
+    context_.results.hand_back(Results::Next::forward, send);  // it waits at the next leader (S81)
     return true;
   }
-  count_needs(shard, *send);
+  count_needs(*send);
   send->counted_alone = false;
-  shard.rooms.insert(send->queue);
-  wait_for_room(shard, send);
+  wake(send->queue);
+  wait(send);
   return true;
 }
 
-/// Its wait is over: what is a duplicate succeeds all the same (S17).
-void Core::keep_duplicates(Shard& shard, SendRequest& send) {
+/// For a send that ends with `queue_full`: its duplicates succeed nevertheless (S17).
+void BlockedSenders::keep_duplicates(SendRequest& send) const {
   if (goes_whole(send)) return;
   send.reply.items.assign(send.items.size(), {.code = errc::queue_full});
-  const WallTime now = shard.stamper->peek().wall;
-  bool any = false;
+  const WallTime now = replica_.stamper->peek().wall;
+  bool has_any = false;
   for (std::size_t i = 0; i < send.items.size(); ++i) {
-    const auto first = shard.queues->sent_as(send.queue, send.items[i], now);
-    if (!first) continue;
-    send.reply.items[i] = {.code = errc::ok, .id = *first, .deduplicated = true};
-    any = true;
+    const auto first = replica_.queues->sent_as(send.queue, send.items[i], now);
+    if (first) send.reply.items[i] = {.code = errc::ok, .id = *first, .deduplicated = true};
+    has_any = has_any || first;
   }
-  if (any) send.parts.keep(send.items, send.reply.items, is_full);
+  if (has_any) send.parts.keep(send.items, send.reply.items, found_queue_full);
 }
 
-/// A sender waits no longer: its time is over, it gave up, or it would wait in vain.
-void Core::end_blocked(Shard& shard, const SendRequest& waiting, Error error) {
-  const auto send = leave_line(shard, shard.lines.at(waiting.queue), waiting.place);
-  shard.rooms.insert(send->queue);
-  if (error.code == errc::queue_full) keep_duplicates(shard, *send);
-  finish(send, std::move(error));
+void BlockedSenders::end(const SendRequest& send, Error error) {
+  const Send taken = take(queues_.at(send.queue), send.wait_position);
+  wake(taken->queue);
+  if (error == errc::queue_full) keep_duplicates(*taken);
+  context_.results.finish(taken, std::move(error));
 }
 
-void Core::end_line(Shard& shard, QueueId queue, const Error& error) {
-  const auto found = shard.lines.find(queue);
-  if (found == shard.lines.end()) return;
-  SendLine& line = found->second;
-  shard.rooms.insert(queue);
-  while (!line.waiting.empty()) finish(leave_line(shard, line, line.waiting.begin()->first), error);
+void BlockedSenders::expire() {
+  while (!by_deadline_.empty() && next_deadline() <= context_.now) end(*by_deadline_.begin()->second, errc::queue_full);
 }
 
-void Core::end_lines(Shard& shard, const Error& error) {
-  std::vector<QueueId> queues;
-  for (const auto& [queue, line] : shard.lines) queues.push_back(queue);
-  for (const QueueId queue : queues) end_line(shard, queue, error);
+void BlockedSenders::queue_deleted(QueueId queue) {
+  if (queues_.contains(queue)) wake(queue);
+  while (has_waiting(queue)) end(*queues_.at(queue).waiting.begin()->second, errc::queue_deleted);
 }
 
-/// A transaction waits for nothing, and overtakes nobody.
-bool Core::has_line(const Shard& shard, QueueId queue) {
-  const auto found = shard.lines.find(queue);
-  return found != shard.lines.end() && !found->second.waiting.empty();
+std::vector<BlockedSenders::Send> BlockedSenders::take_all() {
+  std::vector<Send> all;
+  for (auto& [id, queue] : queues_) {
+    while (!queue.waiting.empty()) all.push_back(take_first(queue));
+  }
+  return all;
 }
 
-bool Core::has_new(Shard& shard, QueueId queue, const Outgoing& sends) {
-  const WallTime now = shard.stamper->peek().wall;
-  const auto is_new = [&](const engine::SendItem& item) { return !shard.queues->sent_as(queue, item, now); };
-  return std::any_of(sends.items.begin(), sends.items.end(), is_new);
+void BlockedSenders::reset() {
+  queues_.clear();
+  woken_.clear();
+}
+
+bool BlockedSenders::has_waiting(QueueId queue) const {
+  const auto found = queues_.find(queue);
+  return found != queues_.end() && !found->second.waiting.empty();
 }
 
 }  // namespace peerq::node

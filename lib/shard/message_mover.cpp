@@ -1,48 +1,27 @@
-// Messages between shards (S41): what a shard has set aside for another is proposed there as Arrive, in the
-// order of its chain, and the answer comes back as Moved. Repeating any of it changes nothing, so a crash in
-// between needs no care.
-//
-// A shard has one batch of one chain under way; the chains take turns. One whose target has no room or is not
-// there for a while is put off, alone. What a redrive was stopped for comes back, but only after the target
-// itself has said that it did not take it: after a crash it may have.
-
-#include <algorithm>
-
-#include "node/homes.hpp"
-#include "peerq/engine/layout.hpp"
-
 namespace peerq::node {
-
 namespace {
 
-/// Rough size of what is around a payload.
+/// The approximate size of a move in an entry, without its payload.
 constexpr std::size_t move_bytes = 512;
 
-/// What the target says for good.
-bool is_refused(errc code) {
-  return code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported;
-}
-
-/// How many of a chain's first messages the target takes now: a redrive obeys the depth (S39), dead letters
-/// do not (S38).
-std::size_t fitting(port::QueueMachine& target, const std::vector<engine::MovingMessage>& messages) {
+/// How many of the first messages the target takes now. A redrive obeys its limits (S39); dead letters do not (S38).
+std::size_t count_fitting(port::QueueMachine& target, const std::vector<engine::MovingMessage>& messages) {
   const QueueId queue = messages.front().key.target;
   const engine::QueueConfig* config = target.config(queue);
-  if (config == nullptr) return messages.size();  // it says so itself
+  if (config == nullptr) return messages.size();  // the engine refuses them
   const QueueOptions& options = config->options;
   engine::Depth depth = target.depth(queue);
-  const auto is_too_much = [&](const engine::MovingMessage& message) {
+  const auto overflows = [&](const engine::MovingMessage& message) {
     ++depth.messages;
     depth.bytes += message.row.counted_bytes;
     return message.row.redriven && ((options.max_messages && depth.messages > *options.max_messages) ||
                                     (options.max_bytes && depth.bytes > *options.max_bytes));
   };
-  const auto first = std::find_if(messages.begin(), messages.end(), is_too_much);
-  return static_cast<std::size_t>(first - messages.begin());
+  return static_cast<std::size_t>(std::find_if(messages.begin(), messages.end(), overflows) - messages.begin());
 }
 
-/// How many of so many go at once: their bodies stand in memory until the target has them.
-std::size_t light(const std::vector<engine::MovingMessage>& messages, std::size_t count) {
+/// How many of the first `count` make a batch. Their payloads stay in memory until the target has them.
+std::size_t count_in_batch(const std::vector<engine::MovingMessage>& messages, std::size_t count) {
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < count; ++i) {
     bytes += messages[i].row.counted_bytes;
@@ -51,189 +30,183 @@ std::size_t light(const std::vector<engine::MovingMessage>& messages, std::size_
   return count;
 }
 
-MoveChain chain_of(const MoveRequest& request) {
-  return {request.message.key.queue, request.message.key.target};
+bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessage& message) {
+  if (message.row.redrive == 0) return false;
+  const auto redrive = source.redrive(message.key.queue);
+  return redrive && *redrive && ((*redrive)->finished || (*redrive)->id != message.row.redrive);
+}
+
+/// `after`: the transfer number of the message before it in its batch; 0 for the first.
+std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after) {
+  std::string note;
+  engine::encode_row(message.row.note, note);
+  return make_command(engine::Arrive{.queue = message.key.target,
+                                     .id = message.row.id,
+                                     .from = message.key.queue,
+                                     .transfer = message.key.transfer,
+                                     .after = after,
+                                     .payload = message.payload.bytes.bytes(),
+                                     .own = &message.payload.bytes,
+                                     .counted_bytes = message.row.counted_bytes,
+                                     .priority = message.row.priority,
+                                     .attempt = message.row.attempt,
+                                     .first_sent = message.row.first_sent,
+                                     .time_to_live_ms = message.row.time_to_live_ms,
+                                     .redriven = message.row.redriven,
+                                     .group_id = as_bytes(message.row.group),
+                                     .note = as_bytes(note)});
 }
 
 }  // namespace
 
-void Core::carry_moves() {
-  if (closing_.load(std::memory_order_relaxed) || is_failed()) return;
-  for (auto& shard : shards_) {
-    Moves& moves = shard.moves;
-    if (!shard.serves) continue;
-    for (; !moves.begun.empty() && !shard.is_stopped(); moves.begun.erase(moves.begun.begin())) {
-      const QueueId queue = *moves.begun.begin();
-      for (const QueueId target : shard.queues->targets_moving(queue))
-        moves.chains.add({queue, target}, now_);
-    }
-    while (!shard.is_stopped() && moves.under_way == 0 && moves.held.empty()) {
-      const auto chain = moves.chains.next(now_);
-      if (!chain || has_stopped(shard)) break;
-      begin_moves(shard, *chain);
-    }
-    // Whoever can lose what was acknowledged lets go of a message only when that is on the disk.
-    if (shard.is_stopped() || moves.held.empty() || shard.durable < moves.held_until) continue;
-    read_moves(shard, std::exchange(moves.held, {}));
+void MessageMover::note(ShardId shard, const std::vector<QueueId>& queues) {
+  sources_[shard.value].queues.insert(queues.begin(), queues.end());
+}
+
+void MessageMover::resume() {
+  for (const ShardRunner& shard : shards_) {
+    const Replica& replica = shard.replica;
+    if (replica.queues != nullptr && replica.serves) note(replica.id, replica.queues->queues_moving());
   }
 }
 
-/// Reads the first messages of a chain, as far as they find room, or puts the chain off.
-void Core::begin_moves(Shard& shard, MoveChain chain) {
-  Moves& moves = shard.moves;
-  auto messages = shard.queues->moving(chain.queue, chain.target, limits::moves_max);
-  if (has_stopped(shard)) return;
-  if (messages.empty()) return moves.chains.remove(chain);
-  const auto config = parts_.store->catalog().find(chain.target);
-  // Damage is no word on the target, nor is a catalog that is behind.
-  const bool unknown =
-      has_stopped(this->shard(catalog_shard)) || (homes_ != nullptr && !homes_->has_heard_of(chain.target));
-  moves.chains.put_off(chain, unknown ? now_ + limits::redrive_pause : now_);
-  if (unknown) return;
-  if (!config) return refuse_moves(shard, messages, errc::queue_deleted);
-  if (homes_ != nullptr && !homes_->reaches(shard, *config))
-    return refuse_moves(shard, messages, errc::not_supported);
-  Shard& target = this->shard(engine::shard_of(config->options.durability));
-  std::size_t count = takes_moves(target) ? fitting(*target.queues, messages) : 0;
-  moves.gives_back = takes_moves(target) && count == 0 && is_redrive_over(shard, messages.front());
-  if (moves.gives_back) {
-    count = 1;  // those behind it are not there if it is not
-    const std::uint64_t redrive = messages.front().row.redrive;
-    const auto is_another = [redrive](const engine::MovingMessage& message) {
+void MessageMover::poll() {
+  const Context& context = services_.context;
+  if (!context.is_running()) return;
+  for (ShardRunner& shard : shards_) {
+    const Replica& replica = shard.replica;
+    Source& source = source_of(shard);
+    if (!replica.serves || replica.is_stopped()) continue;
+    for (; !source.queues.empty(); source.queues.erase(source.queues.begin())) {
+      const QueueId queue = *source.queues.begin();
+      for (const QueueId target : replica.queues->targets_moving(queue)) source.chains.add({queue, target}, context.now);
+    }
+    while (source.idle()) {
+      const auto chain = source.chains.next(context.now);
+      if (!chain || shard.has_stopped()) break;
+      prepare(shard, *chain);
+    }
+    if (!replica.is_stopped() && !source.held.empty() && replica.durable >= source.held_until) fetch_and_offer(shard);
+  }
+}
+
+SteadyTime MessageMover::next_deadline() const {
+  SteadyTime at = SteadyTime::never();
+  for (const ShardRunner& shard : shards_) {
+    const Source& source = sources_[shard.replica.id.value];
+    if (shard.replica.serves && !shard.replica.is_stopped() && source.idle()) at = std::min(at, source.chains.next_at());
+  }
+  return at;
+}
+
+/// Makes a batch of the chain's first messages, as many as fit, or postpones the chain.
+void MessageMover::prepare(ShardRunner& shard, MoveChain chain) {
+  const Replica& replica = shard.replica;
+  const SteadyTime now = services_.context.now;
+  Source& source = source_of(shard);
+  Messages messages = replica.queues->moving(chain.queue, chain.target, limits::moves_max);
+  if (shard.has_stopped()) return;
+  if (messages.empty()) return source.chains.remove(chain);
+  const auto config = services_.context.catalog().find(chain.target);
+  // A catalog that is corrupt or behind does not prove that the target was deleted.
+  const bool is_unknown = shards_[catalog_shard].has_stopped() || !placement_.has_heard_of(chain.target);
+  source.chains.put_off(chain, is_unknown ? now + limits::redrive_pause : now);
+  if (is_unknown) return;
+  if (!config) return refuse(shard, messages, errc::queue_deleted);
+  if (!placement_.reaches(replica, *config)) return refuse(shard, messages, errc::not_supported);
+
+  const Replica& target = shards_.of(*config).replica;
+  std::size_t count = takes_moves(target) ? count_fitting(*target.queues, messages) : 0;
+  source.returning.reset();
+  if (takes_moves(target) && count == 0 && is_of_stopped_redrive(*replica.queues, messages.front())) {
+    count = 1;  // if the target lacks the first, it lacks the others too
+    const auto is_of_another = [redrive = messages.front().row.redrive](const engine::MovingMessage& message) {
       return message.row.redrive != redrive;
     };
-    const auto end = std::find_if(messages.begin() + 1, messages.end(), is_another);
-    moves.behind.assign(messages.begin() + 1, end);
+    source.returning.emplace(messages.begin() + 1, std::find_if(messages.begin() + 1, messages.end(), is_of_another));
   }
-  if (count == 0) return moves.chains.put_off(chain, now_ + limits::redrive_pause);
-  messages.resize(light(messages, count));
-  std::uint64_t before = 0;  // whatever was before the first has ended
-  for (auto& message : messages) {
-    auto request = std::make_shared<MoveRequest>();
-    request->message = std::move(message);
-    request->message.row.after = std::exchange(before, request->message.key.transfer);
-    engine::encode_row(request->message.row.note, request->note);
-    request->source = shard.id;
-    request->queue = chain.target;
-    request->shard = target.id;
-    moves.held.push_back(std::move(request));
-  }
-  moves.held_until = shard.keep == Keep::interval ? shard.machine->applied() : LogIndex(0);
+  if (count == 0) return source.chains.put_off(chain, now + limits::redrive_pause);
+  messages.resize(count_in_batch(messages, count));
+  source.held = std::move(messages);
+  source.target = target.id;
+  // An interval shard could forget that it has set them aside, and would then have them twice.
+  source.held_until = replica.persistence == Persistence::interval ? replica.machine->applied() : LogIndex(0);
 }
 
-/// Whether the shard can be asked at all.
-bool Core::takes_moves(const Shard& target) const {
-  return target.serves && !target.is_stopped() && (target.keep == Keep::memory || accepts_sends());
+bool MessageMover::takes_moves(const Replica& target) const {
+  return target.serves && !target.is_stopped() &&
+         (target.persistence == Persistence::memory || services_.storage.accepts_sends());
 }
 
-/// Whether the redrive that sent the message away was stopped: then it does not go on waiting for room.
-bool Core::is_redrive_over(Shard& shard, const engine::MovingMessage& message) {
-  if (message.row.redrive == 0) return false;
-  const auto redrive = shard.queues->redrive(message.key.queue);
-  return redrive && *redrive && ((*redrive)->finished || (*redrive)->id != message.row.redrive);
+void MessageMover::fetch_and_offer(ShardRunner& shard) {
+  Source& source = source_of(shard);
+  ShardRunner& target = shards_[source.target];
+  Messages batch = std::exchange(source.held, {});
+  source.in_flight = batch.size();
+  if (!has_cold_payload(batch)) return offer(shard, target, batch);
+  services_.strand.offload(
+      port::Lane::helper,
+      [batch = std::move(batch)]() mutable -> Result<Messages> {
+        if (Error error = fetch_payloads(batch); error != errc::ok) return error;
+        return std::move(batch);
+      },
+      [this, &shard, &target](const Result<Messages>& fetched) {
+        if (fetched) return offer(shard, target, *fetched);
+        source_of(shard).in_flight = 0;
+        shard.stop(fetched.error());
+      });
 }
 
-/// Reads cold payloads where waiting for the disk holds up nobody.
-void Core::read_moves(Shard& shard, std::vector<std::shared_ptr<MoveRequest>> batch) {
-  shard.moves.under_way = batch.size();
-  const auto is_cold = [](const auto& request) { return request->message.payload.cold != nullptr; };
-  if (std::none_of(batch.begin(), batch.end(), is_cold)) return offer_moves(batch);
-  auto reader = std::make_shared<ReadMovesRequest>();
-  reader->shard = shard.id;
-  reader->batch = std::move(batch);
-  parts_.executor->post(port::Lane::helper, [self = shared_from_this(), reader] {
-    for (const auto& request : reader->batch) {
-      if (reader->failure.code == errc::ok) reader->failure = fetch_one(request->message.payload);
+void MessageMover::offer(ShardRunner& shard, ShardRunner& target, const Messages& messages) {
+  bool has_room = true;  // once one has none, the others must not overtake it
+  std::uint64_t previous = 0;
+  for (const auto& message : messages) {
+    const std::size_t bytes = message.payload.bytes.size() + move_bytes;
+    has_room = has_room && takes_moves(target.replica) && target.replica.check_room(bytes) == errc::ok;
+    if (!has_room) {
+      retry(shard, message.key);
+      continue;
     }
-    self->submit(reader);
-  });
-}
-
-/// They were read, or the disk said no.
-void Core::moves_read(ReadMovesRequest& reader) {
-  Shard& shard = this->shard(reader.shard);
-  if (reader.failure.code == errc::ok) return offer_moves(reader.batch);
-  shard.moves.under_way = 0;
-  stop_shard(shard, reader.failure);
-}
-
-void Core::offer_moves(const std::vector<std::shared_ptr<MoveRequest>>& batch) {
-  bool taken = true;  // behind one that has no room none is: they keep their order
-  for (const auto& request : batch) {
-    Shard& target = shard(request->shard);
-    const std::size_t bytes = request->message.payload.bytes.size() + move_bytes;
-    taken = taken && takes_moves(target) && check_room(target, bytes).code == errc::ok;
-    if (taken) {
-      push_pending(target, request, bytes);
-    } else {
-      retry_moves(*request);
-    }
+    const auto arrive = make_arrive(message, std::exchange(previous, message.key.transfer));
+    arrive->on_outcome = [this, &shard, key = message.key](const CommandRequest& ended) { answered(shard, key, ended); };
+    target.intake.push(arrive, bytes);
   }
 }
 
-/// The target shard has answered.
-void Core::move_applied(const std::shared_ptr<MoveRequest>& request) {
-  const errc code = request->reply.code;
-  Shard& source = shard(request->source);
-  const auto behind = std::exchange(source.moves.behind, {});
-  const bool back = std::exchange(source.moves.gives_back, false) && code == errc::queue_full;
-  if (code == errc::ok || back) {
-    end_move(source, request->message.key, code);
-  } else if (is_refused(code)) {
-    end_move(source, request->message.key, errc::queue_deleted);
-  } else {
-    retry_moves(*request);
+void MessageMover::answered(ShardRunner& shard, const engine::MovingRow::Key& key, const CommandRequest& arrive) {
+  if (!was_applied(arrive)) return retry(shard, key);
+  const errc code = arrive.reply.code;
+  const auto returning = std::exchange(source_of(shard).returning, std::nullopt);
+  if (returning && code == errc::queue_full) {
+    confirm(shard, key, code);
+    return refuse(shard, *returning, code);
   }
-  finish(request);
-  if (back) refuse_moves(source, behind, code);
+  if (code == errc::ok) return confirm(shard, key, code);
+  const bool is_final = code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported;
+  is_final ? confirm(shard, key, errc::queue_deleted) : retry(shard, key);
 }
 
-void Core::refuse_moves(Shard& source, const std::vector<engine::MovingMessage>& messages, errc code) {
-  source.moves.under_way += messages.size();
-  for (const auto& message : messages) end_move(source, message.key, code);
+void MessageMover::refuse(ShardRunner& shard, const Messages& messages, errc code) {
+  source_of(shard).in_flight += messages.size();
+  for (const auto& message : messages) confirm(shard, message.key, code);
 }
 
-/// Tells the source what became of it.
-void Core::end_move(Shard& source, const engine::MovingRow::Key& key, errc code) {
-  auto moved = std::make_shared<MovedRequest>();
-  moved->queue = key.queue;
-  moved->shard = source.id;
-  moved->key = key;
-  moved->refused = code;
-  if (source.is_stopped()) return move_ended(source);
-  push_pending(source, std::move(moved), move_bytes);
+/// Tells the source that the message has arrived, or why it stays.
+void MessageMover::confirm(ShardRunner& shard, const engine::MovingRow::Key& key, errc code) {
+  if (shard.replica.is_stopped()) return ended(shard);
+  const auto moved = make_command(engine::Moved{key.queue, key.target, key.transfer, code});
+  moved->on_outcome = [this, &shard](const CommandRequest&) { ended(shard); };
+  shard.intake.push(moved, move_bytes);
 }
 
-/// A full target, a full disk: all that follow are refused with it, and asked again.
-void Core::retry_moves(const MoveRequest& request) {
-  Shard& source = shard(request.source);
-  source.moves.chains.put_off(chain_of(request), now_ + limits::redrive_pause);
-  move_ended(source);
+/// The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
+void MessageMover::retry(const ShardRunner& shard, const engine::MovingRow::Key& key) {
+  source_of(shard).chains.put_off({key.queue, key.target}, services_.context.now + limits::redrive_pause);
+  ended(shard);
 }
 
-void Core::move_ended(Shard& source) {
-  if (source.moves.under_way > 0) --source.moves.under_way;
-}
-
-engine::Arrive Core::arrival_of(const MoveRequest& request) {
-  const auto& message = request.message;
-  engine::Arrive arrive;
-  arrive.queue = message.key.target;
-  arrive.id = message.row.id;
-  arrive.from = message.key.queue;
-  arrive.transfer = message.key.transfer;
-  arrive.after = message.row.after;
-  arrive.payload = message.payload.bytes.bytes();
-  arrive.own = &message.payload.bytes;
-  arrive.counted_bytes = message.row.counted_bytes;
-  arrive.priority = message.row.priority;
-  arrive.attempt = message.row.attempt;
-  arrive.first_sent = message.row.first_sent;
-  arrive.time_to_live_ms = message.row.time_to_live_ms;
-  arrive.redriven = message.row.redriven;
-  arrive.group_id = as_bytes(message.row.group);
-  arrive.note = as_bytes(request.note);
-  return arrive;
+void MessageMover::ended(const ShardRunner& shard) {
+  if (std::size_t& in_flight = source_of(shard).in_flight; in_flight > 0) --in_flight;
 }
 
 }  // namespace peerq::node

@@ -1,8 +1,7 @@
 #pragma once
-// Whose turn it is among the chains of messages that a shard has set aside for others (S41).
+// Takes turns among the chains of messages that a shard has set aside for other shards (S41).
 //
-// A chain is what goes from one queue to another: it keeps its order, and knows nothing of the others. One
-// that waits for its target has its own pause, and holds up nobody.
+// A chain is what goes from one queue to another, in order. One that waits for its target holds up no other.
 
 #include <compare>
 #include <cstdint>
@@ -22,31 +21,31 @@ struct MoveChain {
   friend constexpr auto operator<=>(const MoveChain&, const MoveChain&) = default;
 };
 
-/// **Thread** the core.
+/// **Thread** the strand.
 class MoveChains {
  public:
-  /// A chain may have messages; nothing new when it is known.
+  /// The chain may have messages. Does nothing if it is known.
   void add(MoveChain chain, SteadyTime now) {
-    if (!places_.contains(chain)) put(chain, now);
+    if (!turns_.contains(chain)) put(chain, now);
   }
 
-  /// The one whose turn it is, or none: all wait.
+  /// The chain whose turn it is; none if all wait.
   std::optional<MoveChain> next(SteadyTime now) const {
     if (order_.empty() || order_.begin()->first.at > now) return std::nullopt;
     return order_.begin()->second;
   }
 
-  /// The others come first now; not before `at` is it looked at again.
+  /// Moves the chain behind the others, and makes it wait until `at`.
   void put_off(MoveChain chain, SteadyTime at) {
     remove(chain);
     put(chain, at);
   }
 
   void remove(MoveChain chain) {
-    const auto place = places_.find(chain);
-    if (place == places_.end()) return;
-    order_.erase({place->second, chain});
-    places_.erase(place);
+    const auto turn = turns_.find(chain);
+    if (turn == turns_.end()) return;
+    order_.erase({turn->second, chain});
+    turns_.erase(turn);
   }
 
   SteadyTime next_at() const noexcept {
@@ -54,20 +53,20 @@ class MoveChains {
   }
 
  private:
-  struct Place {
+  struct Turn {
     SteadyTime at;
-    std::uint64_t turn = 0;
-    friend constexpr auto operator<=>(const Place&, const Place&) = default;
+    std::uint64_t number = 0;
+    friend constexpr auto operator<=>(const Turn&, const Turn&) = default;
   };
 
   void put(MoveChain chain, SteadyTime at) {
-    const Place place{at, ++last_turn_};
-    places_.emplace(chain, place);
-    order_.emplace(place, chain);
+    const Turn turn{at, ++last_turn_};
+    turns_.emplace(chain, turn);
+    order_.emplace(turn, chain);
   }
 
-  std::map<MoveChain, Place> places_;
-  std::set<std::pair<Place, MoveChain>> order_;
+  std::map<MoveChain, Turn> turns_;
+  std::set<std::pair<Turn, MoveChain>> order_;
   std::uint64_t last_turn_ = 0;
 };
 

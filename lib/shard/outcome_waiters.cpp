@@ -1,60 +1,48 @@
-// Who waits for what becomes of a message (S77). The outcome is durable; the waiting is not: after a restart
-// it is asked for again.
-
-#include <algorithm>
-
-#include "node/core.hpp"
-#include "peerq/engine/wording.hpp"
-
 namespace peerq::node {
 
-void Core::admit_outcome(const std::shared_ptr<Request>& request, Shard& shard) {
-  auto outcome = std::static_pointer_cast<OutcomeRequest>(request);
-  // Who asks has a right to this queue, not to what was sent to others of the shard.
-  if (outcome->id.incarnation != outcome->queue) return finish(request, Error(errc::message_not_found));
-  if (answer_outcome(shard, *outcome)) return finish(request, std::move(outcome->failure));
-  if (shard.outcome_waiters.size() >= limits::waiters_max) {
-    return finish(request, engine::limit_reached(limits::waiters_max, "calls waiting for an outcome"));
-  }
-  request->stage = Stage::waiting;
-  outcome->place = ++shard.last_place;
-  shard.waits.emplace(std::pair(outcome->deadline, outcome->place), outcome.get());
-  shard.outcome_waiters.emplace(std::pair(outcome->id, outcome->place), std::move(outcome));
+void OutcomeWaiters::admit(const Query& query) {
+  Results& results = context_.results;
+  // The caller's right covers this queue, not the other queues of the shard.
+  if (query->ask.id.incarnation != query->queue) return results.finish(query, errc::message_not_found);
+  if (auto result = answer(*query)) return results.finish(query, std::move(*result));
+  if (by_message_.size() >= limits::waiters_max)
+    return results.finish(query, engine::limit_reached(limits::waiters_max, "calls waiting for an outcome"));
+  query->stage = Stage::waiting;
+  query->wait_position = ++last_position_;
+  by_deadline_.emplace(std::pair(query->deadline, query->wait_position), query.get());
+  by_message_.emplace(std::pair(query->ask.id, query->wait_position), query);
 }
 
-/// False while it is open.
-bool Core::answer_outcome(Shard& shard, OutcomeRequest& request) {
-  auto found = shard.queues->outcome(request.id);
-  if (found && found->fate == engine::Fate::open) return false;
-  if (!found) {
-    request.failure = found.error();
-    return true;
-  }
-  request.outcome = std::move(*found);
-  return true;
+/// The query's result; none while the message has no outcome.
+std::optional<Error> OutcomeWaiters::answer(QueryRequest& query) const {
+  auto found = replica_.queues->outcome(query.ask.id);
+  if (!found) return std::move(found).error();
+  if (found->fate == engine::Fate::open) return std::nullopt;
+  query.answer.outcome = std::move(*found);
+  return Error();
 }
 
-/// An entry has settled these.
-void Core::wake_outcomes(Shard& shard) {
-  for (const MessageId id : shard.effects.outcomes) {
-    auto at = shard.outcome_waiters.lower_bound({id, 0});
-    while (at != shard.outcome_waiters.end() && at->first.first == id) {
-      const auto request = (at++)->second;
-      if (answer_outcome(shard, *request)) end_outcome(shard, *request, std::move(request->failure));
-    }
+void OutcomeWaiters::wake(MessageId message) {
+  for (auto at = by_message_.lower_bound({message, 0}); at != by_message_.end() && at->first.first == message;) {
+    QueryRequest& query = *(at++)->second;
+    if (auto result = answer(query)) end(query, std::move(*result));
   }
 }
 
-void Core::end_outcome(Shard& shard, const OutcomeRequest& waiting, Error error) {
-  const auto request = shard.outcome_waiters.extract({waiting.id, waiting.place}).mapped();
-  shard.waits.erase({request->deadline, request->place});
-  finish(request, std::move(error));
+void OutcomeWaiters::end(const QueryRequest& query, Error error) {
+  by_deadline_.erase({query.deadline, query.wait_position});
+  context_.results.finish(by_message_.extract({query.ask.id, query.wait_position}).mapped(), std::move(error));
 }
 
-void Core::end_outcomes(Shard& shard, const Error& error) {
-  while (!shard.outcome_waiters.empty()) {
-    end_outcome(shard, *shard.outcome_waiters.begin()->second, error);
-  }
+void OutcomeWaiters::expire() {
+  while (!by_deadline_.empty() && next_deadline() <= context_.now) end(*by_deadline_.begin()->second, errc::timeout);
+}
+
+std::vector<OutcomeWaiters::Query> OutcomeWaiters::take_all() {
+  std::vector<Query> all;
+  for (auto& [key, query] : std::exchange(by_message_, {})) all.push_back(std::move(query));
+  by_deadline_.clear();
+  return all;
 }
 
 }  // namespace peerq::node

@@ -15,7 +15,7 @@
 
 namespace peerq::node {
 
-/// Knows the sends that this peer has proposed since it became the leader. **Thread** the core.
+/// Knows the sends that this peer has proposed since it became the leader. **Thread** the strand.
 class SendFence {
  public:
   /// Notes a request that is being proposed, and returns whether it must not store anything.

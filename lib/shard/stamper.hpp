@@ -1,11 +1,10 @@
 #pragma once
-// The stamps of a shard's entries (S1, S2, S64).
+// The time stamps of a shard's entries (S1, S2, S64). A stamp can never be taken back.
 //
-// Lease time goes on from the newest stamp of the log at the speed of the monotonic clock. Wall time is the
-// calendar's, never backwards: while the calendar is behind, it advances at half the lease clock's speed. A
-// calendar that ran far ahead is not believed until somebody confirms it: wall time then goes on with the
-// monotonic clock, since a stamp that was given can never be taken back. Nor is one that is far ahead of the
-// other peers' calendars: then the median of all is stamped.
+// Lease time continues from the newest stamp of the log, at the speed of the monotonic clock. Wall time follows
+// the wall clock, but never goes back: while the clock is behind, it advances at half speed. A wall clock that
+// jumps far ahead is not trusted until somebody confirms it; wall time then follows the monotonic clock. One that
+// is far ahead of the other peers' is replaced by the median of all.
 
 #include <algorithm>
 #include <optional>
@@ -18,63 +17,63 @@
 
 namespace peerq::node {
 
-/// The one in the middle, of two the earlier: what is stamped too early ends nothing before its time.
+/// Of two in the middle, the earlier: a stamp that is too early ends nothing before its time.
 inline WallTime median(std::vector<WallTime> clocks) {
   PEERQ_ASSERT(!clocks.empty());
   std::sort(clocks.begin(), clocks.end());
   return clocks[(clocks.size() - 1) / 2];
 }
 
-/// **Thread** the core.
+/// **Thread** the strand.
 class Stamper {
  public:
-  /// Goes on from `newest`, the newest stamps in the shard's log.
+  /// Continues from `newest`, the newest stamps in the shard's log.
   Stamper(const port::Clock& clock, Stamps newest) noexcept
       : clock_(&clock),
         steady_base_(clock.steady()),
         wall_base_(clock.wall()),
         lease_base_(newest.lease),
-        believed_at_(clock.steady()),
-        believed_(clock.wall()),
+        trusted_at_(clock.steady()),
+        trusted_(clock.wall()),
         newest_(newest),
         anchor_(newest) {}
 
-  /// Stamps for an entry cut now.
+  /// The stamps for a new entry.
   Stamps stamp() noexcept {
-    const bool believed = !suspect();
+    const bool trusted = !suspect();
     newest_ = peek();
-    if (calendar() >= newest_.wall) anchor_ = newest_;
-    if (believed) {
-      believed_at_ = clock_->steady();
-      believed_ = clock_->wall();
+    if (trusted_wall() >= newest_.wall) anchor_ = newest_;
+    if (trusted) {
+      trusted_at_ = clock_->steady();
+      trusted_ = clock_->wall();
     }
     return newest_;
   }
 
-  /// What `stamp` would give, without giving it.
+  /// What `stamp` would return, without issuing it.
   Stamps peek() const noexcept {
     const LeaseTime lease = lease_at(clock_->steady());
-    const WallTime wall = calendar();
+    const WallTime wall = trusted_wall();
     if (wall >= newest_.wall) return {lease, wall};
     const auto half = (lease - anchor_.lease) / 2;
     const WallTime slowed = anchor_.wall + std::chrono::duration_cast<Milliseconds>(half);
     return {lease, slowed > newest_.wall ? slowed : newest_.wall};
   }
 
-  /// Local time at which the lease clock will show `time`.
+  /// The local time at which the lease clock will show `time`.
   SteadyTime steady_at(LeaseTime time) const noexcept {
     if (time == LeaseTime::never()) return SteadyTime::never();
     return steady_base_ + std::chrono::nanoseconds(time - lease_base_);
   }
 
-  /// The calendar has run more than a day further than the monotonic clock; so until `confirm`, even if it is
-  /// set back (S64).
+  /// Whether the wall clock has run more than a day ahead of the monotonic clock. It stays true until `confirm`,
+  /// even if the clock is set back (S64).
   bool suspect() noexcept {
     suspect_ = suspect_ || jumped();
     return suspect_;
   }
 
-  /// The calendar is right after all: measure jumps from here on.
+  /// Accepts the wall clock. Jumps are measured from now on.
   void confirm() noexcept {
     const SteadyTime now = clock_->steady();
     lease_base_ = lease_at(now);
@@ -83,8 +82,8 @@ class Stamper {
     suspect_ = false;
   }
 
-  /// What the median of the voters' calendars, this one's among them, shows now. It counts on with the
-  /// monotonic clock until the next one is known, so that a jump in between is noticed at once.
+  /// Sets the median of the voters' wall clocks. It advances with the monotonic clock until the next call, so that
+  /// a jump in between is noticed at once.
   void take_median(WallTime wall) noexcept {
     median_ = wall;
     median_at_ = clock_->steady();
@@ -95,9 +94,9 @@ class Stamper {
     return clock_->wall() - wall_base_ > since(steady_base_) + limits::clock_suspect_jump;
   }
 
-  /// The calendar as far as it is believed, and not far ahead of the others'.
-  WallTime calendar() const noexcept {
-    const WallTime own = suspect_ || jumped() ? believed_ + since(believed_at_) : clock_->wall();
+  /// The wall clock as far as it is trusted.
+  WallTime trusted_wall() const noexcept {
+    const WallTime own = suspect_ || jumped() ? trusted_ + since(trusted_at_) : clock_->wall();
     if (!median_) return own;
     const WallTime middle = *median_ + since(median_at_);
     return own - middle > limits::clock_lead_max ? middle : own;
@@ -116,15 +115,15 @@ class Stamper {
   WallTime wall_base_;
   LeaseTime lease_base_;
   bool suspect_ = false;
-  /// The last reading of the calendar before it became suspect.
-  SteadyTime believed_at_;
-  WallTime believed_;
-  /// None on a node alone, and before this peer leads.
+  /// The last reading of the wall clock before it became suspect.
+  SteadyTime trusted_at_;
+  WallTime trusted_;
+  /// None on a single node, and before this peer leads.
   std::optional<WallTime> median_;
   SteadyTime median_at_;
   Stamps newest_;
-  /// The last stamps at which the calendar was not behind: slowed wall time counts from here, so that many
-  /// stamps close together do not each round their step to nothing.
+  /// The last stamps at which the wall clock was not behind. Slowed wall time counts from here, so that stamps in
+  /// quick succession do not each round their step to zero.
   Stamps anchor_;
 };
 

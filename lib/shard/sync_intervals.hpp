@@ -1,5 +1,5 @@
 #pragma once
-// How often the interval shard is to be written: as its most demanding queue wants it.
+// How often an interval shard must be written: as often as its most demanding queue asks.
 
 #include <chrono>
 #include <map>
@@ -11,7 +11,7 @@
 
 namespace peerq::node {
 
-/// **Thread** the core.
+/// **Thread** the strand.
 class SyncIntervals {
  public:
   void set(QueueId queue, Milliseconds interval) {
@@ -19,11 +19,16 @@ class SyncIntervals {
     by_queue_.emplace(queue, interval);
     in_order_.insert(interval);
   }
+  /// `config` is null for a queue that was deleted.
+  void update(QueueId queue, const engine::QueueConfig* config) {
+    config != nullptr ? set(queue, config->options.sync_interval) : erase(queue);
+  }
+
   void erase(QueueId queue) {
     const auto known = by_queue_.extract(queue);
     if (!known.empty()) in_order_.erase(in_order_.find(known.mapped()));
   }
-  /// The longest that there can be when there are no queues.
+  /// The maximum if there are no queues.
   Milliseconds shortest() const {
     return in_order_.empty() ? Milliseconds(limits::sync_interval_max) : *in_order_.begin();
   }

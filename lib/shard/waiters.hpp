@@ -1,8 +1,8 @@
 #pragma once
-// Receivers that wait for a message (long poll, S22): first come, first served, per queue.
+// The receives that wait for a message (long poll, S22): one first-in-first-out wait queue per queue.
 //
-// A waiter is either in line or riding in one entry that is not applied yet. A waiter that rode in vain goes
-// back to its old place. One that waits for several queues (S27) stands in the line of each, with one ticket.
+// A receive that was proposed and got nothing returns to its old position. One that waits for several queues
+// (S27) is in the wait queue of each, with one ticket.
 
 #include <cstdint>
 #include <map>
@@ -18,28 +18,28 @@
 
 namespace peerq::node {
 
-/// **Thread** the core.
+/// **Thread** the strand.
 class Waiters {
  public:
   using Waiter = std::shared_ptr<ReceiveRequest>;
 
-  /// Puts a waiter in line: at the end, or where its ticket belongs.
+  /// Adds a waiter at the end or, if it has a ticket, at that position.
   void add(Waiter waiter) {
     if (waiter->ticket == 0) waiter->ticket = ++last_ticket_;
     waiter->stage = Stage::waiting;
     by_deadline_.emplace(std::pair(waiter->wait_until, waiter->ticket), waiter.get());
     if (!waiter->attempt_id.empty()) by_attempt_[{waiter->queue, waiter->attempt_id}] = waiter.get();
-    waiter->visit_queues([&](QueueId queue) { lines_[queue].emplace(waiter->ticket, waiter); });
+    waiter->visit_queues([&](QueueId queue) { queues_[queue].emplace(waiter->ticket, waiter); });
     ++count_;
   }
 
-  /// The first in line, or null.
+  /// The first waiter, or null.
   ReceiveRequest* first(QueueId queue) const {
-    const auto line = lines_.find(queue);
-    return line == lines_.end() ? nullptr : line->second.begin()->second.get();
+    const auto waiting = queues_.find(queue);
+    return waiting == queues_.end() ? nullptr : waiting->second.begin()->second.get();
   }
 
-  /// Takes a waiter that is in line out of it, wherever it stands.
+  /// Removes a waiter from all its wait queues. Null if it is not waiting.
   Waiter remove(const ReceiveRequest& waiter) {
     Waiter out;
     waiter.visit_queues([&](QueueId queue) {
@@ -52,7 +52,7 @@ class Waiters {
     return out;
   }
 
-  /// One waiter whose deadline has come, or null.
+  /// Removes one waiter whose wait is over; null if there is none.
   Waiter expired(SteadyTime now) {
     if (by_deadline_.empty() || by_deadline_.begin()->first.first > now) return nullptr;
     return remove(*by_deadline_.begin()->second);
@@ -62,21 +62,21 @@ class Waiters {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
 
-  /// Who waits with this attempt id, or null.
+  /// The waiter with this attempt id, or null.
   ReceiveRequest* waiting_as(QueueId queue, const std::string& attempt_id) const {
     if (attempt_id.empty()) return nullptr;
     const auto found = by_attempt_.find({queue, attempt_id});
     return found == by_attempt_.end() ? nullptr : found->second;
   }
 
-  /// Everyone who waits on `queue`.
+  /// Removes all waiters of `queue`.
   std::vector<Waiter> take_all(QueueId queue) {
     std::vector<Waiter> out;
     while (ReceiveRequest* waiter = first(queue)) out.push_back(remove(*waiter));
     return out;
   }
 
-  /// Everyone of whom `is_it` is true.
+  /// Removes all waiters for which `is_it` holds.
   template <class Predicate>
   std::vector<Waiter> take_if(Predicate is_it) {
     std::vector<const ReceiveRequest*> found;
@@ -90,34 +90,34 @@ class Waiters {
 
   std::vector<QueueId> queues() const {
     std::vector<QueueId> out;
-    out.reserve(lines_.size());
-    for (const auto& [queue, line] : lines_) out.push_back(queue);
+    out.reserve(queues_.size());
+    for (const auto& [queue, waiting] : queues_) out.push_back(queue);
     return out;
   }
 
   /// How many wait on `queue`.
   std::size_t count(QueueId queue) const {
-    const auto line = lines_.find(queue);
-    return line == lines_.end() ? 0 : line->second.size();
+    const auto waiting = queues_.find(queue);
+    return waiting == queues_.end() ? 0 : waiting->second.size();
   }
 
-  bool waiting(QueueId queue) const { return lines_.contains(queue); }
+  bool waiting(QueueId queue) const { return queues_.contains(queue); }
   std::size_t count() const noexcept { return count_; }
   bool empty() const noexcept { return count_ == 0; }
 
  private:
   Waiter leave(QueueId queue, const ReceiveRequest& waiter) {
-    const auto line = lines_.find(queue);
-    if (line == lines_.end()) return nullptr;
-    const auto place = line->second.find(waiter.ticket);
-    if (place == line->second.end() || place->second.get() != &waiter) return nullptr;
-    Waiter out = std::move(place->second);
-    line->second.erase(place);
-    if (line->second.empty()) lines_.erase(line);
+    const auto waiting = queues_.find(queue);
+    if (waiting == queues_.end()) return nullptr;
+    const auto position = waiting->second.find(waiter.ticket);
+    if (position == waiting->second.end() || position->second.get() != &waiter) return nullptr;
+    Waiter out = std::move(position->second);
+    waiting->second.erase(position);
+    if (waiting->second.empty()) queues_.erase(waiting);
     return out;
   }
 
-  std::unordered_map<QueueId, std::map<std::uint64_t, Waiter>> lines_;
+  std::unordered_map<QueueId, std::map<std::uint64_t, Waiter>> queues_;
   std::map<std::pair<SteadyTime, std::uint64_t>, ReceiveRequest*> by_deadline_;
   std::map<std::pair<QueueId, std::string>, ReceiveRequest*> by_attempt_;
   std::uint64_t last_ticket_ = 0;

@@ -1,118 +1,110 @@
-// Checkpoints: set the delta aside (core), write it (checkpoint lane), switch to it (core), then let the log
-// forget. One at a time in the whole node. Never in another order: the log is trimmed only after the state is
-// durable.
-
-#include <utility>
-
-#include "node/core.hpp"
-#include "peerq/base/plant.hpp"
-
 namespace peerq::node {
-
 namespace {
 
-constexpr std::size_t log_bytes_max = 64 * 1024 * 1024;
+/// A shard is saved at the latest when its log has grown by this much.
+constexpr std::size_t unsaved_log_bytes_max = 64 * 1024 * 1024;
 constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
+
+/// Tables that a snapshot is about to replace are not worth saving.
+bool can_be_saved(const Replica& replica) {
+  return replica.persistence != Persistence::memory && !replica.is_stopped() && !replica.raft.installing;
+}
 
 }  // namespace
 
-void Core::consider_checkpoints() {
-  const bool held_up = std::exchange(awaits_log_, nullptr) != nullptr;
-  begin_due_checkpoint();
-  if (held_up && awaits_log_ == nullptr)
-    work_.fetch_add(1, std::memory_order_relaxed);  // what waited has a step
+void Checkpointer::poll() {
+  TableWrites& tables = services_.storage.tables;
+  const bool held_a_shard = std::exchange(tables.awaits_log, std::nullopt).has_value();
+  take_pressure();
+  start_due();
+  if (held_a_shard && !tables.awaits_log) services_.strand.run_again();
 }
 
-void Core::begin_due_checkpoint() {
-  if (abandoned_ || is_failed() || marked_clean_) return;
-  if (retry_checkpoint_at_ <= now_) {
-    retry_checkpoint_at_ = SteadyTime::never();
-    return post_checkpoint();
+void Checkpointer::take_pressure() {
+  if (!services_.storage.take_pressure()) return;
+  for (ShardRunner& shard : shards_) shard.replica.unsaved.is_pressed = true;
+}
+
+void Checkpointer::start_due() {
+  TableWrites& tables = services_.storage.tables;
+  if (services_.context.abandoned || services_.context.has_failed()) return tables.stop_waiting();
+  if (is_disabled_) return;
+  if (tables.retry_at <= services_.context.now) {
+    tables.retry_at = SteadyTime::never();
+    return write(shards_[*tables.checkpoint]);
   }
-  if (checkpointed_ != nullptr || checkpoints_failed_) return;
-  for (auto& shard : shards_) {
-    if (shard.keep == Keep::memory || shard.is_stopped() || shard.transfer.installed) continue;
-    const bool is_short = !accepts_sends() || shard.pressed;
-    if (!shard.changed && !final_ && !is_short) continue;
-    const bool pressed = is_short && shard.log_bytes > 0;
-    // An interval shard is ahead of its log: a small one would make the writer sync without a pause.
-    const bool may_be_small = shard.reclaims && shard.keep == Keep::durable;
-    const bool is_due =
-        shard.machine->checkpoint_due() || (may_be_small && shard.machine->small_checkpoint_due());
-    if (!is_due && shard.log_bytes < log_bytes_max && !pressed && !final_) {
-      shard.changed = shard.pressed = false;
-      continue;
-    }
-    if (begin_checkpoint(shard)) return;
+  if (tables.checkpoint) return;
+  for (ShardRunner& shard : shards_) {
+    if (can_be_saved(shard.replica) && is_due(shard.replica) && start(shard)) return;
   }
   // Lets a peer that crashes check logins without a leader. It comes last, so it cannot starve other shards.
-  Shard& catalog = shard(catalog_shard);
-  if (catalog.access_changed && !catalog.is_stopped() && !catalog.transfer.installed)
-    begin_checkpoint(catalog);
+  ShardRunner& catalog = shards_[catalog_shard];
+  if (catalog.replica.unsaved.changes_access && can_be_saved(catalog.replica)) start(catalog);
 }
 
-bool Core::begin_checkpoint(Shard& shard) {
-  if (shard.durable < shard.machine->applied()) {
-    // Acknowledged before it was written: a checkpoint never holds more than the durable log.
-    awaits_log_ = &shard;
-    writer_.hurry();
+/// If the shard is not due, it is not examined again until it changes.
+bool Checkpointer::is_due(Replica& replica) const {
+  Unsaved& unsaved = replica.unsaved;
+  const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
+  if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
+  // An interval shard is ahead of its log, so small checkpoints would make the writer sync without a pause.
+  const bool may_be_small = unsaved.reclaims && replica.persistence == Persistence::durable;
+  if (replica.machine->checkpoint_due() || (may_be_small && replica.machine->small_checkpoint_due())) return true;
+  if (saves_all_ || unsaved.log_bytes >= unsaved_log_bytes_max || (is_short && unsaved.log_bytes > 0)) return true;
+  unsaved.has_changed = unsaved.is_pressed = false;
+  return false;
+}
+
+bool Checkpointer::start(ShardRunner& shard) {
+  Replica& replica = shard.replica;
+  if (replica.durable < replica.machine->applied()) {
+    // A checkpoint never holds more than the durable log.
+    services_.storage.tables.awaits_log = replica.id;
+    services_.writer.hurry();
     return false;
   }
-  shard.log_bytes = shard.under_way_bytes;  // these are for the next one
-  shard.access_changed = false;
-  if (!shard.machine->freeze(shard.durable)) return false;
-  checkpointed_ = &shard;
-  post_checkpoint();
+  replica.unsaved.log_bytes = replica.entries.bytes();  // these belong to the next checkpoint
+  replica.unsaved.changes_access = false;
+  if (!replica.machine->freeze(replica.durable)) return false;
+  services_.storage.tables.checkpoint = replica.id;
+  write(shard);
   return true;
 }
 
-void Core::post_checkpoint() {
-  parts_.executor->post(port::Lane::checkpoint,
-                        [self = shared_from_this(), machine = checkpointed_->machine] {
-                          self->checkpoint_result_ = machine->write_checkpoint();  // durable:
-                          self->checkpoint_ready_.store(true, std::memory_order_release);
-                          self->run(Runner::core_lane, nullptr);
-                        });
+void Checkpointer::write(ShardRunner& shard) {
+  services_.strand.offload(
+      port::Lane::checkpoint,
+      [machine = shard.replica.machine] { return machine->write_checkpoint(); },  // durable:
+      [this, &shard](const Result<void>& result) { written(shard, result); });
 }
 
-/// For a node that ends at once or failed: a checkpoint that waits for room waits for nothing now.
-void Core::give_up_checkpoint() {
-  if (retry_checkpoint_at_ == SteadyTime::never()) return;
-  retry_checkpoint_at_ = SteadyTime::never();
-  checkpointed_ = nullptr;
-}
-
-void Core::take_checkpoint() {
-  if (!checkpoint_ready_.exchange(false, std::memory_order_acquire)) return;
-  Shard& shard = *checkpointed_;
-  progress_.fetch_add(1, std::memory_order_release);
-  parts_.executor->wake(progress_);
-  for (auto& each : shards_) each.due_known = false;  // reclaiming may have waited for this
-  if (!checkpoint_result_) {
-    const Error error = checkpoint_result_.error();
-    parts_.observer->event(NodeEvent::checkpoint_failed, shard.name, 1);
-    if (error.code == errc::storage_full && !closing_.load(std::memory_order_relaxed)) {
-      // What was set aside stays so; room may come.
-      retry_checkpoint_at_ = now_ + checkpoint_retry;
-      return set_accepts_sends(false);
-    }
-    checkpointed_ = nullptr;
-    if (error.code == errc::node_failed) return fail_node("state", error);
-    if (error.code != errc::storage_full) return stop_shard(shard, error);
-    checkpoints_failed_ = true;
-    return;
+void Checkpointer::written(ShardRunner& shard, const Result<void>& result) {
+  Context& context = services_.context;
+  StorageMonitor& storage = services_.storage;
+  Replica& replica = shard.replica;
+  for (ShardRunner& each : shards_) each.ticker.invalidate();  // reclaiming may have waited for this
+  if (!result) context.observer->event(NodeEvent::checkpoint_failed, replica.name, 1);
+  if (result.error() == errc::storage_full && !context.is_closing()) {
+    storage.tables.retry_at = context.now + checkpoint_retry;  // the delta stays frozen
+    return storage.note_full();
   }
-  checkpointed_ = nullptr;
-  auto written = shard.machine->finish_checkpoint();
-  if (!written) return stop_shard(shard, written.error());
-  parts_.observer->event(NodeEvent::checkpoint_done, shard.name, 1);
-  shard.saved = {.index = written->index,
-                 .term = written->term,
-                 .configuration_index = written->configuration_index,
-                 .configuration = std::move(written->configuration)};
-  trim_log(shard);
-  if (std::exchange(shard.pressed, false) || final_ || !accepts_sends()) writer_.hurry();
-  refresh_usage();
+  storage.tables.checkpoint.reset();
+  if (result.error() == errc::storage_full) return disable();
+  if (result.error() == errc::node_failed) return shards_.fail_node("state", result.error());
+  if (!result) return shard.stop(result.error());
+
+  auto saved = replica.machine->finish_checkpoint();
+  if (!saved) return shard.stop(saved.error());
+  context.observer->event(NodeEvent::checkpoint_done, replica.name, 1);
+  replica.saved = {.index = saved->index,
+                   .term = saved->term,
+                   .configuration_index = saved->configuration_index,
+                   .configuration = std::move(saved->configuration)};
+  sender_.trim_log(replica);
+  take_pressure();
+  if (std::exchange(replica.unsaved.is_pressed, false) || saves_all_ || !storage.accepts_sends())
+    services_.writer.hurry();
+  storage.refresh();
 }
 
 }  // namespace peerq::node

@@ -1,40 +1,41 @@
 #pragma once
-// Makes the log port asynchronous: gathers writes while a commit is under way, one commit for all shards.
+// The group commit: collects the writes of all shards while a commit is in progress, for the next commit.
 //
-// Two sides. The core's (under its token): enqueue, start, take_result. The writer's (one thread at a time,
-// the one that `start` appointed): commit. They meet in `result_ready_`.
-
-#include <algorithm>
-#include <atomic>
-#include <cstdint>
-#include <iterator>
-#include <limits>
-#include <optional>
-#include <vector>
-
-#include "peerq/base/result.hpp"
-#include "peerq/base/time.hpp"
-#include "peerq/port/log.hpp"
+// The strand calls everything but `commit`. After `start`, exactly one thread calls `commit`. The two sides meet
+// in `result_ready_`.
 
 namespace peerq::node {
 
 class LogWriter {
  public:
+  /// A finished commit. The first `trims` of its writes are trims.
+  struct Outcome {
+    Result<void> result;
+    std::vector<port::LogWrite> writes;
+    std::ptrdiff_t trims = 0;
+  };
+
   explicit LogWriter(port::Log& log) noexcept : log_(&log) {}
 
-  // The core's side.
-
-  bool idle() const noexcept { return !busy_; }
-  /// Since when a commit is under way; never: none is.
-  SteadyTime busy_since() const noexcept { return busy_ ? begun_at_ : SteadyTime::never(); }
+  bool idle() const noexcept { return busy_since_ == SteadyTime::never(); }
+  /// When the commit in progress began; never if there is none.
+  SteadyTime busy_since() const noexcept { return busy_since_; }
   bool has_work() const noexcept { return !queue_.empty(); }
-  /// Somebody waits for what is queued.
+  /// Whether somebody waits for the queued writes.
   bool urgent() const noexcept { return urgent_; }
   void hurry() noexcept { urgent_ = true; }
-  /// What the records take that are not on the disk yet.
+  /// Writes that are not urgent start at `at`, unless a time is set already.
+  void flush_by(SteadyTime at) noexcept {
+    if (flush_by_ == SteadyTime::never()) flush_by_ = at;
+  }
+  /// The last commit found the disk full. No new entries are proposed until one succeeds.
+  bool is_retrying() const noexcept { return retry_at_ != SteadyTime::never(); }
+  /// When the next commit should start, if there is work.
+  SteadyTime due_at() const noexcept { return is_retrying() ? retry_at_ : urgent_ ? SteadyTime() : flush_by_; }
+  /// The disk space that the records not yet written will take.
   std::uint64_t room_needed() const noexcept { return room_needed_; }
 
-  /// What so many bytes take in one piece: storage shares out its pages in halves at most.
+  /// The disk space of one record. At most two records share a page.
   static std::uint64_t room_of(std::uint64_t bytes) noexcept {
     constexpr std::uint64_t page = 4096;
     constexpr std::uint64_t head = 100;
@@ -55,58 +56,52 @@ class LogWriter {
     for (auto& write : writes) queue_.push_back(std::move(write));
     urgent_ = urgent_ || urgent;
   }
-  /// Lets the log forget what is on the disk: before all that waits, for which it may make the room.
+
+  /// Queues a trim ahead of all other writes, for which it may free the space.
   void trim(port::LogWrite&& write) { queue_.insert(queue_.begin() + trims_++, std::move(write)); }
 
-  /// Takes what is queued for the next commit; somebody must call `commit` after this. All of it, but less
-  /// after each time that storage had no room for it: what fits is not held up by what does not.
+  /// Takes the queued writes for the next commit. After a commit that found no space it takes half as many, so
+  /// that writes that fit are not held up by those that do not.
   void start(SteadyTime now) {
-    busy_ = true;
-    begun_at_ = now;
-    const auto count = static_cast<std::ptrdiff_t>(std::min(most_, queue_.size()));
+    busy_since_ = now;
+    flush_by_ = SteadyTime::never();
+    const auto count = static_cast<std::ptrdiff_t>(std::min(writes_max_, queue_.size()));
     const auto end = queue_.begin() + count;
-    committing_.assign(std::make_move_iterator(queue_.begin()), std::make_move_iterator(end));
+    committing_.writes.assign(std::make_move_iterator(queue_.begin()), std::make_move_iterator(end));
     queue_.erase(queue_.begin(), end);
-    committing_trims_ = std::min(trims_, count);
-    trims_ -= committing_trims_;
+    committing_.trims = std::min(trims_, count);
+    trims_ -= committing_.trims;
     urgent_ = !queue_.empty();  // the rest was due as well
   }
 
-  /// The finished commit's writes and outcome, once; then idle again. Storage that is full keeps the writes:
-  /// they are queued again in front, and may be tried again later.
-  struct Outcome {
-    Result<void> result;
-    std::vector<port::LogWrite> writes;
-    /// So many of them, the first, are trims.
-    std::ptrdiff_t trims = 0;
-  };
+  /// Blocks on the disk.
+  void commit() {
+    committing_.result = log_->commit(committing_.writes);  // durable: nothing is acknowledged before this
+    result_ready_.store(true, std::memory_order_release);
+  }
+
+  /// Returns a finished commit once. The writer is idle afterwards.
   std::optional<Outcome> take_outcome() {
     if (!result_ready_.load(std::memory_order_acquire)) return std::nullopt;
     result_ready_.store(false, std::memory_order_relaxed);
-    busy_ = false;
-    Outcome outcome{std::move(result_), std::move(committing_), committing_trims_};
-    committing_.clear();
-    if (outcome.result) {
-      room_needed_ -= room_of(outcome.writes);
-      most_ = std::max(most_, most_ * 2);
+    busy_since_ = SteadyTime::never();
+    if (committing_.result) {
+      room_needed_ -= room_of(committing_.writes);
+      writes_max_ = std::max(writes_max_, writes_max_ * 2);
+      retry_at_ = SteadyTime::never();
     }
-    return outcome;
+    return std::exchange(committing_, {});
   }
-  void requeue(std::vector<port::LogWrite>&& writes) {
-    most_ = std::max<std::size_t>(writes.size() / 2, 1);
-    const auto from = std::make_move_iterator(writes.begin());
-    queue_.insert(queue_.begin() + trims_, from + committing_trims_, std::make_move_iterator(writes.end()));
-    queue_.insert(queue_.begin(), from, from + committing_trims_);
-    trims_ += committing_trims_;
+
+  /// Puts the writes of a commit that found no space back at the front, to be retried at `retry_at`.
+  void requeue(Outcome&& failed, SteadyTime retry_at) {
+    writes_max_ = std::max<std::size_t>(failed.writes.size() / 2, 1);
+    const auto first = std::make_move_iterator(failed.writes.begin());
+    queue_.insert(queue_.begin() + trims_, first + failed.trims, std::make_move_iterator(failed.writes.end()));
+    queue_.insert(queue_.begin(), first, first + failed.trims);
+    trims_ += failed.trims;
     urgent_ = true;
-  }
-
-  // The writer's side.
-
-  /// Blocks on the disk.
-  void commit() {
-    result_ = log_->commit(committing_);  // durable: nothing is acknowledged before this returned
-    result_ready_.store(true, std::memory_order_release);
+    retry_at_ = retry_at;
   }
 
  private:
@@ -119,18 +114,19 @@ class LogWriter {
   }
 
   port::Log* log_;
-  bool busy_ = false;
-  SteadyTime begun_at_;
+  /// The first `trims_` of them are trims.
   std::vector<port::LogWrite> queue_;
-  /// So many of either, the first, are trims.
   std::ptrdiff_t trims_ = 0;
-  std::ptrdiff_t committing_trims_ = 0;
   bool urgent_ = false;
+  SteadyTime flush_by_ = SteadyTime::never();
+  SteadyTime retry_at_ = SteadyTime::never();
   std::uint64_t room_needed_ = 0;
-  /// How many writes the next commit takes.
-  std::size_t most_ = std::numeric_limits<std::size_t>::max();
-  std::vector<port::LogWrite> committing_;
-  Result<void> result_;
+  /// The most writes that the next commit takes.
+  std::size_t writes_max_ = std::numeric_limits<std::size_t>::max();
+
+  SteadyTime busy_since_ = SteadyTime::never();
+  /// Belongs to the committing thread from `start` until `result_ready_`.
+  Outcome committing_;
   std::atomic<bool> result_ready_{false};
 };
 

@@ -1,25 +1,31 @@
 #pragma once
-// Where requests go that the core of this peer cannot serve, since another one leads their shard.
-
-#include <memory>
-
-#include "node/request.hpp"
+// Takes the requests that this peer cannot serve to the peer that can (implemented in lib/remote).
 
 namespace peerq::node {
 
-/// **Thread** any, one at a time, in the order in which the core decided; never under the core's token, so it
-/// may hand requests back at once.
-class Elsewhere {
+/// Tells the forwarder where requests go from now on.
+struct LeaderChange {
+  /// The active leader; 0 = none is known.
+  PeerId peer;
+  /// This peer serves the data shard.
+  bool is_here = false;
+  /// Must be called once, after any requests were submitted again. New sends wait for it (S61).
+  Task done = {};
+};
+
+/// **Thread** any, one call at a time, in the order in which the node decided. Never called on the strand, so it
+/// may submit requests again at once.
+class Forwarder {
  public:
-  virtual ~Elsewhere() = default;
-  /// The request is as it was when it came: nothing of it has happened. Whoever takes it ends it. It is for
-  /// the peer that `Request::home` names, if it names one, else for who serves.
-  virtual void take(std::shared_ptr<Request> request) = 0;
-  /// Somebody gives up a request that was taken, or is about to be.
-  virtual void cancel(std::shared_ptr<CancelRequest> cancel) = 0;
-  /// Who serves requests has changed. If this peer does, all that was taken for who does and has not ended is
-  /// submitted to the core again, in its order. Then `leader` is, always: until then sends wait there (S61).
-  virtual void served_anew(std::shared_ptr<LeaderRequest> leader) = 0;
+  virtual ~Forwarder() = default;
+
+  /// None of the request was applied, and the forwarder completes it. It goes to `Request::home` if that is set,
+  /// otherwise to the leader.
+  virtual void take(RequestPointer request) = 0;
+  /// The target was passed to `take`, or is about to be.
+  virtual void forward_cancellation(const Cancellation& cancellation) = 0;
+  /// If this peer is the new leader, the unanswered requests for the old one are submitted here again, in order.
+  virtual void leader_changed(LeaderChange change) = 0;
 };
 
 }  // namespace peerq::node

@@ -1,67 +1,46 @@
 #pragma once
-// Where sends wait that would overtake older ones (S61), in the order in which they first came to this peer:
-// whoever comes back from another peer, or turns out not to have happened, is at its old place again.
-
-#include <algorithm>
-#include <cstddef>
-#include <cstdint>
-#include <map>
-#include <memory>
-#include <utility>
-#include <vector>
-
-#include "node/request.hpp"
-#include "peerq/base/assert.hpp"
+// Holds requests that would overtake older ones (S61), in the order in which they first came to this peer. One that
+// returns from another peer, or turns out not to have been applied, gets its old position back.
 
 namespace peerq::node {
 
-/// A connection on which another peer passes sends on. One that is refused there for want of a leader comes
-/// again, on a new connection: what came behind it on this one must not go ahead meanwhile.
-/// **Thread** the core.
-struct PassingWay {
-  bool is_cut = false;
-};
+/// Whether the request stores messages. Only those must keep their order.
+inline bool sends_messages(const Request& request) {
+  const auto* transact = request.as<TransactRequest>();
+  if (transact == nullptr) return request.kind == Kind::send;
+  return std::any_of(transact->parts.begin(), transact->parts.end(),
+                     [](const auto& part) { return !part.sends.items.empty(); });
+}
 
-/// **Thread** the core.
-class OrderGate {
+/// **Thread** the strand.
+class ReorderBuffer {
  public:
-  using Requests = std::vector<std::shared_ptr<Request>>;
-
-  /// Only what sends can overtake.
-  static bool concerns(const Request& request) {
-    if (request.kind == Kind::send) return true;
-    if (request.kind != Kind::transact) return false;
-    const auto& parts = static_cast<const TransactRequest&>(request).parts;
-    return std::any_of(parts.begin(), parts.end(),
-                       [](const auto& part) { return !part.sends.items.empty(); });
-  }
-
-  /// `request->arrival` is its place, and nobody else's.
-  void add(std::shared_ptr<Request> request) {
+  /// `request->arrival` must be set and unique.
+  void add(RequestPointer request) {
     request->stage = Stage::held;
     bytes_ += bytes_of(*request);
-    const std::uint64_t place = request->arrival;
-    const bool is_free = held_.emplace(place, std::move(request)).second;
+    const std::uint64_t position = request->arrival;
+    const bool is_free = held_.emplace(position, std::move(request)).second;
     PEERQ_ASSERT(is_free);
   }
 
-  /// It must be here.
-  std::shared_ptr<Request> remove(const Request& request) {
+  /// The request must be here.
+  RequestPointer remove(const Request& request) {
     const auto found = held_.find(request.arrival);
     PEERQ_ASSERT(found != held_.end() && found->second.get() == &request);
     return take(found);
   }
 
-  /// The oldest first.
-  Requests take_all() {
-    Requests out;
+  /// Oldest first.
+  std::vector<RequestPointer> take_all() {
+    std::vector<RequestPointer> out;
     while (!held_.empty()) out.push_back(take(held_.begin()));
     return out;
   }
 
-  /// Those whose time is over. `next` becomes no later than the first deadline of the others.
-  Requests take_late(SteadyTime now, SteadyTime& next) {
-    Requests out;
+  /// Removes those whose deadline has passed, and lowers `next` to the first deadline of the others.
+  std::vector<RequestPointer> take_late(SteadyTime now, SteadyTime& next) {
+    std::vector<RequestPointer> out;
     for (auto at = held_.begin(); at != held_.end();) {
       const auto here = at++;
       if (here->second->deadline <= now) {
@@ -75,25 +54,23 @@ class OrderGate {
 
   bool empty() const noexcept { return held_.empty(); }
   std::size_t size() const noexcept { return held_.size(); }
-  /// Of the messages in them.
+  /// The payload bytes of the held requests.
   std::uint64_t bytes() const noexcept { return bytes_; }
 
  private:
-  using Held = std::map<std::uint64_t, std::shared_ptr<Request>>;
+  using Held = std::map<std::uint64_t, RequestPointer>;
 
   static std::uint64_t bytes_of(const Request& request) {
-    if (request.kind == Kind::send) return static_cast<const SendRequest&>(request).payload_bytes;
-    if (request.kind != Kind::transact) return 0;
+    if (const auto* send = request.as<SendRequest>()) return send->payload_bytes;
     std::uint64_t bytes = 0;
-    for (const auto& part : static_cast<const TransactRequest&>(request).parts) {
-      bytes += part.sends.payload_bytes;
+    if (const auto* transact = request.as<TransactRequest>()) {
+      for (const auto& part : transact->parts) bytes += part.sends.payload_bytes;
     }
     return bytes;
   }
 
-  std::shared_ptr<Request> take(Held::iterator at) {
-    auto out = std::move(at->second);
-    held_.erase(at);
+  RequestPointer take(Held::iterator at) {
+    auto out = std::move(held_.extract(at).mapped());
     out->stage = Stage::fresh;
     bytes_ -= bytes_of(*out);
     return out;

@@ -1,122 +1,119 @@
-// Sends keep their order across a change of leader (S61). A send that could overtake an older one waits at a
-// gate of this peer:
-// - while this peer is the leader but has not applied its whole log: a refused send would come back too late;
-// - while older sends are coming back that it had forwarded to the previous leader;
-// - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
-//   ahead of older ones that are still in the data shard's log;
-// - after it has stepped down, until it knows which of the sends that it proposed have to be resent.
-// Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
-
-#include <algorithm>
-#include <utility>
-
-#include "node/core.hpp"
-#include "peerq/base/plant.hpp"
-
 namespace peerq::node {
 
-bool Core::is_about_to_serve() const {
-  const Shard& data = shards_[data_shard.value];
-  return takes_part(data) && data.group->leading() && !data.serves;
-}
-
-/// Whether something that was proposed here may still have to be sent again. What others had forwarded, they
-/// send again themselves.
-bool Core::has_undecided() const {
-  const auto is_open = [](const std::shared_ptr<Request>& request) {
-    return request != nullptr && request->stage != Stage::finished && !request->is_forwarded &&
-           OrderGate::concerns(*request);
-  };
-  const auto has_open = [&](const EntryUnderWay& entry) {
-    return std::any_of(entry.requests.begin(), entry.requests.end(), is_open);
-  };
-  const Shard& data = shards_[data_shard.value];
-  return std::any_of(data.under_way.begin(), data.under_way.end(), has_open) ||
-         std::any_of(data.lost.begin(), data.lost.end(),
-                     [&](const auto& lost) { return has_open(lost.second); });
-}
-
-/// Where a request waits, or would.
-OrderGate& Core::gate_of(const Request& request) noexcept {
-  if (shard(request.shard).group == nullptr) return early_;
-  return request.is_forwarded ? forwarded_sends_ : own_sends_;
-}
-
-/// Who closes turns everybody away, so nobody waits for that.
-bool Core::is_closed(const OrderGate& gate) const {
-  if (closing_.load(std::memory_order_relaxed)) return false;
-  if (&gate == &early_) return !has_news_;
-  if (is_about_to_serve()) return true;
-  const bool serves_data_only = shards_[data_shard.value].serves && !shards_[catalog_shard.value].serves &&
-                                !PEERQ_PLANTED(user_send_overtakes);
-  return &gate == &own_sends_ && (returning_ != nullptr || is_undecided_ || serves_data_only);
-}
-
-/// Also while somebody older is still there, who goes with the next step.
-bool Core::has_to_wait(const Request& request) {
-  if (!OrderGate::concerns(request)) return false;
-  const OrderGate& gate = gate_of(request);
-  return !gate.empty() || is_closed(gate);
-}
-
-/// Whether it goes no further now. The first time that it comes it gets its place among all. No other peer
-/// ever leads what only this one has.
-bool Core::waits_at_gate(const std::shared_ptr<Request>& request) {
-  if (shard(request->shard).group == nullptr || !OrderGate::concerns(*request)) return false;
-  if (request->way != nullptr && request->way->is_cut) {
-    finish(request, Error(errc::no_quorum));
-    return true;
-  }
-  const bool is_new = request->arrival == 0;
-  if (is_new) request->arrival = ++last_arrival_;
-  if (!has_to_wait(*request)) return false;
-  Error error = is_new ? check_waiting(*request) : Error();
-  if (error.code == errc::ok) {
-    hold_back(request);
+/// No other peer ever leads a shard that only this one has.
+bool SendSequencer::intercept(const RequestPointer& request) {
+  if (shards_[request->shard].replica.group == nullptr || !sends_messages(*request)) return false;
+  if (request->forwarded_on != nullptr && request->forwarded_on->is_broken) {
+    context_.results.finish(request, errc::no_quorum);
+  } else if (must_wait(*request)) {
+    hold(request);
   } else {
-    finish(request, std::move(error));
+    if (request->arrival == 0) request->arrival = ++last_arrival_;
+    return false;
   }
   return true;
 }
 
-void Core::hold_back(const std::shared_ptr<Request>& request) {
-  next_deadline_ = std::min(next_deadline_, request->deadline);
-  gate_of(*request).add(request);
+/// Also while older requests are held that go on with the next step.
+bool SendSequencer::must_wait(const Request& request) {
+  if (!sends_messages(request)) return false;
+  const ReorderBuffer& buffer = buffer_of(request);
+  return !buffer.empty() || is_closed(buffer);
 }
 
-/// Whether somebody is there who may go on.
-bool Core::can_go_on(const OrderGate& gate) {
-  if (gate.empty()) return false;
-  is_undecided_ = is_undecided_ && has_undecided();
-  return !is_closed(gate);
+void SendSequencer::hold(const RequestPointer& request) {
+  if (request->arrival == 0) {
+    request->arrival = ++last_arrival_;
+    if (sends_messages(*request) && context_.results.refuse(request, check_waiting(*request))) return;
+  }
+  context_.note_deadline(request->deadline);
+  buffer_of(*request).add(request);
 }
 
-/// Before what came after them: they are served here now, or elsewhere.
-void Core::release_sends() {
-  for (OrderGate* gate : gates()) {
-    if (!can_go_on(*gate)) continue;
-    has_news_ = has_news_ && gate != &early_;
-    for (const auto& request : gate->take_all()) admit(request);
+void SendSequencer::cancel(const RequestPointer& request) {
+  context_.results.finish(buffer_of(*request).remove(*request), errc::cancelled);
+}
+
+/// A blocked caller always may: there are no more of those than threads.
+Error SendSequencer::check_waiting(const Request& send) const {
+  if (send.holds_caller) return {};
+  std::uint64_t bytes = own_.bytes() + forwarded_.bytes() + early_.bytes();
+  for (const ShardRunner& shard : shards_) bytes += shard.intake.pending.bytes() + shard.senders.bytes();
+  if (bytes < context_.max_waiting_bytes) return {};
+  return {errc::limit_exceeded, "sends of " + engine::size_text(bytes) + " are already pending, and max_waiting_bytes is " +
+                                    engine::size_text(context_.max_waiting_bytes) + "; let some complete first"};
+}
+
+ReorderBuffer& SendSequencer::buffer_of(const Request& request) noexcept {
+  if (shards_[request.shard].replica.group == nullptr) return early_;
+  return request.is_forwarded ? forwarded_ : own_;
+}
+
+/// A closing node refuses everything, so nothing has to wait.
+bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
+  if (context_.is_closing()) return false;
+  if (&buffer == &early_) return !has_progressed_;
+  const Replica& data = shards_.data();
+  if (!data.serves && data.is_raft_leader()) return true;
+  const bool serves_data_only = data.serves && !shards_.catalog().serves && !PEERQ_PLANTED(user_send_overtakes);
+  return &buffer == &own_ && (returns_awaited_ > 0 || has_undecided_ || serves_data_only);
+}
+
+bool SendSequencer::find_undecided() const {
+  bool found = false;
+  shards_.data().log.visit_open(
+      [&found](const RequestPointer& request) { found = found || (!request->is_forwarded && sends_messages(*request)); });
+  return found;
+}
+
+bool SendSequencer::can_release(const ReorderBuffer& buffer) {
+  if (buffer.empty()) return false;
+  has_undecided_ = has_undecided_ && find_undecided();
+  return !is_closed(buffer);
+}
+
+bool SendSequencer::can_release() { return can_release(own_) || can_release(forwarded_) || can_release(early_); }
+
+std::vector<RequestPointer> SendSequencer::take_released() {
+  std::vector<RequestPointer> released;
+  for (ReorderBuffer* buffer : buffers()) {
+    if (!can_release(*buffer)) continue;
+    if (buffer == &early_) has_progressed_ = false;
+    for (auto& request : buffer->take_all()) released.push_back(std::move(request));
+  }
+  return released;
+}
+
+std::size_t SendSequencer::expire() {
+  has_progressed_ = true;  // a request may have waited long enough for its session
+  std::size_t examined = 0;
+  for (ReorderBuffer* buffer : buffers()) {
+    examined += buffer->size();
+    for (const auto& request : buffer->take_late(context_.now, context_.next_deadline))
+      context_.results.finish(request, errc::no_quorum);
+  }
+  return examined;
+}
+
+void SendSequencer::end_all(const Error& error) {
+  for (ReorderBuffer* buffer : buffers()) {
+    for (const auto& request : buffer->take_all()) context_.results.finish(request, error);
   }
 }
 
-/// An older word says nothing of what was passed on since.
-void Core::all_returned(const std::shared_ptr<Request>& leader) {
-  if (returning_ == leader) returning_ = nullptr;
-  finish(leader);
-}
-
-/// How many were looked at.
-std::size_t Core::expire_held() {
-  has_news_ = true;  // somebody may have waited for long enough
-  std::size_t looks = 0;
-  for (OrderGate* gate : gates()) {
-    looks += gate->size();
-    for (const auto& request : gate->take_late(now_, next_deadline_)) {
-      finish(request, Error(errc::no_quorum));
-    }
+void SendSequencer::announce_leader() {
+  is_active_leader_.store(shards_.serves_both(), std::memory_order_relaxed);
+  const std::pair now(shards_.active_leader(), shards_.data().serves);
+  if (std::exchange(announced_, now) == now || !strand_.forward_queue().has_forwarder()) return;
+  const auto [peer, is_here] = now;
+  Task done = [] {};
+  if (is_here) {
+    ++returns_awaited_;
+    done = [this, weak = std::weak_ptr(strand_.keep_alive())] {
+      if (const auto alive = weak.lock()) strand_.post(Task([this] { --returns_awaited_; }));
+    };
   }
-  return looks;
+  strand_.forward_queue().forward(LeaderChange{peer, is_here, std::move(done)});
 }
 
 }  // namespace peerq::node

@@ -1,120 +1,111 @@
-// Sessions as the core sees them (S18): which request was answered before, and keeping a session alive on the
-// shards that its requests do not touch.
-
-#include <algorithm>
-
-#include "node/commands.hpp"
-#include "node/core.hpp"
-#include "node/stored_details.hpp"
-#include "peerq/base/plant.hpp"
-#include "peerq/engine/sessions.hpp"
-
 namespace peerq::node {
+namespace {
 
-/// Its outcome is known: it must be proposed at once and changes nothing, whatever is full or empty (S60).
-bool Core::was_answered(const Shard& shard, const Request& request) {
-  return request.origin.session.value != 0 && shard.queues->remembers(request.origin);
-}
+using SessionVerb = SessionRequest::Verb;
 
-/// A request that came again under the number of another has that one's reply, which may make no sense here.
-Error Core::check_repeated(const Request& request) {
-  if (request.origin.session.value == 0 || request.reply.code != errc::ok) return {};
-  if (request.reply.items.size() == items_of(request) && are_asked_for(request, request.reply.grants))
-    return {};
-  if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
-  return {errc::invalid_argument,
-          "request " + std::to_string(request.origin.sequence) +
-              " of this session was already used for a different call; use a new number"};
-}
+/// How long a home waits to learn of a session. Replication takes far less.
+constexpr auto session_patience = std::chrono::seconds(1);
 
-void Core::admit_session(const std::shared_ptr<Request>& request, Shard& shard) {
-  auto& wanted = static_cast<SessionRequest&>(*request);
-  const PrincipalId principal = request->origin.principal;
-  // In a cluster a shard that is one peer's own hears of a session with its first request there.
-  const bool has_queues = shard.group != nullptr || this->shard(data_shard).group == nullptr;
-  if (!has_queues) return finish(request);
-  // What a session has ends in the tables where that of the next id begins.
-  if (wanted.session.value == ~std::uint64_t{0}) {
-    return finish(request, Error(errc::invalid_argument, "the session id ffffffffffffffff is reserved"));
-  }
-  if (principal.value != 0 && permissions_->find(principal) == nullptr) {
-    return finish(request, Error(errc::permission_denied, "the logged-in user was removed"));
-  }
-  const auto open = shard.queues->session(wanted.session);
-  if (open && open->principal != principal && !PEERQ_PLANTED(foreign_session_accepted)) {
+}  // namespace
+
+void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
+  Results& results = context_.results;
+  ShardRunner& shard = shards_[request->shard];
+  const Replica& replica = shard.replica;
+  if (context_.is_clustered() && replica.group == nullptr) return results.finish(request);  // see `open_at_home`
+  // A session's rows end where those of the next id begin.
+  if (request->session.value == ~std::uint64_t{0})
+    return results.finish(request, Error(errc::invalid_argument, "the session id ffffffffffffffff is reserved"));
+  if (results.refuse(request, access_.check_exists(*request))) return;
+  const auto open = replica.queues->session(request->session);
+  if (open && open->principal != request->origin.principal && !PEERQ_PLANTED(foreign_session_accepted)) {
     const Error foreign = engine::foreign_session();
-    return finish(request, explain_reply(foreign.code, foreign.detail));
+    return results.finish(request, explain_reply(foreign.code, foreign.detail));
   }
-  if (wanted.verb == SessionRequest::Verb::close) {
-    sessions_.erase(wanted.session);
-    return push_pending(shard, request, command_bytes);
+  if (request->verb == SessionVerb::close) sessions_.erase(request->session);
+  // The memory shard starts without sessions, so one that this process has not seen is opened there.
+  const auto found = sessions_.find(request->session);
+  const bool is_known = found != sessions_.end() && found->second.shards[replica.id.value].is_open;
+  if (request->verb == SessionVerb::keep && replica.persistence == Persistence::memory && !is_known) {
+    request->verb = SessionVerb::open;
+    if (const auto row = shards_.data().queues->session(request->session)) request->idle_ms = row->idle_ms;
   }
-  // The memory shard begins without sessions: one that this process has not seen yet was never there.
-  const auto found = sessions_.find(wanted.session);
-  const bool known = found != sessions_.end() && (found->second.open >> shard.id.value & 1U) != 0;
-  if (wanted.verb == SessionRequest::Verb::keep && shard.keep == Keep::memory && !known) {
-    wanted.verb = SessionRequest::Verb::open;
-    if (const auto row = this->shard(data_shard).queues->session(wanted.session))
-      wanted.idle_ms = row->idle_ms;
-  }
-  if (wanted.verb == SessionRequest::Verb::open) {
-    if (Error error = check_room(shard, 0); error.code != errc::ok) return finish(request, std::move(error));
-  }
-  push_pending(shard, request, command_bytes);
+  if (request->verb != SessionVerb::open || !results.refuse(request, replica.check_room(0))) shard.intake.push(request);
 }
 
-/// The session is open on this shard. Of too many, those that have ended by now are forgotten. In a cluster
-/// it ends with that of the data shard, where it is to be kept alive too.
-void Core::note_session(const Shard& shard, SessionId session, PrincipalId principal) {
-  if (sessions_.size() >= limits::sessions_max && !sessions_.contains(session)) {
-    const auto has_ended = [this](const auto& entry) {
-      const auto& touched = entry.second.touched;
-      return std::all_of(touched.begin(), touched.end(),
-                         [&](SteadyTime at) { return at + entry.second.idle < now_; });
-    };
-    std::erase_if(sessions_, has_ended);
-  }
-  SessionUse& use = sessions_[session];
-  use.principal = principal;
-  const Shard& keeper = homes_ != nullptr ? this->shard(data_shard) : shard;
-  if (const auto row = keeper.queues->session(session)) use.idle = Milliseconds(row->idle_ms);
-  for (const ShardId id : {shard.id, keeper.id}) {
-    use.open |= 1U << id.value;
-    use.touched[id.value] = now_;
-  }
-}
-
-/// What `keep` is answered by a shard that has the session is that it does not know this request.
-void Core::session_applied(const Shard& shard, const std::shared_ptr<SessionRequest>& request) {
-  using Verb = SessionRequest::Verb;
+/// A shard that has the session answers `keep` with `outcome_unknown`, because it remembers no request 0.
+void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
-  const bool kept = request->verb == Verb::keep && code == errc::outcome_unknown;
-  if (code != errc::ok && !kept) return finish(request, explain_reply(code, request->reply.detail));
-  if (request->verb != Verb::close) note_session(shard, request->session, request->origin.principal);
-  finish(request);
+  if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))
+    return context_.results.finish(request, explain_reply(code, request->reply.detail));
+  if (request->verb != SessionVerb::close) note_open(request->shard, request->session, request->origin.principal);
+  context_.results.finish(request);
 }
 
-/// A request keeps its session alive on its own shard; on the others that takes an entry ten times in the
-/// time after which it would end.
-void Core::touch_session(const Request& request) {
-  const auto found = sessions_.find(request.origin.session);
-  if (found == sessions_.end()) return;
-  SessionUse& use = found->second;
-  if (use.principal != request.origin.principal) return;  // the engine refuses it
-  use.touched[request.shard.value] = now_;
-  for (const ShardId id : {data_shard, interval_shard, memory_shard}) {
-    const bool open = (use.open >> id.value & 1U) != 0;
-    if (!open || id == request.shard || use.touched[id.value] + use.idle / 10 > now_) continue;
-    use.touched[id.value] = now_;
-    Shard& other = shard(id);
-    if (other.is_stopped()) continue;
-    auto keep = std::make_shared<SessionRequest>();
-    keep->shard = id;
-    keep->session = request.origin.session;
-    keep->verb = SessionRequest::Verb::keep;
-    keep->origin.principal = request.origin.principal;
-    push_pending(other, std::move(keep), command_bytes);
+void SessionKeeper::note_open(ShardId shard, SessionId session, PrincipalId principal) {
+  if (sessions_.size() >= limits::sessions_max && !sessions_.contains(session)) {
+    std::erase_if(sessions_, [this](const auto& one) {
+      const Use& use = one.second;
+      return std::ranges::all_of(use.shards, [&](const OnShard& on) { return on.touched_at + use.idle < context_.now; });
+    });
   }
+  Use& use = sessions_[session];
+  use.principal = principal;
+  use.shards.resize(shards_.size());
+  const ShardId decider = context_.is_clustered() ? data_shard : shard;
+  if (const auto row = shards_[decider].replica.queues->session(session)) use.idle = Milliseconds(row->idle_ms);
+  use.shards[shard.value] = use.shards[decider.value] = {true, context_.now};
+}
+
+/// Each other shard gets an entry ten times within the idle time.
+void SessionKeeper::touch(const Request& request) {
+  const auto found = sessions_.find(request.origin.session);
+  if (found == sessions_.end() || found->second.principal != request.origin.principal) return;
+  Use& use = found->second;
+  use.shards[request.shard.value].touched_at = context_.now;
+  for (ShardRunner& shard : shards_) {
+    OnShard& on = use.shards[shard.replica.id.value];
+    if (!on.is_open || shard.replica.id == request.shard || on.touched_at + use.idle / 10 > context_.now) continue;
+    on.touched_at = context_.now;
+    if (!shard.replica.is_stopped()) propose(shard, SessionVerb::keep, found->first, use.principal);
+  }
+}
+
+/// A session that the data shard does not know in time has ended, and the engine says so.
+bool SessionKeeper::open_at_home(Request& request) {
+  const SessionId session = request.origin.session;
+  if (session == SessionId()) return true;
+  ShardRunner& shard = shards_[request.shard];
+  if (const auto open = shard.replica.queues->session(session)) {
+    if (!sessions_.contains(session)) note_open(request.shard, session, open->principal);  // from an earlier run
+    return true;
+  }
+  if (const auto known = shards_.data().queues->session(session)) {
+    propose(shard, SessionVerb::open, session, known->principal);
+    return true;
+  }
+  if (request.session_known_by == SteadyTime()) request.session_known_by = context_.now + session_patience;
+  if (request.session_known_by <= context_.now) return true;
+  context_.note_deadline(request.session_known_by);
+  return false;
+}
+
+void SessionKeeper::close_at_home(SessionId session) {
+  sessions_.erase(session);
+  for (ShardRunner& shard : shards_) {
+    if (shard.replica.group != nullptr || shard.has_stopped()) continue;
+    if (const auto open = shard.replica.queues->session(session)) propose(shard, SessionVerb::close, session, open->principal);
+  }
+}
+
+void SessionKeeper::propose(ShardRunner& shard, SessionVerb verb, SessionId session, PrincipalId principal) {
+  auto request = std::make_shared<SessionRequest>();
+  request->shard = shard.replica.id;
+  request->verb = verb;
+  request->session = session;
+  request->idle_ms = limits::session_idle_max.count();  // only `close_at_home` ends what is opened here
+  request->origin.principal = principal;
+  shard.intake.push(std::move(request));
 }
 
 }  // namespace peerq::node

@@ -1,13 +1,4 @@
-#include "node/stored_details.hpp"
-
-#include <array>
-#include <string_view>
-
-#include "peerq/base/limits.hpp"
-#include "peerq/engine/wording.hpp"
-
 namespace peerq::node {
-
 namespace {
 
 struct StoredDetail {
@@ -41,6 +32,19 @@ Error explain_reply(errc code, const std::string& detail) {
   if (code == errc::limit_exceeded && detail.ends_with(" schedules"))
     return engine::limit_reached(limits::schedules_max, "schedules");
   return {code, detail};
+}
+
+Error result_of_reply(const Request& request) {
+  const engine::Reply& reply = request.reply;
+  // The caller has a handle, so a queue that the shard does not know was deleted (S7).
+  if (reply.code == errc::queue_not_found && request.scope == Scope::queue) return errc::queue_deleted;
+  if (reply.code != errc::ok) return explain_reply(reply.code, reply.detail);
+  // A request that reuses a session's number gets the reply of the first one, which may not fit it.
+  if (request.origin.session.value == 0) return {};
+  if (reply.items.size() == items_of(request) && are_asked_for(request, reply.grants)) return {};
+  if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
+  return {errc::invalid_argument, "request " + std::to_string(request.origin.sequence) +
+                                      " of this session was already used for a different call; use a new number"};
 }
 
 }  // namespace peerq::node

@@ -1,0 +1,55 @@
+#pragma once
+// Carries the catalog's decisions to the shards that store the queues.
+//
+// Creating, updating or deleting a queue takes the catalog's entry, then `Configure` in the queue's shard, then the
+// answer, and last `Configured` in the catalog. After a crash at any point, `resume` continues.
+
+namespace peerq::node {
+
+/// **Thread** the strand.
+class QueueConfigurator {
+ public:
+  QueueConfigurator(Context& context, ShardSet& shards, const Placement& placement, ScheduleResolver& resolver) noexcept
+      : context_(context), shards_(shards), placement_(placement), resolver_(resolver) {}
+
+  /// The catalog has applied this change of a queue. It is finished once the shards have it too.
+  void changed(const RequestPointer& request);
+  /// On every peer, after an entry of the catalog: configures the queues whose home is here.
+  void configure_local(const engine::Effects& effects);
+  /// Configures what the catalog has decided and a shard does not know. The memory shard starts empty.
+  void resume();
+  /// Removes the local queues that were deleted while this peer was away.
+  void drop_deleted();
+
+  /// Deletes the reply queues of sessions that have ended (S77).
+  void delete_reply_queues(const std::vector<SessionId>& ended);
+  /// The same for all sessions that ended before this peer led.
+  void resume_reply_queues();
+
+  /// Ends the changes whose deadline has passed. Their queues are still configured.
+  void expire();
+
+ private:
+  /// A change that waits for shards.
+  struct Change {
+    RequestPointer request;
+    std::size_t unconfirmed = 0;
+  };
+
+  /// `change` is a key of `changes_`, or 0 if nobody waits.
+  void configure(const engine::Configure& command, std::uint64_t change);
+  void configured(ShardRunner& shard, const engine::QueueConfig& queue, std::uint64_t change);
+  void tell_catalog(const engine::QueueConfig& queue);
+  void confirm(std::uint64_t change);
+  void fail(std::uint64_t change, const Error& error);
+  void delete_reply_queue(const engine::QueueConfig& queue);
+
+  Context& context_;
+  ShardSet& shards_;
+  const Placement& placement_;
+  ScheduleResolver& resolver_;
+  std::map<std::uint64_t, Change> changes_;
+  std::uint64_t last_change_ = 0;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,76 @@
+#pragma once
+// Decides which peer should lead, and transfers leadership to it. One peer leads all replicated shards, because
+// queues can be neither created nor found while two peers lead.
+
+namespace peerq::node {
+
+/// **Thread** the strand.
+class LeaderPlacement {
+ public:
+  /// The peers that may be chosen as the next leader. Each value includes those before it.
+  enum class Candidates : std::uint8_t {
+    with_space,  ///< Desired voters whose disk has space.
+    desired,     ///< Voters that are not drained, joining or leaving.
+    any
+  };
+
+  LeaderPlacement(const ShardServices& services, const ShardSet& shards, const PeerReports& reports,
+                  const ClusterMembers& members) noexcept
+      : context_(services.context), storage_(services.storage), shards_(shards), reports_(reports), members_(members) {}
+
+  /// Whether this peer asks for votes for the shard, and accepts its leadership.
+  bool may_campaign(const Replica& replica) const;
+  /// The best next leader: one that is up to date, with the most of the data; 0 = none.
+  PeerId find_target(Candidates candidates) const;
+  /// Transfers every shard that this peer leads, or none if the target is behind on one.
+  void transfer_to(PeerId target);
+
+  // With each heartbeat.
+
+  /// A peer with a stopped shard gives away the other one.
+  void leave_if_stopped();
+  /// Brings the shards together if two peers lead them.
+  void align();
+  /// A leader that is drained or has no disk space steps down.
+  void leave_if_unfit();
+
+  /// Starts a transfer that a user has asked for. **Errors** of the request: invalid_argument, timeout.
+  void request_transfer(const RequestPointer& request, PeerId target);
+  /// Tries the oldest requested transfer again; false if there is none.
+  bool retry_transfer();
+  /// Ends the requested transfers that are done or late.
+  void poll_transfers();
+  void end_transfers();
+
+  /// For closing: lets the open entries end and transfers leadership, so that nobody waits for an election.
+  /// Returns whether that is over, and then sets `Context::has_left`.
+  bool resign();
+
+ private:
+  struct Transfer {
+    RequestPointer request;
+    PeerId target;
+  };
+
+  bool is_leaderless(const Replica& replica) const;
+  bool may_lead(const Replica& replica, PeerId peer) const;
+  bool can_take_over(const Replica& replica, PeerId peer) const;
+  Error check_target(PeerId target) const;
+
+  Context& context_;
+  const StorageMonitor& storage_;
+  const ShardSet& shards_;
+  const PeerReports& reports_;
+  const ClusterMembers& members_;
+  std::vector<Transfer> transfers_;
+  /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
+  SteadyTime align_at_;
+  SteadyTime leave_at_;
+  /// When `resign` stops waiting for the next leader.
+  SteadyTime resign_by_ = SteadyTime::never();
+};
+
+/// How long a peer may be unreachable before a change that waits for it is reported or refused.
+inline constexpr auto member_patience = std::chrono::seconds(5);
+
+}  // namespace peerq::node

@@ -1,0 +1,39 @@
+#pragma once
+// What the composition root gives a node.
+
+namespace peerq::node {
+
+/// The settings and resources of a node, apart from its shards.
+struct NodeResources : Environment {
+  std::unique_ptr<port::Store> store;
+  /// Null for a node that is not in a cluster.
+  std::shared_ptr<port::PeerNetwork> network = nullptr;
+  Milliseconds election_timeout{300};
+  engine::EntryVersions entry_versions = {};
+  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+};
+
+/// When a shard's entries become durable.
+enum class Persistence : std::uint8_t {
+  durable,   ///< Before they are acknowledged.
+  interval,  ///< Within the queues' `sync_interval`.
+  memory     ///< Never.
+};
+
+/// What the composition root provides for a shard.
+struct ShardParts {
+  std::string name;
+  Persistence persistence = Persistence::durable;
+  std::unique_ptr<port::Replicator> replicator = nullptr;
+  /// The replicator as a Raft group; null if no other peer has the shard.
+  port::Consensus* group = nullptr;
+  /// What the group's start asks for.
+  port::ReplicatorUpdate first_update = {};
+  /// Set if a record of the log cannot be read. The shard must be rebuilt.
+  Error damage = {};
+};
+
+/// Opens a replicated shard from the log as it is now. Blocks on the disk.
+using ReopenShard = std::function<Result<void>(const NodeResources& resources, ShardId id, ShardParts& parts)>;
+
+}  // namespace peerq::node

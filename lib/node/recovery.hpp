@@ -1,0 +1,11 @@
+#pragma once
+// Brings the shards of a node that is opening to the end of their logs.
+
+namespace peerq::node {
+
+/// A shard that only this peer has applies what its log holds beyond its tables. A replicated one loads those
+/// entries, and applies them once a leader commits them. Blocks on the disk.
+/// **Errors** corrupt, version_mismatch, node_failed, storage_full.
+Result<void> recover_shards(const ShardServices& services, ShardSet& shards);
+
+}  // namespace peerq::node

@@ -1,0 +1,54 @@
+namespace peerq::node {
+namespace {
+
+/// After this many rounds a caller's thread leaves the rest to the core lane.
+constexpr int rounds_max = 8;
+
+}  // namespace
+
+void ForwardQueue::forward(RequestPointer request) {
+  request->stage = Stage::forwarded;
+  staged_.emplace_back().request = std::move(request);
+}
+
+void ForwardQueue::forward(Cancellation cancellation) {
+  staged_.emplace_back().task = [this, cancellation = std::move(cancellation)] {
+    if (const auto forwarder = forwarder_.lock()) forwarder->forward_cancellation(cancellation);
+  };
+}
+
+void ForwardQueue::forward(LeaderChange change) {
+  staged_.emplace_back().task = [this, change = std::move(change)]() mutable {
+    const auto forwarder = forwarder_.lock();
+    forwarder != nullptr ? forwarder->leader_changed(std::move(change)) : change.done();
+  };
+}
+
+void ForwardQueue::publish() {
+  for (Mail& mail : staged_)
+    mail.task ? published_.push(std::move(mail.task)) : published_.push(std::move(mail.request));
+  staged_.clear();
+}
+
+void ForwardQueue::flush(port::Executor& executor, const std::shared_ptr<void>& alive) {
+  if (flushes_.fetch_add(1, std::memory_order_acq_rel) == 0) run(executor, alive, false);
+}
+
+void ForwardQueue::run(port::Executor& executor, const std::shared_ptr<void>& alive, bool is_stopped) {
+  std::uint32_t seen = flushes_.load(std::memory_order_acquire);
+  for (int rounds = 1; is_stopped || rounds <= rounds_max; ++rounds) {
+    const auto forwarder = forwarder_.lock();
+    const auto hand_over = [&](RequestPointer request) {
+      if (forwarder != nullptr) return forwarder->take(std::move(request));
+      request->error = request->may_have_happened ? errc::outcome_unknown : errc::closed;
+      Done done{std::move(request)};
+      complete(executor, done);
+    };
+    published_.drain(hand_over, [](Task& task) { task(); });
+    if (flushes_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel)) return;
+  }
+  executor.post(port::Lane::core,
+                CertainTask([this, &executor, alive](bool stopped) { run(executor, alive, stopped); }));
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,36 @@
+#pragma once
+// Carries requests and notifications from the strand to the `Forwarder`, in order.
+
+namespace peerq::node {
+
+class ForwardQueue {
+ public:
+  /// Call before the node starts.
+  void connect(std::weak_ptr<Forwarder> forwarder) noexcept { forwarder_ = std::move(forwarder); }
+  bool has_forwarder() const noexcept { return !forwarder_.expired(); }
+
+  // On the strand.
+
+  void forward(RequestPointer request);
+  void forward(Cancellation cancellation);
+  void forward(LeaderChange change);
+  /// At the end of a step, when the strand no longer touches the requests: lets `flush` see them.
+  void publish();
+
+  // After the strand was released, on any thread.
+
+  bool has_published() const noexcept { return !published_.empty(); }
+  /// Calls the forwarder, unless another thread is doing so and will take these items too. `alive` owns this.
+  void flush(port::Executor& executor, const std::shared_ptr<void>& alive);
+
+ private:
+  void run(port::Executor& executor, const std::shared_ptr<void>& alive, bool is_stopped);
+
+  std::weak_ptr<Forwarder> forwarder_;
+  std::vector<Mail> staged_;
+  Mailbox published_;
+  /// Whoever raises it from 0 calls the forwarder.
+  std::atomic<std::uint32_t> flushes_{0};
+};
+
+}  // namespace peerq::node

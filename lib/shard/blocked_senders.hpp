@@ -1,0 +1,80 @@
+#pragma once
+// Sends that wait for capacity in a queue with `Overflow::block` (S15), first come, first served. They wait in
+// memory, not in the log (S81).
+//
+// A send is proposed when it fits beside the sends ahead of it that are not applied yet. A duplicate needs no
+// capacity (S17) and does not wait. The engine decides in the end: a send that it refuses returns to its position.
+
+namespace peerq::node {
+
+/// **Thread** the strand.
+class BlockedSenders {
+ public:
+  using Send = std::shared_ptr<SendRequest>;
+
+  BlockedSenders(Context& context, Replica& replica, Intake& intake) noexcept
+      : context_(context), replica_(replica), intake_(intake) {}
+
+  /// Proposes the send or lets it wait.
+  void admit(Send send);
+  /// The queue may have more capacity.
+  void wake(QueueId queue) { woken_.insert(queue); }
+  /// Proposes the sends that now fit.
+  void poll();
+  /// The send is no longer pending or proposed: releases the capacity that was reserved for it.
+  void release(SendRequest& send);
+  /// The engine refused some or all of the send for lack of capacity. Returns whether that part waits again.
+  bool wait_again(const Send& send);
+
+  /// Ends a waiting send.
+  void end(const SendRequest& send, Error error);
+  void expire();
+  SteadyTime next_deadline() const noexcept {
+    return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
+  }
+  void queue_deleted(QueueId queue);
+  /// Removes all waiting sends.
+  std::vector<Send> take_all();
+  /// Forgets what was reserved. No send may be waiting.
+  void reset();
+
+  /// Whether sends wait for this queue.
+  bool has_waiting(QueueId queue) const;
+  /// The payload bytes of all waiting sends.
+  std::size_t bytes() const noexcept { return bytes_; }
+
+ private:
+  struct WaitQueue {
+    /// By `wait_position`.
+    std::map<std::uint64_t, Send> waiting;
+    /// For the sends that are pending or proposed.
+    engine::Depth reserved;
+  };
+
+  bool blocks(QueueId queue) const;
+  void count_needs(SendRequest& send) const;
+  Error check_limits(const SendRequest& send) const;
+  bool fits(const WaitQueue& queue, const SendRequest& send) const;
+  bool may_go(const WaitQueue& queue, SendRequest& send) const;
+  void keep_duplicates(SendRequest& send) const;
+  void propose(Send send);
+  void reserve_and_propose(WaitQueue& queue, Send send);
+  void wait(Send send);
+  Send take_first(WaitQueue& queue) { return take(queue, queue.waiting.begin()->first); }
+  Send take(WaitQueue& queue, std::uint64_t position);
+
+  Context& context_;
+  Replica& replica_;
+  Intake& intake_;
+  std::map<QueueId, WaitQueue> queues_;
+  /// Queues that `poll` examines.
+  std::set<QueueId> woken_;
+  /// Every waiting send, by deadline and position.
+  std::map<std::pair<SteadyTime, std::uint64_t>, const SendRequest*> by_deadline_;
+  std::size_t bytes_ = 0;
+  std::uint64_t last_position_ = 0;
+};
+
+inline bool found_queue_full(const engine::ItemReply& item) noexcept { return item.code == errc::queue_full; }
+
+}  // namespace peerq::node

@@ -1,0 +1,105 @@
+#pragma once
+// The entries of a shard that are in its log and not applied yet, with the requests that wait for them.
+
+namespace peerq::node {
+
+struct InFlightEntry {
+  LogIndex index;
+  Term term;
+  port::EntryType type = port::EntryType::command;
+  engine::EntryHeader header = {};
+  /// Empty in a memory shard, which applies an entry as soon as it is built.
+  SharedBytes bytes = {};
+  /// The local time of the entry's lease stamp.
+  SteadyTime stamped_at = {};
+  /// The request of each command; null for a tick. Empty if another peer proposed the entry.
+  std::vector<RequestPointer> requests = {};
+};
+
+/// **Thread** the strand.
+class InFlightLog {
+ public:
+  /// `node_bytes` is the sum of `bytes()` over all shards.
+  explicit InFlightLog(std::size_t& node_bytes) noexcept : node_bytes_(node_bytes) {}
+
+  /// In log order.
+  const std::deque<InFlightEntry>& entries() const noexcept { return entries_; }
+  bool empty() const noexcept { return entries_.empty(); }
+  std::size_t bytes() const noexcept { return bytes_; }
+
+  void push(InFlightEntry&& entry) {
+    bytes_ += entry.bytes.size();
+    node_bytes_ += entry.bytes.size();
+    entries_.push_back(std::move(entry));
+  }
+
+  /// Adds a record of the log, unless it is here already. An entry that was truncated gets its requests back.
+  void append(const port::LogRecord& record) {
+    if (!entries_.empty() && record.index <= entries_.back().index) return;
+    auto found = truncated_.extract({record.term, record.index});
+    InFlightEntry entry = found.empty() ? InFlightEntry{record.index, record.term} : std::move(found.mapped());
+    entry.type = record.type;
+    entry.bytes = record.body;
+    push(std::move(entry));
+  }
+
+  InFlightEntry pop() {
+    InFlightEntry entry = std::move(entries_.front());
+    entries_.pop_front();
+    uncount(entry);
+    return entry;
+  }
+
+  /// The leader's log lacks the entries from `from` on. A later leader's may have them, so their requests wait.
+  void truncate(LogIndex from) {
+    for (; !entries_.empty() && entries_.back().index >= from; entries_.pop_back()) {
+      InFlightEntry& entry = entries_.back();
+      uncount(entry);
+      entry.bytes = {};
+      const std::pair key(entry.term, entry.index);
+      if (!entry.requests.empty()) truncated_.emplace(key, std::move(entry));
+    }
+  }
+
+  /// Removes the truncated entries for which `is_decided` holds, and calls `visit` with their requests.
+  template <class Predicate, class Visit>
+  void drop_truncated(Predicate is_decided, Visit visit) {
+    std::erase_if(truncated_, [&](const auto& one) {
+      if (!is_decided(one.second)) return false;
+      for (const auto& request : one.second.requests) visit(request);
+      return true;
+    });
+  }
+
+  /// Calls `visit` with each unfinished request, also of truncated entries.
+  template <class Visit>
+  void visit_open(Visit visit) const {
+    const auto of = [&visit](const InFlightEntry& entry) {
+      for (const auto& request : entry.requests) {
+        if (request != nullptr && request->stage != Stage::finished) visit(request);
+      }
+    };
+    for (const auto& entry : entries_) of(entry);
+    for (const auto& [key, entry] : truncated_) of(entry);
+  }
+
+  void clear() {
+    node_bytes_ -= std::exchange(bytes_, 0);
+    entries_.clear();
+    truncated_.clear();
+  }
+
+ private:
+  void uncount(const InFlightEntry& entry) noexcept {
+    bytes_ -= entry.bytes.size();
+    node_bytes_ -= entry.bytes.size();
+  }
+
+  std::deque<InFlightEntry> entries_;
+  /// Entries of this peer that another leader has truncated. Their outcome is known once a later term commits.
+  std::map<std::pair<Term, LogIndex>, InFlightEntry> truncated_;
+  std::size_t bytes_ = 0;
+  std::size_t& node_bytes_;
+};
+
+}  // namespace peerq::node

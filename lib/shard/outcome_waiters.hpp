@@ -1,0 +1,37 @@
+#pragma once
+// Calls that wait for the outcome of a message (S77). The outcome is durable; the waiting is not.
+
+namespace peerq::node {
+
+/// **Thread** the strand.
+class OutcomeWaiters {
+ public:
+  using Query = std::shared_ptr<QueryRequest>;
+
+  OutcomeWaiters(Context& context, const Replica& replica) noexcept : context_(context), replica_(replica) {}
+
+  /// Answers the query or lets it wait.
+  void admit(const Query& query);
+  /// The message may have an outcome now.
+  void wake(MessageId message);
+  /// Ends a waiting query.
+  void end(const QueryRequest& query, Error error);
+  void expire();
+  SteadyTime next_deadline() const noexcept {
+    return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
+  }
+  /// Removes all waiting queries.
+  std::vector<Query> take_all();
+
+ private:
+  std::optional<Error> answer(QueryRequest& query) const;
+
+  Context& context_;
+  const Replica& replica_;
+  /// Both have every waiting query; the second part of the key is its `wait_position`.
+  std::map<std::pair<MessageId, std::uint64_t>, Query> by_message_;
+  std::map<std::pair<SteadyTime, std::uint64_t>, const QueryRequest*> by_deadline_;
+  std::uint64_t last_position_ = 0;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,140 @@
+namespace peerq::node {
+
+Replica::Replica(ShardId shard, ShardParts&& parts, const ShardServices& services)
+    : id(shard),
+      persistence(parts.persistence),
+      name(parts.name),
+      log(services.storage.unapplied_bytes),
+      services_(services),
+      decoder_(services.context.codec->make_decoder()) {
+  raft.entry_version = services.context.entry_versions.common;
+  adopt(std::move(parts));
+  attach_machine();
+}
+
+void Replica::attach_machine() {
+  port::Store& store = *services_.context.store;
+  queues = id == catalog_shard ? nullptr : &store.queues(id);
+  machine = queues != nullptr ? static_cast<port::StateMachine*>(queues) : &store.catalog();
+}
+
+void Replica::adopt(ShardParts&& parts) {
+  replicator = std::move(parts.replicator);
+  group = parts.group;
+  first_update_ = std::move(parts.first_update);
+  log_damage_ = std::move(parts.damage);
+}
+
+Result<void> Replica::load_log() {
+  if (log_damage_ != errc::ok) return log_damage_;
+  if (machine->damage() != errc::ok) return machine->damage();
+  port::Log& stored = services_.context.store->log();
+  const auto state = stored.state(id);
+  if (!state) return state.error();
+  const LogIndex first = next(machine->applied());
+  if (first > state->last) return {};
+  return stored.read(id, first, state->last, [this](const port::LogRecord& record) {
+    log.push({.index = record.index, .term = record.term, .type = record.type, .bytes = record.body});
+    unsaved.log_bytes += record.body.size();
+    return Result<void>();
+  });
+}
+
+void Replica::start_group() {
+  saved.index = machine->applied();  // nothing of the log is applied yet
+  raft.led_at = services_.context.now;
+  carry_out(std::move(first_update_));
+}
+
+void Replica::propose(InFlightEntry&& entry) {
+  drive([&](port::ReplicatorUpdate& update) {
+    const auto index = replicator->propose(services_.context.now, entry.type, entry.bytes, update);
+    PEERQ_ASSERT(index.has_value());
+    entry.index = *index;
+    entry.term = replicator->term();
+    log.push(std::move(entry));
+  });
+}
+
+void Replica::persisted(const port::LogWrite& write) {
+  if (!write.records.empty()) durable = std::max(durable, write.records.back().index);
+  if (write.snapshot) {
+    raft.is_install_logged = true;
+    durable = std::max(durable, write.snapshot->index);
+  }
+  // A stopped shard must not acknowledge anything.
+  if (!is_stopped()) drive([this](auto& update) { replicator->persisted(services_.context.now, update); });
+}
+
+void Replica::carry_out(port::ReplicatorUpdate&& update) {
+  Context& context = services_.context;
+  bool has_news = false;
+  for (const port::LogWrite& write : update.writes) {
+    if (write.cut_from) log.truncate(*write.cut_from);
+    if (write.cut_from && !write.snapshot) raft.horizon.truncate(*write.cut_from);
+    for (const port::LogRecord& record : write.records) {
+      log.append(record);
+      unsaved.log_bytes += record.body.size();
+    }
+    has_news = has_news || !write.records.empty() || write.hard;
+  }
+  if (!update.writes.empty()) {
+    const bool is_urgent = has_news && persistence == Persistence::durable;
+    if (has_news && !is_urgent) services_.writer.flush_by(context.now + sync_intervals.shortest());
+    services_.writer.enqueue(std::move(update.writes), is_urgent);
+  }
+  if (update.trim) services_.writer.trim(std::move(*update.trim));
+  committed = std::max(committed, update.committed);
+
+  if (group == nullptr || is_stopped()) return;
+  if (group->leader() != PeerId(0)) raft.led_at = context.now;
+  for (auto& message : update.messages) {
+    const PeerId peer = message.peer;
+    context.send(peer, {id, std::move(message)});
+  }
+  raft.records_wanted.insert(raft.records_wanted.end(), update.wanted.begin(), update.wanted.end());
+  raft.behind.insert(update.behind.begin(), update.behind.end());
+}
+
+/// A follower over its memory budget waits for its checkpoint. A leader proposes nothing in that state.
+bool Replica::can_apply() const {
+  if (log.empty() || log.entries().front().index > committed || is_stopped() || raft.installing) return false;
+  return group == nullptr || serves || !machine->over_budget();
+}
+
+Result<engine::EntryView> Replica::decode(const SharedBytes& bytes) { return decoder_->decode(bytes); }
+
+Result<void> Replica::apply(const InFlightEntry& entry, const engine::EntryView* view) {
+  const bool is_configuration = entry.type == port::EntryType::change;
+  if (view != nullptr && group != nullptr) {
+    const std::uint16_t version = view->header.version;
+    Error error = engine::check_entry_version(version, services_.context.entry_versions.newest);
+    if (error != errc::ok) return error;
+    raft.entry_version = std::max(raft.entry_version, version);  // all peers read it, or must be upgraded
+  }
+  effects.clear();
+  unsaved.has_changed = true;
+  auto applied = view != nullptr ? machine->apply(entry.index, entry.term, *view, effects)
+                                 : machine->pass(entry.index, entry.term, is_configuration, entry.bytes.bytes());
+  if (applied && view != nullptr) unsaved.reclaims = effects.reclaims;
+  if (!applied || group == nullptr) return applied;
+  raft.digest_check.observe(*machine);
+  const bool moves_peers = is_configuration && id == catalog_shard && entry.index > LogIndex(1);
+  if (moves_peers || effects.members || !effects.users.empty()) unsaved.changes_access = true;
+  return {};
+}
+
+bool Replica::takes_part() const noexcept {
+  return group != nullptr && !is_stopped() && !services_.context.abandoned && !services_.context.has_left;
+}
+
+bool Replica::may_read_for(const Request& request) const noexcept {
+  return group == nullptr || request.stale_ok || request.stage == Stage::proposed ||
+         machine->applied() >= raft.read_barrier;
+}
+
+Error Replica::check_room(std::size_t bytes) const {
+  return persistence == Persistence::memory ? Error() : services_.storage.check_room(bytes);
+}
+
+}  // namespace peerq::node

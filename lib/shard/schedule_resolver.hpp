@@ -1,0 +1,55 @@
+#pragma once
+// Turns delivery windows and recurring schedules into wall clock times ahead of need, and proposes those (S78,
+// S79). The engine knows no time zones; it only reports when its list of times runs short.
+
+namespace peerq::node {
+
+/// The times as an engine command lists them.
+std::vector<std::int64_t> milliseconds_of(const std::vector<WallTime>& times);
+
+/// **Thread** the strand.
+class ScheduleResolver {
+ public:
+  ScheduleResolver(Context& context, ShardSet& shards) : context_(context), shards_(shards), work_(shards.size()) {}
+
+  /// Takes what the shard's last entry reported.
+  void note(const Replica& replica);
+  /// Resolves all windows again, because the zones' rules may have changed, and finds the short schedules.
+  void resume();
+  /// This peer no longer serves the shard.
+  void reset(ShardId shard) { work_[shard.value] = {}; }
+  void poll();
+  SteadyTime next_deadline() const;
+
+  /// If the queue's windows wait to be resolved and can be: the command, which the caller must propose.
+  std::shared_ptr<CommandRequest> take_windows(const Replica& replica, QueueId queue);
+
+ private:
+  struct Items {
+    std::unordered_set<QueueId> windows;
+    std::set<engine::ScheduleKey> schedules;
+  };
+  struct Work {
+    Items due;
+    /// Their zones could not be read. They wait for `retry_at_`, so that they hold up no others.
+    Items postponed;
+  };
+
+  void resolve(ShardRunner& shard, Work& work);
+  Result<std::shared_ptr<CommandRequest>> resolve_windows(const Replica& replica, QueueId queue);
+  Error extend_schedule(ShardRunner& shard, const engine::ScheduleKey& key);
+  Result<WallTime> skip_missed(const Replica& replica, const engine::ScheduleRow& row, std::uint64_t& missed);
+  Error failed(const std::string& what, const Error& error);
+
+  Context& context_;
+  ShardSet& shards_;
+  /// By shard id.
+  std::vector<Work> work_;
+  /// Nothing is resolved before this time.
+  SteadyTime resume_at_;
+  SteadyTime retry_at_ = SteadyTime::never();
+  /// Missed runs computed since the last pause.
+  std::size_t runs_examined_ = 0;
+};
+
+}  // namespace peerq::node
