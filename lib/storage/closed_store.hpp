@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "storage/disk_space.hpp"
-#include "storage/inspected_store.hpp"
-#include "storage/lmdb_log.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/inspect/inspected_store.hpp"
+#include "storage/log/lmdb_log.hpp"
 
 namespace peerq::storage {
 

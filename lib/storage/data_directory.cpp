@@ -11,10 +11,10 @@
 
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
-#include "storage/backup_directory.hpp"
-#include "storage/files.hpp"
-#include "storage/lmdb_environment.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/backup/backup_directory.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
 

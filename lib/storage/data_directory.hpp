@@ -18,7 +18,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/port/file_system.hpp"
 #include "storage/directory_lock.hpp"
-#include "storage/log_record.hpp"
+#include "storage/log/log_record.hpp"
 
 namespace peerq::storage {
 

@@ -6,7 +6,7 @@
 
 #include "os/close_on_fork.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/files.hpp"
+#include "storage/disk/files.hpp"
 
 namespace peerq::storage {
 

@@ -7,17 +7,17 @@
 #include <filesystem>
 #include <mutex>
 
-#include "storage/backup_directory.hpp"
+#include "storage/backup/backup_directory.hpp"
+#include "storage/backup/directory_copier.hpp"
 #include "storage/data_directory.hpp"
-#include "storage/delta_budget.hpp"
-#include "storage/directory_copier.hpp"
-#include "storage/disk_space.hpp"
-#include "storage/files.hpp"
-#include "storage/lmdb_log.hpp"
-#include "storage/lmdb_state.hpp"
-#include "storage/lmdb_version.hpp"
-#include "storage/map_plan.hpp"
-#include "storage/store_machines.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/disk/map_plan.hpp"
+#include "storage/lmdb/lmdb_version.hpp"
+#include "storage/log/lmdb_log.hpp"
+#include "storage/machines/store_machines.hpp"
+#include "storage/state/lmdb_state.hpp"
+#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
 

@@ -1,0 +1,131 @@
+#include "storage/backup/backup_directory.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <sstream>
+
+#include "checksum/checksum.hpp"
+#include "os/descriptors.hpp"
+#include "storage/data_directory.hpp"
+#include "storage/disk/files.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+constexpr std::string_view backup_heading = "peerq backup ";
+constexpr std::uint32_t backup_version = 1;
+constexpr std::uint64_t backup_seed = 0x706565727162616b;
+constexpr std::size_t text_size_max = 1024;
+
+Error not_a_backup(const std::string& directory, std::string_view why) {
+  return {errc::data_dir_unsupported, fmt::format("{}: {}", directory, why)};
+}
+
+}  // namespace
+
+std::string BackupFacts::text() const {
+  std::string out =
+      fmt::format("{}{}\nformat {}\nmade_ms {}\nlog {} {:016x}\nstate {} {:016x}\n", backup_heading,
+                  backup_version, format, made_ms, log.bytes, log.checksum, state.bytes, state.checksum);
+  return out + fmt::format("sum {:016x}\n", checksum(backup_seed, as_bytes(out)));
+}
+
+Result<BackupFacts> BackupFacts::read(const std::string& directory) {
+  if (path_exists(directory + "/" + copying_file)) {
+    return not_a_backup(directory, "the backup was interrupted and is incomplete; use another one");
+  }
+  const std::string path = directory + "/" + backup_file;
+  const auto contents = read_short_file(path, text_size_max);
+  if (!contents) return contents.error();
+  const std::string& text = *contents;
+  if (!text.starts_with(backup_heading)) {
+    if (path_exists(path)) return Error(errc::corrupt, path + ": not a valid backup manifest");
+    return wrong_directory_error(directory, "not a backup: it has no BACKUP file");
+  }
+  std::istringstream in(text.substr(backup_heading.size()));
+  std::uint32_t version = 0;
+  in >> version;
+  if (version > backup_version) {
+    return not_a_backup(directory,
+                        fmt::format("the backup has version {}, but this peerq reads up to {}; upgrade peerq",
+                                    version, backup_version));
+  }
+  BackupFacts facts;
+  std::string word;
+  in >> word >> facts.format;
+  in >> word >> facts.made_ms;
+  in >> word >> facts.log.bytes >> std::hex >> facts.log.checksum >> std::dec;
+  in >> word >> facts.state.bytes >> std::hex >> facts.state.checksum;
+  // Everything is compared at once, the sum too.
+  if (!in || facts.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
+  if (facts.format <= directory_format_newest) return facts;
+  return not_a_backup(directory,
+                      fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq",
+                                  facts.format, directory_format_newest));
+}
+
+Result<CopyTarget> CopyTarget::make(const std::string& path) {
+  std::error_code failed;
+  const bool there = path_exists(path);
+  if (there && (!std::filesystem::is_directory(path, failed) || !std::filesystem::is_empty(path, failed))) {
+    return Error(errc::invalid_argument,
+                 path + ": already exists and is not an empty directory; choose a new or empty one");
+  }
+  const DataDirectory directory(path);
+  if (auto made = directory.make(); !made) return std::move(made).error();
+  const std::string marker = path + "/" + copying_file;
+  // Whoever makes the marker has the directory.
+  const Descriptor file(os::open_file(marker, O_WRONLY | O_CREAT | O_EXCL));
+  if (file.number() < 0) return file_error(errno, marker, "cannot be created");
+  CopyTarget target(path, !there);
+  if (auto made = directory.make_folders(); !made) return std::move(made).error();
+  if (auto synced = sync_path(path); !synced) return std::move(synced).error();
+  if (auto synced = sync_name(path); !synced) return std::move(synced).error();
+  return target;
+}
+
+CopyTarget::CopyTarget(CopyTarget&& other) noexcept
+    : path_(std::exchange(other.path_, std::string())), made_(other.made_) {}
+
+CopyTarget::~CopyTarget() {
+  if (!path_.empty()) remove();
+}
+
+/// The marker goes last: what is left by a crash in here is not taken for anything.
+void CopyTarget::remove() const noexcept {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(path_, ignored)) {
+    if (entry.path().filename() != copying_file) std::filesystem::remove_all(entry.path(), ignored);
+  }
+  std::filesystem::remove(path_ + "/" + copying_file, ignored);
+  if (made_) std::filesystem::remove(path_, ignored);
+}
+
+Result<void> CopyTarget::finish_backup(const BackupFacts& facts) {
+  const std::string marker = path_ + "/" + copying_file;
+  const std::string name = path_ + "/" + backup_file;
+  for (const char* folder : {"/log", "/state"}) {
+    if (auto synced = sync_path(path_ + folder); !synced) return synced;
+  }
+  if (auto written = write_short_file(marker, facts.text()); !written) return written;
+  if (std::rename(marker.c_str(), name.c_str()) != 0) return file_error(errno, name, "cannot be created");
+  auto synced = sync_path(path_);  // durable: the backup is complete
+  if (synced) path_.clear();
+  return synced;
+}
+
+Result<void> CopyTarget::finish_restore() {
+  const std::string marker = path_ + "/" + copying_file;
+  if (unlink(marker.c_str()) != 0) return file_error(errno, marker, "cannot be removed");
+  auto synced = sync_path(path_);  // durable: it is a data directory
+  if (synced) path_.clear();
+  return synced;
+}
+
+}  // namespace peerq::storage

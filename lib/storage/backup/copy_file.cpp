@@ -1,0 +1,176 @@
+#include "storage/backup/copy_file.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <thread>
+
+#include "checksum/checksum.hpp"
+#include "os/descriptors.hpp"
+#include "storage/inspect/table_reader.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// How much is written before the disk is waited for.
+constexpr std::uint64_t write_out_step = std::uint64_t{4} << 20;
+constexpr auto look_interval_max = std::chrono::milliseconds(20);
+/// Smallest page of LMDB that is left out when it is zero.
+constexpr std::size_t hole_size = 4096;
+
+bool is_zero(std::span<const std::byte> bytes) noexcept {
+  return bytes[0] == std::byte{0} && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;
+}
+
+/// Pages that nobody uses, by their numbers.
+Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
+  std::vector<bool> out(frozen.meta.last_page + 1, false);
+  bool damaged = false;
+  TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](auto, auto) { damaged = true; });
+  lists.keys_are_numbers();
+  while (const auto row = lists.next()) {
+    // How many, then their numbers.
+    const std::size_t room = row->value.size() / 8;
+    const auto count = room == 0 ? 0 : page_number_at<std::uint64_t>(row->value.data());
+    damaged = damaged || count >= room;
+    for (std::size_t i = 1; !damaged && i <= count; ++i) {
+      const auto number = page_number_at<std::uint64_t>(row->value.data() + i * 8);
+      if (number < out.size()) out[number] = true;
+    }
+  }
+  if (damaged) return Error(errc::corrupt, frozen.file.path() + ": a list of free pages is damaged");
+  return out;
+}
+
+}  // namespace
+
+Pace::Pace(std::uint64_t bytes_per_second, port::Look look, std::uint64_t all)
+    : bytes_per_second_(bytes_per_second), look_(std::move(look)), all_(all) {}
+
+Result<void> Pace::look() { return look_ ? look_(std::min(done_, all_), all_) : Result<void>(); }
+
+Result<void> Pace::done(std::uint64_t bytes, std::uint64_t written) {
+  done_ += bytes;
+  written_ += written;
+  if (auto go_on = look(); !go_on || bytes_per_second_ == 0) return go_on;
+  const auto due =
+      start_ + std::chrono::duration_cast<std::chrono::steady_clock::duration>(std::chrono::duration<double>(
+                   static_cast<double>(written_) / static_cast<double>(bytes_per_second_)));
+  for (auto now = std::chrono::steady_clock::now(); now < due; now = std::chrono::steady_clock::now()) {
+    std::this_thread::sleep_for(std::min<std::chrono::steady_clock::duration>(due - now, look_interval_max));
+    if (auto go_on = look(); !go_on) return go_on;
+  }
+  return {};
+}
+
+Result<BlockWriter> BlockWriter::create(const std::string& path) {
+  Descriptor file(os::open_file(path, O_WRONLY | O_CREAT | O_EXCL));
+  if (file.number() < 0) return file_error(errno, path, "cannot be created");
+  return BlockWriter(path, std::move(file));
+}
+
+Result<void> BlockWriter::write(std::span<const std::byte> bytes, std::uint64_t offset) {
+  waiting_ += bytes.size();
+  while (!bytes.empty()) {
+    const ssize_t put = ::pwrite(file_.number(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (put < 0 && errno == EINTR) continue;
+    if (put <= 0) return file_error(put < 0 ? errno : ENOSPC, path_, "cannot be written");
+    bytes = bytes.subspan(static_cast<std::size_t>(put));
+    offset += static_cast<std::uint64_t>(put);
+  }
+  return {};
+}
+
+Result<void> BlockWriter::put(std::span<const std::byte> block) {
+  copied_.checksum = checksum(copied_.checksum, block);
+  std::size_t begin = 0;  // of what is no hole
+  for (std::size_t at = 0; at < block.size(); at += hole_size) {
+    const std::size_t size = std::min(hole_size, block.size() - at);
+    if (!is_zero(block.subspan(at, size))) continue;
+    if (auto written = write(block.subspan(begin, at - begin), copied_.bytes + begin); !written)
+      return written;
+    begin = at + size;
+  }
+  auto written = write(block.subspan(begin), copied_.bytes + begin);
+  copied_.bytes += block.size();
+  return written;
+}
+
+Result<void> BlockWriter::write_out(Pace& pace) {
+  while (copied_.bytes - out_ >= write_out_step) {
+    const unsigned how = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    const int done =
+        ::sync_file_range(file_.number(), static_cast<off_t>(out_), static_cast<off_t>(write_out_step), how);
+    // Some file systems cannot: then `finish` does it all.
+    if (done != 0 && errno != ENOSYS && errno != EINVAL && errno != ESPIPE)
+      return file_error(errno, path_, "cannot be synced");
+    out_ += write_out_step;
+    const std::uint64_t written = std::min(waiting_, write_out_step);
+    waiting_ -= written;
+    if (auto go_on = pace.done(write_out_step, written); !go_on) return go_on;
+  }
+  return {};
+}
+
+Result<CopiedFile> BlockWriter::finish(Pace& pace) {
+  if (::ftruncate(file_.number(), static_cast<off_t>(copied_.bytes)) != 0) {
+    return file_error(errno, path_, "cannot be extended");
+  }
+  if (::fsync(file_.number()) != 0) return file_error(errno, path_, "cannot be synced");
+  if (auto go_on = pace.done(copied_.bytes - out_, waiting_); !go_on) return std::move(go_on).error();
+  return copied_;
+}
+
+Result<void> read_blocks(const FrozenFile& frozen,
+                         const std::function<Result<void>(std::span<const std::byte>)>& put) {
+  auto free = free_pages(frozen);
+  if (!free) return std::move(free).error();
+  const std::uint64_t page_size = frozen.meta.page_size;
+  std::vector<std::byte> block(copy_block_size);
+  for (std::uint64_t offset = 0; offset < frozen.meta.bytes(); offset += copy_block_size) {
+    block.assign(std::min<std::uint64_t>(copy_block_size, frozen.meta.bytes() - offset), std::byte{0});
+    const std::uint64_t first = offset / page_size;
+    const std::uint64_t end = first + block.size() / page_size;
+    for (std::uint64_t page = first; page < end;) {
+      std::uint64_t behind = page;
+      while (behind < end && !(*free)[behind]) ++behind;
+      const auto room = std::span(block).subspan((page - first) * page_size, (behind - page) * page_size);
+      if (auto got = frozen.file.read(page * page_size, room); !got) return got;
+      page = behind;
+      while (page < end && (*free)[page]) ++page;
+    }
+    if (offset == 0) std::memcpy(block.data(), frozen.meta_pages.data(), frozen.meta_pages.size());
+    if (auto taken = put(block); !taken) return taken;
+  }
+  return {};
+}
+
+Result<void> copy_back(const std::string& from, const std::string& to, const CopiedFile& expected,
+                       Pace& pace) {
+  const auto file = PageFile::open(from);
+  if (!file) return file.error();
+  if (file->size() != expected.bytes) {
+    return Error(errc::corrupt, fmt::format("{}: the file has {} bytes, but the backup recorded {}", from,
+                                            file->size(), expected.bytes));
+  }
+  auto writer = BlockWriter::create(to);
+  if (!writer) return std::move(writer).error();
+  std::vector<std::byte> block(copy_block_size);
+  for (std::uint64_t offset = 0; offset < expected.bytes; offset += copy_block_size) {
+    block.resize(std::min<std::uint64_t>(copy_block_size, expected.bytes - offset));
+    if (auto got = file->read(offset, block); !got) return got;
+    if (auto put = writer->put(block); !put) return put;
+    if (auto out = writer->write_out(pace); !out) return out;
+  }
+  const auto copied = writer->finish(pace);
+  if (!copied) return copied.error();
+  if (*copied == expected) return {};
+  return Error(errc::corrupt, from + ": does not match the checksum recorded in the backup");
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,183 @@
+#include "storage/backup/directory_copier.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "storage/backup/backup_directory.hpp"
+#include "storage/backup/copy_file.hpp"
+#include "storage/data_directory.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/inspect/inspected_file.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// Commits of the log come fast, and one may end between two looks.
+constexpr int freeze_tries = 100'000;
+/// After so many looks log and state of damaged files are taken as they are.
+constexpr int damaged_tries = 10;
+/// The part of the room on disk that a backup may take by keeping old pages.
+constexpr std::uint64_t room_part = 2;
+
+std::int64_t calendar_ms() {
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+}
+
+/// The file as its last commit left it, and a reader that keeps it so.
+Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
+  auto file = PageFile::open(environment.folder() + "/data.mdb");
+  if (!file) return std::move(file).error();
+  std::vector<std::byte> start(2 * environment.page_size());
+  for (int tries = 0; tries < freeze_tries; ++tries) {
+    auto reader = environment.begin_read();
+    if (!reader) return std::move(reader).error();
+    const std::uint64_t commit = mdb_txn_id(reader->get());
+    if (auto got = file->read(0, start); !got) return std::move(got).error();
+    const auto meta = read_newest_meta(file->path(), start);
+    // LMDB writes to this commit's meta page again two commits later: not while this is the last.
+    if (!meta || meta->transaction != commit || environment.last_commit() != commit) continue;
+    const Bytes page = Bytes(start).subspan((commit % 2) * meta->page_size, meta->page_size);
+    return FrozenFile{.file = std::move(*file),
+                      .meta = *meta,
+                      .meta_pages = write_meta_pages(*meta, page),
+                      .hold = std::make_shared<LmdbTransaction>(std::move(*reader))};
+  }
+  return Error(errc::corrupt, file->path() + ": the meta pages do not match LMDB's last commit");
+}
+
+class DirectoryCopier final : public port::StoreCopier {
+ public:
+  DirectoryCopier(std::shared_ptr<LmdbEnvironment> log, std::shared_ptr<LmdbEnvironment> state,
+                  std::shared_ptr<DiskSpace> space)
+      : log_(std::move(log)), state_(std::move(state)), space_(std::move(space)) {}
+
+  Result<std::uint64_t> copy(const std::string& directory, port::CopyOptions options) override {
+    auto target = CopyTarget::make(directory);
+    if (!target) return std::move(target).error();
+    BackupFacts facts{.format = directory_format, .made_ms = calendar_ms(), .log = {}, .state = {}};
+    auto frozen = freeze_both(options.as_it_is);
+    if (!frozen) return std::move(frozen).error();
+    // It is raised before there is anything that needs it.
+    const auto format = DataDirectory(parent_of(state_->folder())).format();
+    if (!format) return format.error();
+    facts.format = std::max(facts.format, *format);
+    auto& [log, state] = *frozen;
+    const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes();
+    Pace pace(options.bytes_per_second, watching(state.meta.transaction, options.look),
+              options.check ? 2 * bytes : bytes);
+    auto copied = copy_log(std::move(log), directory, pace);
+    if (!copied) return std::move(copied).error();
+    facts.log = *copied;
+    copied = copy_state(std::move(state), directory, pace);
+    if (!copied) return std::move(copied).error();
+    facts.state = *copied;
+    if (options.check) {
+      if (auto checked = check(directory, bytes, options.look); !checked) return std::move(checked).error();
+    }
+    if (auto finished = target->finish_backup(facts); !finished) return std::move(finished).error();
+    return bytes;
+  }
+
+ private:
+  struct FrozenStore {
+    FrozenFile log;
+    FrozenFile state;
+  };
+
+  /// The state first: the log has all that the state has. Unless a checkpoint ends between the two, and the
+  /// log forgets what this state lacks: then both are taken anew.
+  Result<FrozenStore> freeze_both(bool as_it_is) const {
+    for (int tries = 0; tries < freeze_tries; ++tries) {
+      auto state = freeze(*state_);
+      if (!state) return std::move(state).error();
+      auto log = freeze(*log_);
+      if (!log) return std::move(log).error();
+      auto fits = belong_together(*log, *state);
+      if (!fits && !as_it_is) return std::move(fits).error();
+      const bool is_enough = as_it_is && (!fits || tries >= damaged_tries);
+      if (is_enough || *fits) return FrozenStore{std::move(*log), std::move(*state)};
+    }
+    return Error(errc::corrupt, log_->folder() + ": log and state do not belong together");
+  }
+
+  static Result<bool> belong_together(const FrozenFile& log, const FrozenFile& state) {
+    InspectedStore found;
+    port::Look nobody;
+    InspectionProgress progress(nobody, 0);
+    InspectedFile log_view(log.file, log.meta, "log/data.mdb", found.damages, progress);
+    InspectedFile state_view(state.file, state.meta, "state/data.mdb", found.damages, progress);
+    if (auto read = inspect_log(log_view, false, found); !read) return std::move(read).error();
+    if (auto read = inspect_applied(state_view, found); !read) return std::move(read).error();
+    if (found.damages.count() == 0) return !find_misfit(found);
+    return Error(errc::corrupt, found.damages.first().front().what);
+  }
+
+  /// At once, and written out afterwards: each commit of the log leaves some ten pages that a reader keeps.
+  static Result<CopiedFile> copy_log(FrozenFile log, const std::string& directory, Pace& pace) {
+    auto writer = BlockWriter::create(directory + "/log/data.mdb");
+    if (!writer) return std::move(writer).error();
+    auto read = read_blocks(log, [&](auto block) { return writer->put(block); });
+    if (!read) return std::move(read).error();
+    log.hold.reset();
+    if (auto out = writer->write_out(pace); !out) return std::move(out).error();
+    return writer->finish(pace);
+  }
+
+  static Result<CopiedFile> copy_state(FrozenFile state, const std::string& directory, Pace& pace) {
+    auto writer = BlockWriter::create(directory + "/state/data.mdb");
+    if (!writer) return std::move(writer).error();
+    auto read = read_blocks(state, [&](auto block) {
+      auto put = writer->put(block);
+      return put ? writer->write_out(pace) : put;
+    });
+    if (!read) return std::move(read).error();
+    return writer->finish(pace);
+  }
+
+  /// Looks as the caller wants, and at the room that is left while the state of `commit` is held.
+  port::Look watching(std::uint64_t commit, port::Look& look) {
+    const std::uint64_t room =
+        space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->room(DataFile::state);
+    return [this, commit, room, &look](std::uint64_t done, std::uint64_t all) -> Result<void> {
+      if (auto go_on = look ? look(done, all) : Result<void>(); !go_on) return go_on;
+      const auto kept = state_->freed_since(commit);
+      if (!kept) return kept.error();
+      if (*kept <= room / room_part) return {};
+      return Error(errc::storage_full,
+                   fmt::format("{}: the backup was aborted because it kept {} MiB of old pages from being "
+                               "reused, with {} MiB free; raise its rate limit or free disk space",
+                               state_->folder(), *kept >> 20, room >> 20));
+    };
+  }
+
+  /// Reads the copy back.
+  static Result<void> check(const std::string& directory, std::uint64_t copied, port::Look& look) {
+    auto found = inspect_store(directory, {.check = true, .damages_max = 1, .look = [&](auto done, auto) {
+                                             return look ? look(copied + done, 2 * copied) : Result<void>();
+                                           }});
+    if (!found) return std::move(found).error();
+    if (found->damages.count() == 0) return {};
+    const Damage& first = found->damages.first().front();
+    return Error(errc::corrupt,
+                 fmt::format("the copy of {}, at byte {}: {}", first.file, first.offset, first.what));
+  }
+
+  std::shared_ptr<LmdbEnvironment> log_;
+  std::shared_ptr<LmdbEnvironment> state_;
+  std::shared_ptr<DiskSpace> space_;
+};
+
+}  // namespace
+
+std::shared_ptr<port::StoreCopier> make_directory_copier(std::shared_ptr<LmdbEnvironment> log,
+                                                         std::shared_ptr<LmdbEnvironment> state,
+                                                         std::shared_ptr<DiskSpace> space) {
+  return std::make_shared<DirectoryCopier>(std::move(log), std::move(state), std::move(space));
+}
+
+}  // namespace peerq::storage

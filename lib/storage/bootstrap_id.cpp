@@ -1,0 +1,44 @@
+#include "storage/bootstrap_id.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <string_view>
+
+#include "storage/data_directory.hpp"
+#include "storage/disk/files.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+constexpr std::string_view founder_prefix = "peerq founder 1 ";
+
+std::string file_in(const std::string& directory) { return directory + "/FOUNDER"; }
+
+}  // namespace
+
+bool is_data_directory(const std::string& path) {
+  return DataDirectory(path).format().value_or(directory_format) != 0;
+}
+
+Result<PeerId> founder_id(const std::string& directory, port::Entropy& entropy) {
+  if (auto made = DataDirectory(directory).make(); !made) return std::move(made).error();
+  const auto text = read_short_file(file_in(directory));
+  if (!text) return text.error();
+  // An id that was cut short counts for none: nobody had heard of it.
+  auto id = number_after<std::uint64_t>(*text, founder_prefix);
+  if (id != 0) return PeerId(id);
+  // Short enough to be read out, and nobody draws it twice.
+  id = (entropy.number() >> 16) + 1;
+  if (auto written = write_short_file(file_in(directory), fmt::format("{}{}\n", founder_prefix, id));
+      !written)
+    return std::move(written).error();
+  if (auto synced = sync_path(directory); !synced) return std::move(synced).error();
+  if (auto synced = sync_name(directory); !synced) return std::move(synced).error();
+  return PeerId(id);
+}
+
+void forget_founder_id(const std::string& directory) { (void)::unlink(file_in(directory).c_str()); }
+
+}  // namespace peerq::storage

@@ -1,0 +1,273 @@
+#include "storage/disk/disk_space.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <limits>
+
+#include "peerq/base/errc.hpp"
+#include "storage/disk/system_file_system.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// With this much left, the disk is asked every so many times only.
+constexpr std::uint64_t plenty = std::uint64_t{1} << 30;
+constexpr unsigned looks = 32;
+/// Room for messages is told as a multiple of the least, both powers of 2.
+constexpr std::uint64_t room_min = std::uint64_t{16} << 10;
+constexpr std::uint64_t room_max = std::uint64_t{1} << 40;
+/// Holes are filled if they take at most this part of what the disk has left.
+constexpr std::uint64_t holes_part = 4;
+
+/// Also true of blocks that are allocated but were never written.
+bool may_have_holes(int descriptor) {
+  const off_t hole = lseek(descriptor, 0, SEEK_HOLE);
+  return hole >= 0 && static_cast<std::uint64_t>(hole) < file_size(descriptor);
+}
+
+}  // namespace
+
+DiskSpace::DiskSpace(Options options, port::FileSystem& file_system)
+    : options_(std::move(options)), file_system_(&file_system) {
+  files_[index(DataFile::log)].reserve = options_.log_reserve;
+  files_[index(DataFile::state)].reserve = options_.state_reserve;
+}
+
+void DiskSpace::attach(DataFile which, int descriptor, std::function<void()> punch) {
+  const std::lock_guard lock(mutex_);
+  File& file = files_[index(which)];
+  file.descriptor = descriptor;
+  file.punch = std::move(punch);
+  measure(file);  // an earlier run may have allocated the last blocks of the disk to it
+  file.copies_on_write = copies_on_write(descriptor);
+  file.in_place =
+      !file.copies_on_write && file.allocated >= file_size(descriptor) && !may_have_holes(descriptor);
+}
+
+void DiskSpace::measure(File& file) {
+  file.allocated = file_system_->allocated_bytes(file.descriptor).value_or(0);
+}
+
+void DiskSpace::set_aside_reserve(Options options, const std::string& reserve_path) {
+  const std::lock_guard lock(mutex_);
+  options_ = options;
+  files_[index(DataFile::log)].reserve = options_.log_reserve;
+  files_[index(DataFile::state)].reserve = options_.state_reserve;
+  fill_holes();
+  std::uint64_t outside = 0;
+  for (File& file : files_) {
+    top_up(file, 0);
+    // Twice for the state: it cannot allocate ahead for what is accepted and not yet written.
+    if (!file.in_place) outside += &file == files_.data() ? file.reserve : 2 * file.reserve;
+  }
+  reserve_file_.open(reserve_path, outside);
+  refill_reserve_file();
+}
+
+/// Makes sparse files ordinary ones if the disk can easily afford it.
+void DiskSpace::fill_holes() {
+  for (File& file : files_) {
+    const std::uint64_t holes = file.end - std::min(file.end, file.allocated);
+    if (file.in_place || file.copies_on_write || holes > disk_left() / holes_part) continue;
+    file.in_place = file_system_->preallocate(file.descriptor, file.end).has_value();
+    measure(file);
+    looks_left_ = 0;
+  }
+}
+
+void DiskSpace::refill_reserve_file() {
+  if (reserve_file_.missing() > 0 && disk_left() >= reserve_file_.missing() + reserves())
+    reserve_file_.fill();
+}
+
+/// A copy-on-write file system reports its free space as of its own last commit, which may be 30 s old.
+void DiskSpace::sync_free_space(std::unique_lock<std::mutex>& lock) {
+  unreported_ = 0;
+  if (!files_[0].copies_on_write && !files_[1].copies_on_write) return;
+  lock.unlock();
+  syncfs(files_[0].descriptor);
+  lock.lock();
+  looks_left_ = 0;
+}
+
+/// When the disk runs low, returns the blocks of free pages to it, and if that is not enough, the reserve.
+void DiskSpace::free_blocks_for(std::uint64_t bytes) {
+  std::unique_lock lock(mutex_);
+  if (files_[0].in_place && files_[1].in_place) return;
+  unreported_ += bytes;
+  if (unreported_ >= disk_left() / 4) sync_free_space(lock);
+  const std::uint64_t wanted = 2 * bytes;  // callers estimate
+  for (File& file : files_) {
+    if (file.returnable() <= file.reserve / 8 || disk_left() >= wanted + reserves()) continue;
+    lock.unlock();  // it waits for a commit in progress
+    file.punch();
+    lock.lock();
+    sync_free_space(lock);
+    measure(file);
+  }
+  // A part at a time, because other writers can take what is released.
+  while (disk_left() < std::max(wanted, reserves() / 4) && reserve_file_.release(reserves() / 4))
+    sync_free_space(lock);
+}
+
+std::uint64_t DiskSpace::disk_obtainable() {
+  return disk_left() + files_[0].returnable() + files_[1].returnable();
+}
+
+bool DiskSpace::allocate(File& file, std::uint64_t size) {
+  if (size <= file.allocated) return true;
+  if (!file.can_allocate) return size <= file.end + disk_left();
+  const auto done = file_system_->preallocate(file.descriptor, size);
+  if (done) {
+    file.allocated = size;
+    return true;
+  }
+  if (done.error() == errc::not_supported) {
+    file.can_allocate = false;
+    return size <= file.end + disk_left();
+  }
+  return false;
+}
+
+std::uint64_t DiskSpace::limit_left(const File& file) const noexcept {
+  return std::min(shared_limit_left(file), file_limit_left(file));
+}
+
+std::uint64_t DiskSpace::file_limit_left(const File& file) const noexcept {
+  const std::uint64_t most = &file == files_.data() ? options_.log_max_bytes : options_.state_max_bytes;
+  return most == 0 ? std::numeric_limits<std::uint64_t>::max() : most - std::min(most, file.end);
+}
+
+std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
+  if (options_.max_bytes == 0) return std::numeric_limits<std::uint64_t>::max();
+  const File& log = files_[index(DataFile::log)];
+  const std::uint64_t least = &file == &log ? 0 : log.reserve + log.reserve / 2;
+  const std::uint64_t used = std::max(log.end, least) + files_[index(DataFile::state)].end;
+  return options_.max_bytes > used ? options_.max_bytes - used : 0;
+}
+
+std::uint64_t DiskSpace::disk_left() {
+  if (looks_left_ > 0 && disk_left_ >= plenty) {
+    --looks_left_;
+    return disk_left_;
+  }
+  // By the open file: the process may have left the directory that a relative name starts from.
+  looks_left_ = looks;
+  return disk_left_ = file_system_->free_bytes(files_[0].descriptor).value_or(0);
+}
+
+/// Of a small rest the file takes no more blocks than it needs: they may be the last that the other one has.
+bool DiskSpace::may_go_ahead(const File& file) { return 16 * file.reserve <= disk_left(); }
+
+void DiskSpace::top_up(File& file, std::uint64_t bytes) {
+  if (!file.in_place) return;
+  const std::uint64_t need = file.reserve + bytes;
+  const std::uint64_t missing = need - std::min(need, file.free_inside());
+  if (file.allocated_ahead() >= missing || missing > limit_left(file)) return;
+  if (missing - file.allocated_ahead() > disk_left()) return;
+  // Some more: one call for many commits, since each costs the next sync a journal entry.
+  const std::uint64_t more = missing + file.reserve;
+  if (more <= limit_left(file) && may_go_ahead(file) && allocate(file, file.end + more)) return;
+  allocate(file, file.end + missing);
+}
+
+bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
+  free_blocks_for(bytes);
+  const std::lock_guard lock(mutex_);
+  File& file = files_[index(which)];
+  const bool fits_inside = bytes <= file.free_inside() / 2;  // free pages are scattered
+  if (!fits_inside && bytes > limit_left(file)) return false;
+  // A small write is always tried: a file system may be slow to report the blocks that it got back.
+  if (!file.in_place) return bytes <= file.reserve || bytes <= disk_left();
+  if (fits_inside) return true;
+  if (file.end + bytes <= file.allocated) return true;
+  // Ahead, so that the reserve stays whole.
+  const bool ahead = file.reserve <= limit_left(file) - bytes && may_go_ahead(file);
+  if (ahead && allocate(file, file.end + bytes + file.reserve)) return true;
+  return allocate(file, file.end + bytes);
+}
+
+void DiskSpace::committed(DataFile which, std::uint64_t end_bytes, std::uint64_t live_bytes) {
+  const std::lock_guard lock(mutex_);
+  File& file = files_[index(which)];
+  file.end = std::max(end_bytes, live_bytes);
+  file.live = live_bytes;
+  file.allocated = std::max(file.allocated, file.end);
+  if (!file.in_place) measure(file);
+  top_up(file, 0);
+  refill_reserve_file();
+}
+
+bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes,
+                               std::uint64_t disk_left) const {
+  std::uint64_t grow = 0;
+  std::uint64_t blocks = 0;
+  for (const File& file : files_) {
+    const bool log = &file == files_.data();
+    const std::uint64_t need = file.reserve + (log ? log_bytes : state_bytes);
+    std::uint64_t missing = need - std::min(need, file.free_inside());
+    // Free pages lie scattered: what finds no place among them, as `prepare` has it, goes to the end, with
+    // the other pages of its commit.
+    const bool behind = log && need + log_bytes > file.free_inside();
+    if (behind) missing = std::max(missing, log_bytes + file.reserve / 2);
+    if (missing > limit_left(file)) return false;
+    grow += missing;
+    blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : need;
+  }
+  return grow <= shared_limit_left(files_[index(DataFile::log)]) && blocks <= disk_left;
+}
+
+std::uint64_t DiskSpace::send_room(std::uint64_t unwritten) {
+  const std::lock_guard lock(mutex_);
+  std::uint64_t left = disk_obtainable();
+  left -= std::min(left, reserve_file_.missing());
+  // The node rounds records up to pages of 4 KiB. On larger pages they take up to twice as much.
+  const std::uint64_t log_factor = options_.log_page_size > 4096 ? 2 : 1;
+  std::uint64_t room = 0;
+  for (std::uint64_t step = room_max; step >= room_min; step /= 2) {
+    // Rows do not fill their pages: what the state is still to take needs up to half as much again.
+    const std::uint64_t rows = unwritten + room + step;
+    if (leaves_reserve(log_factor * (room + step), rows + rows / 2, left)) room += step;
+  }
+  // What was accepted has its blocks, whoever else fills the disk.
+  top_up(files_[index(DataFile::log)], 0);
+  top_up(files_[index(DataFile::state)], unwritten + unwritten / 2);
+  return room;
+}
+
+bool DiskSpace::is_short() {
+  const std::lock_guard lock(mutex_);
+  return std::min({limit_left(files_[index(DataFile::log)]), file_limit_left(files_[index(DataFile::state)]),
+                   disk_left()}) < plenty;
+}
+
+bool DiskSpace::is_bound_by_file_limit() {
+  const std::lock_guard lock(mutex_);
+  const auto is_bound = [this](const File& file) {
+    return file_limit_left(file) < std::min(shared_limit_left(file), file.allocated_ahead() + disk_left());
+  };
+  return std::any_of(files_.begin(), files_.end(), is_bound);
+}
+
+std::uint64_t DiskSpace::room(DataFile which) {
+  const std::lock_guard lock(mutex_);
+  const File& file = files_[index(which)];
+  if (file.in_place)
+    return file.free_inside() + std::min(limit_left(file), file.allocated_ahead() + disk_obtainable());
+  const std::uint64_t blocks = disk_obtainable() + reserve_file_.held();
+  return std::min(blocks, file.free_inside() + std::min(limit_left(file), blocks));
+}
+
+std::uint64_t DiskSpace::end_bytes(DataFile file) const {
+  const std::lock_guard lock(mutex_);
+  return files_[index(file)].end;
+}
+
+std::uint64_t DiskSpace::live_bytes(DataFile file) const {
+  const std::lock_guard lock(mutex_);
+  return files_[index(file)].live;
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,123 @@
+#include "storage/disk/files.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
+
+namespace peerq::storage {
+
+Descriptor::~Descriptor() {
+  if (number_ >= 0) close(number_);
+}
+
+Error file_error(int code, const std::string& path, std::string_view what) {
+  std::string detail = fmt::format("{}: {}: {}", path, what, os::error_text(code));
+  if (code == ENOSPC || code == EDQUOT) return {errc::storage_full, std::move(detail)};
+  return {os::is_resource_error(code) ? errc::limit_exceeded : errc::data_dir_unsupported, std::move(detail)};
+}
+
+Error read_error(int code, const std::string& path) {
+  return {os::is_resource_error(code) ? errc::limit_exceeded : errc::node_failed,
+          fmt::format("{}: {}", path, os::error_text(code))};
+}
+
+Error wrong_directory_error(const std::string& directory, std::string_view why) {
+  if (access((directory + "/.").c_str(), X_OK) != 0) return file_error(errno, directory, "cannot be opened");
+  return {errc::data_dir_unsupported, fmt::format("{}: {}", directory, why)};
+}
+
+Error no_space_error(const std::string& folder) {
+  return {errc::storage_full, folder +
+                                  ": the disk is full or a size limit is reached; free disk "
+                                  "space or delete messages, or raise max_disk_bytes if it is set"};
+}
+
+Result<void> sync_path(const std::string& path) {
+  const Descriptor file(os::open_file(path, O_RDONLY));
+  if (file.number() < 0 || fsync(file.number()) != 0) return file_error(errno, path, "cannot be synced");
+  return {};
+}
+
+Result<void> sync_name(const std::string& path) {
+  const std::string parent = parent_of(path);
+  if (faccessat(AT_FDCWD, parent.c_str(), R_OK, AT_EACCESS) == 0) return sync_path(parent);
+  // A folder can only be synced through a readable descriptor. Syncing the whole file system includes it.
+  const Descriptor file(os::open_file(path, O_RDONLY));
+  if (file.number() < 0 || syncfs(file.number()) != 0) return file_error(errno, path, "cannot be synced");
+  return {};
+}
+
+std::string parent_of(const std::string& path) {
+  std::string out = path;
+  while (out.size() > 1 && out.back() == '/') out.pop_back();
+  const std::size_t slash = out.rfind('/');
+  if (slash == std::string::npos) return ".";
+  return slash == 0 ? "/" : out.substr(0, slash);
+}
+
+bool path_exists(const std::string& path) {
+  struct stat facts {};
+  return stat(path.c_str(), &facts) == 0;
+}
+
+std::uint64_t file_size(int descriptor) {
+  struct stat facts {};
+  return fstat(descriptor, &facts) == 0 ? static_cast<std::uint64_t>(facts.st_size) : 0;
+}
+
+std::uint64_t file_size(const std::string& path) {
+  struct stat facts {};
+  return stat(path.c_str(), &facts) == 0 ? static_cast<std::uint64_t>(facts.st_size) : 0;
+}
+
+bool is_unlinked(int descriptor) noexcept {
+  // Not fstat: asking for timestamps makes recent kernels update the inode at the next write.
+  struct statx facts {};
+  if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &facts) != 0) return false;
+  return (facts.stx_mask & STATX_NLINK) != 0 && facts.stx_nlink == 0;
+}
+
+std::uint64_t free_bytes_of(int descriptor) {
+  struct statvfs facts {};
+  if (fstatvfs(descriptor, &facts) != 0) return 0;
+  return std::uint64_t{facts.f_bavail} * facts.f_frsize;
+}
+
+Result<void> make_directory(const std::string& path) {
+  if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return file_error(errno, path, "cannot be created");
+  return {};
+}
+
+Result<std::string> read_short_file(const std::string& path, std::size_t most) {
+  const Descriptor file(os::open_file(path, O_RDONLY));
+  if (file.number() < 0 && (errno == ENOENT || errno == ENOTDIR)) return std::string();
+  if (file.number() < 0) return file_error(errno, path, "cannot be opened");
+  std::string text(most, '\0');
+  const ssize_t size = read(file.number(), text.data(), text.size());
+  if (size < 0) return file_error(errno, path, "cannot be read");
+  text.resize(static_cast<std::size_t>(size));
+  return text;
+}
+
+Result<void> write_short_file(const std::string& path, std::string_view text) {
+  // Never empty in between: a crash leaves the old text or the new one, when both lie in one sector.
+  const Descriptor file(os::open_file(path, O_WRONLY | O_CREAT));
+  if (file.number() < 0) return file_error(errno, path, "cannot be created");
+  errno = 0;
+  if (write(file.number(), text.data(), text.size()) != static_cast<ssize_t>(text.size())) {
+    return file_error(errno != 0 ? errno : ENOSPC, path, "cannot be written");
+  }
+  if (ftruncate(file.number(), static_cast<off_t>(text.size())) != 0) {
+    return file_error(errno, path, "cannot be written");
+  }
+  if (fsync(file.number()) != 0) return file_error(errno, path, "cannot be synced");
+  return {};
+}
+
+}  // namespace peerq::storage

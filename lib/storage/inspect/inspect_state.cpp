@@ -1,0 +1,360 @@
+// The state's part of an inspection.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "peerq/engine/moving_rows.hpp"
+#include "peerq/engine/queue_rows.hpp"
+#include "peerq/engine/rows.hpp"
+#include "storage/inspect/inspected_file.hpp"
+#include "storage/integrity/bucket_checksum.hpp"
+#include "storage/integrity/commit_record.hpp"
+#include "storage/integrity/row_checksum.hpp"
+#include "storage/state/payload_parts.hpp"
+#include "storage/state/state_table_names.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// A shard's tables of one set.
+struct ShardTables {
+  ShardId shard;
+  TableSet set = 0;
+
+  std::string name(engine::TableId table) const {
+    for (const StateTableName& known : state_table_names) {
+      if (known.id == table) return state_table_name(shard, set, known.name);
+    }
+    return {};
+  }
+  /// With which all names begin.
+  std::string prefix() const { return state_table_name(shard, set, ""); }
+};
+
+/// Adds up the rows of each bucket as they come, and compares with the table of sums beside them.
+class SumComparison {
+ public:
+  SumComparison(InspectedFile& file, const ShardTables& tables)
+      : file_(&file), shard_(tables.shard), sums_(file.silent_reader(tables.name(sums_table))) {
+    advance();
+  }
+
+  /// Before the first row of each table, in the order of their numbers.
+  void begin_table() { pages_damaged_ = file_->pages_damaged(); }
+
+  void add(engine::TableId table, const PageRow& row) {
+    const auto size = bucket_size(table);
+    if (!size) return;
+    bucket_key(table, *size, row.key, key_);
+    if (key_ != bucket_) end_bucket();
+    bucket_ = key_;
+    page_ = row.page;
+    found_.add(row.value);
+  }
+
+  /// Behind the last row of each table that has sums.
+  void end_table(engine::TableId table, std::uint64_t page) {
+    end_bucket();
+    while (sum_ && static_cast<engine::TableId>(name_[0]) <= table) {
+      report(page);
+      advance();
+    }
+  }
+
+ private:
+  void end_bucket() {
+    if (bucket_.empty()) return;
+    while (sum_ && name_ < bucket_) {
+      report(page_);
+      advance();
+    }
+    const bool same = sum_ && name_ == bucket_ && *sum_ == found_;
+    if (!same) report(page_);
+    if (sum_ && name_ == bucket_) advance();
+    bucket_.clear();
+    found_ = {};
+  }
+
+  void advance() {
+    sum_.reset();
+    const auto row = sums_.next();
+    if (!row) return;
+    name_ = as_text(row->key);
+    sum_.emplace();
+    const auto bytes = open_row(shard_, sums_table, row->key, row->value);
+    if (!bytes || !engine::decode_row<RowSum>(*bytes, *sum_)) *sum_ = {};  // reported where rows are checked
+  }
+
+  /// That rows of a damaged page are missing is no news.
+  void report(std::uint64_t page) {
+    if (file_->pages_damaged() != pages_damaged_) return;
+    file_->damaged(page, fmt::format("shard {}: rows are missing or out of date", shard_.value));
+  }
+
+  InspectedFile* file_;
+  ShardId shard_;
+  std::uint64_t pages_damaged_ = 0;
+  TableReader sums_;
+  /// The next sum, and the bucket it is of.
+  std::optional<RowSum> sum_;
+  std::string name_;
+  /// The bucket being read.
+  std::string bucket_;
+  std::uint64_t page_ = 0;
+  RowSum found_;
+  std::string key_;
+};
+
+/// Checks payloads, whole and in parts. **Source** payload_parts.hpp.
+class PayloadCheck {
+ public:
+  PayloadCheck(InspectedFile& file, ShardId shard) : file_(&file), shard_(shard) {}
+
+  void add(const PageRow& row) {
+    if (row.key.size() == payload_key_size) {
+      end();
+      if (!open_row(shard_, engine::TableId::payloads, row.key, row.value)) report(row.page);
+      return;
+    }
+    const std::string_view key = as_text(row.key);
+    const bool first = key.size() == part_key_size && key.ends_with(std::string_view("\0\0\0\0", 4));
+    if (first) begin(row);
+    if (!first && (key_.empty() || !belongs_to(row.key, as_bytes(key_)))) return report(row.page);
+    if (!first) bytes_ += as_text(row.value);
+    if (bytes_.size() > size_) end();
+  }
+
+  /// The last payload has no more parts.
+  void end() {
+    if (key_.empty()) return;
+    const bool whole = bytes_.size() == size_ &&
+                       seal_ == row_seal(shard_, engine::TableId::payloads, as_bytes(key_), as_bytes(bytes_));
+    if (!whole) report(page_);
+    key_.clear();
+    bytes_.clear();
+    size_ = 0;
+  }
+
+ private:
+  void begin(const PageRow& row) {
+    end();
+    if (row.value.size() < chain_head_size) return report(row.page);
+    key_ = as_text(row.key.first(payload_key_size));
+    page_ = row.page;
+    std::uint32_t size = 0;
+    engine::RowReader reader(row.value.first(chain_head_size));
+    reader.field(seal_);
+    reader.field(size);
+    size_ = size;
+    bytes_ = as_text(row.value.subspan(chain_head_size));
+  }
+
+  void report(std::uint64_t page) {
+    file_->damaged(
+        page, fmt::format("shard {}: the payload of a message does not match its checksum", shard_.value));
+  }
+
+  InspectedFile* file_;
+  ShardId shard_;
+  std::string key_;
+  std::uint64_t page_ = 0;
+  std::uint32_t seal_ = 0;
+  std::size_t size_ = 0;
+  std::string bytes_;
+};
+
+/// Looks for the payloads of messages, which come nearly in the same order.
+class PayloadSearch {
+ public:
+  explicit PayloadSearch(TableReader payloads) : payloads_(std::move(payloads)) {}
+
+  bool has(MessageId id) {
+    payload_key(id, wanted_);
+    for (int steps = 0; steps < steps_max && at_ < wanted_; ++steps) at_ = key_of(payloads_.next());
+    if (!at_.starts_with(wanted_)) {
+      payloads_.seek(as_bytes(wanted_));
+      at_ = key_of(payloads_.next());
+    }
+    return at_.starts_with(wanted_);
+  }
+
+ private:
+  static std::string key_of(const std::optional<PageRow>& row) {
+    return row ? std::string(as_text(row->key)) : std::string();
+  }
+
+  /// From one payload to the next: a search costs as much as so many steps.
+  static constexpr int steps_max = 8;
+
+  TableReader payloads_;
+  std::string at_;
+  std::string wanted_;
+};
+
+class StateInspection {
+ public:
+  StateInspection(InspectedFile& file, InspectedStore& out) : file_(&file), out_(&out) {}
+
+  Result<void> run(bool check) {
+    const std::uint64_t damages = out_->damages.count();
+    file_->set_quiet(check);  // what is damaged is found once more
+    for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
+      if (auto read = read_shard(ShardId(shard)); !read) return read;
+    }
+    if (auto read = read_catalog(); !read) return read;
+    if (!check) return {};
+    for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
+      if (auto checked = check_shard(ShardId(shard)); !checked) return checked;
+    }
+    if (out_->damages.count() == damages) check_commit();
+    return {};
+  }
+
+  Result<void> read_applied(ShardId shard) {
+    return each<engine::ShardRow>(
+        shard, [&](auto&, const engine::ShardRow& row) { out_->shard[shard.value].state = row; });
+  }
+
+ private:
+  /// Calls `visit` with key and row of everything in a table that can be read.
+  template <class Row, class Visit>
+  Result<void> each(ShardId shard, Visit visit) {
+    return file_->each(in_use(shard).name(Row::table), [&](const PageRow& found) {
+      const auto bytes = open_row(shard, Row::table, found.key, found.value);
+      typename Row::Key key{};
+      Row row;
+      if (bytes && read_disk_key<Row>(found.key, key) && engine::decode_row<Row>(*bytes, row)) {
+        visit(key, row);
+      } else if (!file_->is_quiet()) {
+        file_->damaged(found.page,
+                       table_text(shard, Row::table) + ": a row does not match its checksum or layout");
+      }
+    });
+  }
+
+  Result<void> read_shard(ShardId shard) {
+    InspectedShard& found = out_->shard[shard.value];
+    const std::string prefix = in_use(shard).prefix();
+    for (const auto& [name, tree] : file_->trees()) {
+      if (name.starts_with(prefix)) found.state_bytes += tree.pages() * file_->meta().page_size;
+    }
+    if (auto read = read_applied(shard); !read || shard == catalog_shard) return read;
+    auto read = each<engine::LaneRow>(shard, [&](auto&, const engine::LaneRow& row) {
+      found.greatest_number = std::max(found.greatest_number, row.next);
+    });
+    if (!read) return read;
+    read = each<engine::EpochRow>(shard, [&](auto&, const engine::EpochRow& row) {
+      found.greatest_number = std::max(found.greatest_number, row.number_floor);
+    });
+    if (!read) return read;
+    return each<engine::QueueRow>(
+        shard, [&](const engine::QueueKey& key, const engine::QueueRow& row) { counters_[key.queue] = row; });
+  }
+
+  Result<void> read_catalog() {
+    auto read = each<engine::CatalogQueueRow>(catalog_shard, [&](auto&, const engine::CatalogQueueRow& row) {
+      InspectedQueue queue{.config = row.config, .counters = {}};
+      const auto counted = counters_.find(row.config.id);
+      if (counted != counters_.end()) queue.counters = counted->second;
+      out_->queues.push_back(std::move(queue));
+    });
+    if (!read) return read;
+    return each<engine::CatalogCountersRow>(catalog_shard, [&](auto&, const engine::CatalogCountersRow& row) {
+      out_->next_queue = row.next_queue;
+    });
+  }
+
+  Result<void> check_shard(ShardId shard) {
+    file_->set_quiet(false);
+    const std::uint64_t damages = out_->damages.count();
+    const ShardTables tables = in_use(shard);
+    SumComparison sums(*file_, tables);
+    for (const engine::TableId table : tables_of(shard)) {
+      const std::string name = tables.name(table);
+      PayloadCheck payloads(*file_, shard);
+      sums.begin_table();
+      auto read = file_->each(name, [&](const PageRow& row) {
+        if (table == engine::TableId::payloads) return payloads.add(row);
+        if (!open_row(shard, table, row.key, row.value)) {
+          file_->damaged(row.page, table_text(shard, table) + ": a row does not match its checksum");
+        }
+        if (table == sums_table) return contents_.add(row.value);
+        sums.add(table, row);
+      });
+      if (!read) return read;
+      payloads.end();
+      if (bucket_size(table)) sums.end_table(table, file_->tree(name).root);
+    }
+    if (auto counted = count_spare(shard); !counted) return counted;
+    if (shard == catalog_shard || out_->damages.count() != damages) return {};
+    return check_messages(shard);
+  }
+
+  /// Rows that no shard uses (table_set.hpp) need not fit together; the commit record counts their sums.
+  Result<void> count_spare(ShardId shard) {
+    const ShardTables spare{shard, other_set(in_use(shard).set)};
+    return file_->each(spare.name(sums_table), [&](const PageRow& row) { contents_.add(row.value); });
+  }
+
+  /// The log says which; it was looked at before.
+  ShardTables in_use(ShardId shard) const {
+    return {shard, set_of(out_->shard[shard.value].log.snapshot.generation)};
+  }
+
+  /// The shard's tables in the order of their numbers.
+  static std::vector<engine::TableId> tables_of(ShardId shard) {
+    std::vector<engine::TableId> out;
+    for (const StateTableName& table : state_table_names) {
+      if (table.is_of(shard)) out.push_back(table.id);
+    }
+    std::sort(out.begin(), out.end());
+    return out;
+  }
+
+  /// A message without its payload is damage, which no sum would show.
+  Result<void> check_messages(ShardId shard) {
+    const std::string name = in_use(shard).name(engine::TableId::payloads);
+    PayloadSearch payloads(file_->silent_reader(name));
+    const auto need = [&](MessageId id) {
+      if (payloads.has(id)) return;
+      file_->damaged(file_->tree(name).root,
+                     fmt::format("shard {}: the payload of message {:016x}{:016x} is missing", shard.value,
+                                 id.incarnation.value, id.sequence.value));
+    };
+    auto read = each<engine::MessageRow>(
+        shard, [&](const engine::MessageKey& key, const engine::MessageRow& row) { need(row.id(key)); });
+    if (!read) return read;
+    return each<engine::MovingRow>(shard, [&](auto&, const engine::MovingRow& row) { need(row.id); });
+  }
+
+  void check_commit() {
+    CommitRecord record;
+    for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
+    if (record.finish(file_->meta().transaction, contents_.seals) == file_->commit_record()) return;
+    file_->damaged(file_->meta().main.root, "the tables do not match the checksum of the last commit");
+  }
+
+  InspectedFile* file_;
+  InspectedStore* out_;
+  std::map<QueueId, engine::QueueRow> counters_;
+  RowSum contents_;
+};
+
+}  // namespace
+
+Result<void> inspect_state(InspectedFile& file, bool check, InspectedStore& out) {
+  return StateInspection(file, out).run(check);
+}
+
+Result<void> inspect_applied(InspectedFile& file, InspectedStore& out) {
+  StateInspection inspection(file, out);
+  for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
+    if (auto read = inspection.read_applied(ShardId(shard)); !read) return read;
+  }
+  return {};
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,171 @@
+#include <fmt/format.h>
+
+#include <array>
+#include <chrono>
+#include <memory>
+#include <thread>
+
+#include "storage/data_directory.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/inspect/inspected_file.hpp"
+#include "storage/integrity/page_guard.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+constexpr const char* log_file = "log/data.mdb";
+constexpr const char* state_file = "state/data.mdb";
+
+/// For how long what a running node changed is read again.
+constexpr auto patience = std::chrono::seconds(2);
+constexpr auto pause = std::chrono::milliseconds(1);
+
+/// One reading of both files, which a running node may have changed under it.
+class Attempt {
+ public:
+  Attempt(const std::string& directory, InspectStoreOptions& options)
+      : directory_(&directory), options_(&options) {
+    out_.damages = Damages(options.damages_max);
+  }
+
+  Result<void> run() {
+    const auto format = DataDirectory(*directory_).format();
+    if (!format) return format.error();
+    out_.format = *format;
+    const auto log = PageFile::open(*directory_ + "/" + log_file);
+    const auto state = PageFile::open(*directory_ + "/" + state_file);
+    if (log) out_.log_bytes = log->size();
+    if (state) out_.state_bytes = state->size();
+    InspectionProgress progress(options_->look, out_.log_bytes + out_.state_bytes);
+    if (log) find_sets(*log);
+    const auto generations = generations_now();
+    // The state first: the log has everything that the state has, and goes on.
+    if (auto read = read_file(state, state_file, inspect_state, progress); !read) return read;
+    if (auto read = read_file(log, log_file, inspect_log, progress); !read) return read;
+    if (generations_now() != generations) changed_ = true;
+    // Written before the directory is called complete.
+    const bool is_lost = out_.format != 0 && !out_.identity && out_.damages.count() == 0;
+    if (is_lost) out_.damages.add({log_file, 0, "the directory's identity is missing"});
+    if (out_.damages.count() == 0) check_bounds(state ? state->newest_meta() : state.error());
+    if (state && state_meta_ && !state->still_has(*state_meta_)) changed_ = true;
+    return {};
+  }
+
+  /// What was read may be of several moments.
+  bool changed() const noexcept { return changed_; }
+  InspectedStore take() { return std::move(out_); }
+
+ private:
+  using Inspect = Result<void> (*)(InspectedFile&, bool, InspectedStore&);
+
+  Result<void> read_file(const Result<PageFile>& file, const char* name, Inspect inspect,
+                         InspectionProgress& progress) {
+    if (!file) return add_error(name, file.error());
+    const auto meta = newest_meta(*file);
+    if (!meta) return add_error(name, meta.error());
+    const std::uint64_t damages = out_.damages.count();
+    InspectedFile inspected(*file, *meta, name, out_.damages, progress);
+    if (auto read = inspect(inspected, options_->check, out_); !read) return read;
+    if (inspect == inspect_state) state_meta_ = *meta;
+    if (!file->still_has(*meta)) changed_ = true;
+    const bool good = !changed_ && out_.damages.count() == damages;
+    if (!options_->check || !good) return {};
+    auto checked = check_pages(name);
+    if (!file->still_has(*meta)) changed_ = true;
+    return checked;
+  }
+
+  /// Which tables of the state are in use says the log. What is damaged there is found when it is read as a
+  /// whole.
+  void find_sets(const PageFile& file) {
+    const auto meta = newest_meta(file);
+    if (!meta) return;
+    InspectedStore found;
+    port::Look nobody;
+    InspectionProgress progress(nobody, 0);
+    InspectedFile inspected(file, *meta, log_file, found.damages, progress);
+    if (inspect_log(inspected, false, found)) out_.shard = std::move(found.shard);
+  }
+  std::array<std::uint64_t, InspectedStore::shards> generations_now() const {
+    std::array<std::uint64_t, InspectedStore::shards> out{};
+    for (std::size_t i = 0; i < out.size(); ++i) out[i] = out_.shard[i].log.snapshot.generation;
+    return out;
+  }
+
+  /// A node may be writing it at this moment.
+  static Result<PageMeta> newest_meta(const PageFile& file) {
+    auto meta = file.newest_meta();
+    for (int tries = 0; !meta && tries < 3; ++tries) {
+      std::this_thread::sleep_for(pause);
+      meta = file.newest_meta();
+    }
+    return meta;
+  }
+
+  /// Whether all pages are in use or free, and none is both.
+  Result<void> check_pages(const char* name) {
+    auto guard = PageGuard::open(*directory_ + "/" + name);
+    if (!guard) return add_error(name, guard.error());
+    if (*guard == nullptr) return {};
+    auto checked = (*guard)->check_start(true);
+    return checked ? Result<void>() : add_error(name, checked.error());
+  }
+
+  Result<void> add_error(const char* name, const Error& error) {
+    if (error == errc::limit_exceeded) return error;  // a fault of this process, not of the file
+    out_.damages.add({name, 0, error.detail});
+    return {};
+  }
+
+  /// The log forgets what a checkpoint has: one that ended since the state was read explains a gap.
+  void check_bounds(const Result<PageMeta>& newest_state) {
+    const auto misfit = find_misfit(out_);
+    if (!misfit) return;
+    changed_ =
+        changed_ || (newest_state && state_meta_ && newest_state->transaction > state_meta_->transaction);
+    const InspectedShard& found = out_.shard[misfit->value];
+    out_.damages.add(
+        {state_file, 0,
+         fmt::format(
+             "shard {}: the state is at entry {}, but the log holds {} to {}: the two do not belong together",
+             misfit->value, found.state.applied.value, found.log.first.value, found.log.last.value)});
+  }
+
+  const std::string* directory_;
+  InspectStoreOptions* options_;
+  InspectedStore out_;
+  std::optional<PageMeta> state_meta_;
+  bool changed_ = false;
+};
+
+}  // namespace
+
+std::optional<ShardId> find_misfit(const InspectedStore& store) {
+  for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
+    const port::ShardLogState& log = store.shard[shard].log;
+    const LogIndex applied = store.shard[shard].state.applied;
+    if (next(applied) < log.first || applied > log.last) return ShardId(shard);
+  }
+  return std::nullopt;
+}
+
+Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreOptions options) {
+  if (!path_exists(directory + "/" + log_file) && !path_exists(directory + "/" + state_file)) {
+    return wrong_directory_error(directory, "not a data directory or a backup");
+  }
+  const auto until = std::chrono::steady_clock::now() + patience;
+  for (;;) {
+    Attempt attempt(directory, options);
+    if (auto done = attempt.run(); !done) return std::move(done).error();
+    if (!attempt.changed()) return attempt.take();
+    if (std::chrono::steady_clock::now() >= until) {
+      return Error(
+          errc::data_dir_locked,
+          fmt::format("{}: a running node keeps changing it; make a backup and inspect that", directory));
+    }
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+}  // namespace peerq::storage

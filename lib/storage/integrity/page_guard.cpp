@@ -1,0 +1,348 @@
+#include "storage/integrity/page_guard.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+
+#include "os/descriptors.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/lmdb/page_view.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+constexpr std::size_t map_step = std::size_t{1} << 20;
+
+/// The child of a branch on the way to `key`, or to what is before it.
+std::size_t child_for(const PageView& page, Bytes key, bool before) noexcept {
+  std::size_t low = 0;
+  std::size_t high = page.count();
+  while (high - low > 1) {
+    const std::size_t middle = low + (high - low) / 2;
+    const int order = key_order(page.key(middle), key);
+    (order < 0 || (order == 0 && !before) ? low : high) = middle;
+  }
+  return low;
+}
+
+Result<void> ignore_row(const PageView& /*leaf*/, std::size_t /*at*/) { return {}; }
+
+}  // namespace
+
+bool PageRange::holds(Bytes key) const noexcept {
+  return known_ && (!has_low_ || key_order(as_bytes(low_), key) <= 0) &&
+         (!has_high_ || key_order(key, as_bytes(high_)) < 0);
+}
+
+void PageRange::set(std::optional<Bytes> low, std::optional<Bytes> high) {
+  known_ = true;
+  has_low_ = low.has_value();
+  has_high_ = high.has_value();
+  low_.assign(low ? as_text(*low) : std::string_view());
+  high_.assign(high ? as_text(*high) : std::string_view());
+}
+
+Error PageGuard::damaged(std::uint64_t number, const char* what) const {
+  return damaged_page(path_, number, what);
+}
+
+Result<std::unique_ptr<PageGuard>> PageGuard::open(const std::string& path, std::size_t map_size) {
+  const int descriptor = os::open_file(path, O_RDONLY);
+  if (descriptor < 0 && errno == ENOENT) return std::unique_ptr<PageGuard>();
+  if (descriptor < 0) return read_error(errno, path);
+  std::unique_ptr<PageGuard> guard(new PageGuard(path, descriptor));
+  guard->planned_map_ = map_size;
+  if (auto mapped = guard->map_file(); !mapped) return std::move(mapped).error();
+  if (guard->file_size_ == 0) return std::unique_ptr<PageGuard>();
+  return guard;
+}
+
+PageGuard::~PageGuard() {
+  if (base_ != nullptr) munmap(const_cast<std::byte*>(base_), mapped_);
+  close(descriptor_);
+}
+
+/// Maps what the file has now; beyond its end nothing may be touched.
+Result<void> PageGuard::map_file() {
+  struct stat facts {};
+  if (fstat(descriptor_, &facts) != 0) return read_error(errno, path_);
+  file_size_ = static_cast<std::uint64_t>(facts.st_size);
+  if (file_size_ <= mapped_) return {};
+  const std::size_t size = file_size_ <= planned_map_
+                               ? planned_map_
+                               : (file_size_ + file_size_ / 2 + map_step) / map_step * map_step;
+  if (base_ != nullptr) munmap(const_cast<std::byte*>(base_), mapped_);
+  void* base = mmap(nullptr, size, PROT_READ, MAP_SHARED | MAP_NORESERVE, descriptor_, 0);
+  base_ = base == MAP_FAILED ? nullptr : static_cast<const std::byte*>(base);
+  mapped_ = base_ == nullptr ? 0 : size;
+  if (base_ == nullptr) return read_error(errno, path_);
+  return {};
+}
+
+Result<PageMeta> PageGuard::newest_meta() {
+  auto meta = read_newest_meta(path_, Bytes(base_, std::min<std::size_t>(file_size_, meta_pages_size)));
+  if (!meta) return meta;
+  page_size_ = meta->page_size;
+  last_page_ = meta->last_page;
+  checked_.resize(last_page_ + 1, false);
+  return meta;
+}
+
+/// The number of overflow pages that a large row occupies, from the header of the first one. LMDB trusts this
+/// number when it frees the row.
+Result<std::uint64_t> PageGuard::overflow_length(const PageView& leaf, std::size_t at) const {
+  const std::uint64_t first = leaf.large_page(at);
+  if ((first + leaf.large_count(at)) * page_size_ > file_size_)
+    return damaged(leaf.number(), "a row lies outside the file");
+  const PageView large(base_ + first * page_size_, page_size_);
+  if (!large.starts_overflow(first, leaf.large_count(at), last_page_))
+    return damaged(first, "has the header of a different page");
+  return std::uint64_t{large.overflow_pages()};
+}
+
+Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, bool leaf,
+                                   const std::optional<Bytes>& low, const std::optional<Bytes>& high) {
+  if (number > last_page_ || (number + 1) * page_size_ > file_size_)
+    return damaged(number, "lies outside the file");
+  if (checked_[number]) return {};
+  const PageView page(base_ + number * page_size_, page_size_);
+  if (page.number() != number) return damaged(number, "has the header of a different page");
+  if (page.flags() != (leaf ? page_is_leaf : page_is_branch))
+    return damaged(number, "has the wrong page type");
+  if (!page.sound(last_page_, false)) return damaged(number, "its contents are damaged");
+  const std::size_t first = leaf ? 0 : 1;
+  const bool fits = (!low || key_order(*low, page.key(first)) <= 0) &&
+                    (!high || key_order(page.key(page.count() - 1), *high) < 0);
+  if (!fits) return damaged(number, "holds keys that are out of order");
+  for (std::size_t at = 0; leaf && at < page.count(); ++at) {
+    if (page.node_flags(at) != node_is_large) continue;
+    const auto length = overflow_length(page, at);
+    if (!length) return length.error();
+    // Spare pages or a damaged length: only the table's total of overflow pages can tell which.
+    if (*length != page.large_count(at)) return check_tree(tree);
+  }
+  checked_[number] = true;
+  return {};
+}
+
+Result<PageGuard::Way> PageGuard::descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours) {
+  Way way;
+  std::uint64_t number = tree.root;
+  for (std::uint16_t level = 1;; ++level) {
+    if (auto good = check_page(tree, number, level == tree.depth, way.low, way.high); !good)
+      return std::move(good).error();
+    if (level == tree.depth) return way;
+    const PageView page(base_ + number * page_size_, page_size_);
+    const std::size_t at = child_for(page, key, side == Side::before);
+    const auto check_child = [&](std::size_t child) {
+      const auto low = child == 0 ? way.low : std::optional(page.key(child));
+      const auto high = child + 1 < page.count() ? std::optional(page.key(child + 1)) : way.high;
+      return check_page(tree, page.child(child), level + 1 == tree.depth, low, high);
+    };
+    way.first = at == 0;
+    way.last = at + 1 == page.count();
+    if (with_neighbours && !way.first) {
+      if (auto good = check_child(at - 1); !good) return std::move(good).error();
+    }
+    if (with_neighbours && !way.last) {
+      if (auto good = check_child(at + 1); !good) return std::move(good).error();
+    }
+    if (at > 0) way.low = page.key(at);
+    if (!way.last) way.high = page.key(at + 1);
+    number = page.child(at);
+  }
+}
+
+Result<void> PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& seen) {
+  if (tree.depth == 0) return {};
+  if (seen.holds(key)) return {};
+  const std::lock_guard lock(mutex_);
+  auto way = descend(tree, key, Side::at, true);
+  if (!way) return std::move(way).error();
+  // A step to the next or previous row may leave the branch.
+  if (way->last && way->high) {
+    if (auto next = descend(tree, *way->high, Side::at, false); !next) return std::move(next).error();
+  }
+  if (way->first && way->low) {
+    if (auto before = descend(tree, *way->low, Side::before, false); !before)
+      return std::move(before).error();
+  }
+  seen.set(way->low, way->high);
+  return {};
+}
+
+/// Every page of a tree, counted.
+class PageGuard::Walk {
+ public:
+  Walk(PageGuard& guard, std::vector<bool>& used, bool numbers)
+      : guard_(&guard), used_(&used), numbers_(numbers) {}
+
+  /// Calls `visit(page, at)` for every row in order.
+  template <class Visit>
+  Result<void> tree(const PageTree& tree, Visit visit) {
+    if (tree.depth == 0) return {};
+    if (auto walked = page(tree.root, tree.depth, {}, {}, visit); !walked) return walked;
+    const bool counted = found_.rows == tree.rows && found_.leaf_pages == tree.leaf_pages &&
+                         found_.branch_pages == tree.branch_pages &&
+                         found_.overflow_pages == tree.overflow_pages;
+    return counted ? Result<void>() : Result<void>(guard_->damaged(tree.root, "rows or pages are missing"));
+  }
+
+ private:
+  template <class Visit>
+  Result<void> page(std::uint64_t number, std::uint16_t levels, std::optional<Bytes> low,
+                    std::optional<Bytes> high, Visit& visit) {
+    if (auto taken = take(number, 1); !taken) return taken;
+    const PageView view(guard_->base_ + number * guard_->page_size_, guard_->page_size_);
+    if (view.number() != number) return guard_->damaged(number, "has the header of a different page");
+    if (view.flags() != (levels == 1 ? page_is_leaf : page_is_branch)) {
+      return guard_->damaged(number, "has the wrong page type");
+    }
+    if (!view.sound(guard_->last_page_, numbers_)) return guard_->damaged(number, "its contents are damaged");
+    const std::size_t first = levels == 1 ? 0 : 1;
+    const bool fits = (!low || key_order(*low, view.key(first), numbers_) <= 0) &&
+                      (!high || key_order(view.key(view.count() - 1), *high, numbers_) < 0);
+    if (!fits) return guard_->damaged(number, "holds keys that are out of order");
+    ++(levels == 1 ? found_.leaf_pages : found_.branch_pages);
+    for (std::size_t at = 0; at < view.count(); ++at) {
+      const auto from = at == 0 ? low : std::optional(view.key(at));
+      const auto to = at + 1 < view.count() ? std::optional(view.key(at + 1)) : high;
+      auto done = levels == 1 ? row(view, at, visit)
+                              : page(view.child(at), static_cast<std::uint16_t>(levels - 1), from, to, visit);
+      if (!done) return done;
+    }
+    return {};
+  }
+
+  template <class Visit>
+  Result<void> row(const PageView& view, std::size_t at, Visit& visit) {
+    const bool ascends = !last_ || key_order(*last_, view.key(at), numbers_) < 0;
+    if (!ascends) return guard_->damaged(view.number(), "holds keys that are out of order");
+    last_ = view.key(at);
+    ++found_.rows;
+    if (view.node_flags(at) == node_is_large) {
+      const auto length = guard_->overflow_length(view, at);
+      if (!length) return length.error();
+      if (auto taken = take(view.large_page(at), *length); !taken) return taken;
+      found_.overflow_pages += *length;
+    }
+    return visit(view, at);
+  }
+
+  /// Pages are used once, and lie in the file.
+  Result<void> take(std::uint64_t number, std::uint64_t count) {
+    const bool inside = number >= 2 && number <= guard_->last_page_ &&
+                        count <= guard_->last_page_ - number + 1 &&
+                        (number + count) * guard_->page_size_ <= guard_->file_size_;
+    if (!inside) return guard_->damaged(number, "lies outside the file");
+    for (std::uint64_t i = number; i < number + count; ++i) {
+      if ((*used_)[i]) return guard_->damaged(i, "is used twice");
+      (*used_)[i] = true;
+    }
+    return {};
+  }
+
+  PageGuard* guard_;
+  std::vector<bool>* used_;
+  bool numbers_;
+  PageTree found_;
+  std::optional<Bytes> last_;
+};
+
+/// Checks all pages of a table at once.
+Result<void> PageGuard::check_tree(const PageTree& tree) {
+  std::vector<bool> used(last_page_ + 1, false);
+  if (auto good = Walk(*this, used, false).tree(tree, ignore_row); !good) return good;
+  for (std::uint64_t number = 0; number <= last_page_; ++number) {
+    if (used[number]) checked_[number] = true;
+  }
+  return {};
+}
+
+/// LMDB takes new pages from these lists: a page that is in use must not be among them. Of an older list that
+/// a lost write left in place the newest commit is missing, or the pages do not add up.
+Result<void> PageGuard::check_free(const PageMeta& meta, std::vector<bool>& used, std::vector<bool>& pages) {
+  std::uint64_t newest = 0;
+  auto walked =
+      Walk(*this, used, true).tree(meta.free, [&](const PageView& view, std::size_t at) -> Result<void> {
+        const bool large = view.node_flags(at) == node_is_large;
+        const std::byte* data =
+            large ? base_ + view.large_page(at) * page_size_ + page_header_size : view.data(at);
+        const std::uint64_t room = view.data_size(at) / 8;
+        const std::uint64_t count = room == 0 ? 0 : page_number_at<std::uint64_t>(data);
+        if (view.key(at).size() != 8 || room == 0 || count >= room)
+          return damaged(view.number(), "a free list is damaged");
+        std::uint64_t above = last_page_ + 1;
+        for (std::uint64_t i = 1; i <= count; ++i) {
+          const auto number = page_number_at<std::uint64_t>(data + i * 8);
+          if (number < 2 || number >= above || pages[number])
+            return damaged(view.number(), "a free list is damaged");
+          pages[number] = true;
+          above = number;
+        }
+        newest = page_number_at<std::uint64_t>(view.key(at).data());
+        return {};
+      });
+  if (!walked) return walked;
+  const bool last_is_there = meta.free.rows == 0 || newest == meta.transaction;
+  return last_is_there ? Result<void>() : Result<void>(damaged(meta.free.root, "a free list is missing"));
+}
+
+Result<PageTrees> PageGuard::read_trees(const PageTree& main) {
+  PageTrees out;
+  std::vector<bool> used(last_page_ + 1, false);
+  auto walked =
+      Walk(*this, used, false).tree(main, [&](const PageView& view, std::size_t at) -> Result<void> {
+        if (view.node_flags(at) != node_is_table) return {};
+        const auto tree = view.data_size(at) == 48 ? read_page_tree(view.data(at)) : std::nullopt;
+        if (!tree) return damaged(view.number(), "a table descriptor is damaged");
+        out.emplace(as_text(view.key(at)), *tree);
+        return {};
+      });
+  if (!walked) return std::move(walked).error();
+  return out;
+}
+
+Result<void> PageGuard::check_start(bool whole) {
+  const std::lock_guard lock(mutex_);
+  auto meta = newest_meta();
+  if (!meta) return std::move(meta).error();
+  // A running node may have extended the file since it was opened here.
+  if (auto mapped = map_file(); !mapped) return mapped;
+  auto tables = read_trees(meta->main);
+  if (!tables) return std::move(tables).error();
+  std::vector<bool> used(last_page_ + 1, false);
+  std::vector<bool> free(last_page_ + 1, false);
+  if (auto good = check_free(*meta, used, free); !good) return good;
+  if (auto good = Walk(*this, used, false).tree(meta->main, ignore_row); !good) return good;
+  for (const auto& [name, tree] : *tables) {
+    if (!whole) break;
+    if (auto good = Walk(*this, used, false).tree(tree, ignore_row); !good) return good;
+  }
+  for (std::uint64_t number = 0; number <= last_page_; ++number) {
+    if (used[number] && free[number]) return damaged(number, "is in use and in a free list");
+  }
+  std::uint64_t pages = 2 + meta->main.pages() + meta->free.pages();
+  for (const auto& [name, tree] : *tables) pages += tree.pages();
+  pages += static_cast<std::uint64_t>(std::count(free.begin(), free.end(), true));
+  if (pages != last_page_ + 1) return damaged(meta->free.root, "pages are neither in use nor free, or both");
+  return {};
+}
+
+Result<PageTrees> PageGuard::trees(std::uint64_t transaction) {
+  const std::lock_guard lock(mutex_);
+  if (auto mapped = map_file(); !mapped) return std::move(mapped).error();
+  auto meta = newest_meta();
+  if (!meta) return std::move(meta).error();
+  if (meta->transaction != transaction) return damaged(0, "does not match the last commit");
+  return read_trees(meta->main);
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,19 @@
+#pragma once
+// Returning the blocks of LMDB's free pages to the file system.
+
+#include <memory>
+
+#include "storage/disk/disk_space.hpp"
+#include "storage/lmdb/lmdb_environment.hpp"
+
+namespace peerq::storage {
+
+/// Punches holes where the pages are that LMDB's next transaction may overwrite: no reader, in any process,
+/// and neither meta page refers to them. Waits for a write transaction in progress, so the caller must not
+/// have one. **Errors** not_supported: the file system cannot punch holes; node_failed.
+Result<void> punch_free_pages(LmdbEnvironment& environment);
+
+/// Tells `space` that `environment` is this file, and how to punch its free pages.
+void attach_environment(DiskSpace& space, DataFile file, const std::shared_ptr<LmdbEnvironment>& environment);
+
+}  // namespace peerq::storage

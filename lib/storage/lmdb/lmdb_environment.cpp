@@ -1,0 +1,294 @@
+#include "storage/lmdb/lmdb_environment.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
+#include "peerq/base/plant.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/integrity/commit_record.hpp"
+#include "storage/lmdb/lmdb_version.hpp"
+#include "storage/lmdb/page_view.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// LMDB writes a full disk's short write as EIO: with less than this left it is taken for a full disk.
+constexpr std::uint64_t full_below_bytes = 256 * 1024;
+constexpr MDB_dbi free_table = 0;
+/// LMDB's own table, which names the others; the commit record is there too.
+constexpr MDB_dbi main_table = 1;
+
+errc code_of(int code) noexcept {
+  switch (code) {
+    case ENOSPC:
+    case EDQUOT:
+    case MDB_MAP_FULL: return errc::storage_full;
+    case MDB_CORRUPTED:
+    case MDB_PAGE_NOTFOUND:
+    case MDB_INVALID:
+    case MDB_BAD_TXN:
+    case MDB_CURSOR_FULL:
+    case MDB_INCOMPATIBLE:
+    case MDB_NOTFOUND: return errc::corrupt;
+    case MDB_VERSION_MISMATCH: return errc::version_mismatch;
+    default: return errc::node_failed;
+  }
+}
+
+bool disk_is_full(int descriptor) noexcept {
+  struct statvfs facts {};
+  if (fstatvfs(descriptor, &facts) != 0) return false;
+  return facts.f_bavail * facts.f_frsize < full_below_bytes;
+}
+
+}  // namespace
+
+Error lmdb_error(int code, std::string_view what) {
+  if (code == MDB_MAP_FULL || code == MDB_MAP_RESIZED) {
+    return {code_of(code), fmt::format("{}: the data file has outgrown its memory map{}", what,
+                                       os::limits_note({RLIMIT_AS, RLIMIT_FSIZE}))};
+  }
+  return {code_of(code), fmt::format("{}: {}", what, code > 0 ? os::error_text(code) : mdb_strerror(code))};
+}
+
+LmdbEnvironment::LmdbEnvironment(MDB_env* environment, const Options& options)
+    : keep_alive_(options.keep_alive),
+      environment_(environment),
+      folder_(options.folder),
+      process_(getpid()),
+      names_(options.tables_max + main_table + 1) {}
+
+LmdbEnvironment::~LmdbEnvironment() {
+  // In a fork the parent owns it: LMDB's lock file must not be touched from here.
+  if (process_ == getpid()) mdb_env_close(environment_);
+}
+
+Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& options) {
+  const std::string file = options.folder + "/data.mdb";
+  auto guard = PageGuard::open(file, options.guard_map_size);
+  if (!guard) return std::move(guard).error();
+  if (*guard != nullptr && !PEERQ_PLANTED(checksum_skipped)) {
+    if (auto good = (*guard)->check_start(options.check_all); !good) return std::move(good).error();
+  }
+  auto opened = open_with(options, 0);
+  if (!opened) return opened;
+  (*opened)->check_readers();
+  if (*guard == nullptr) guard = PageGuard::open(file, options.guard_map_size);
+  if (!guard) return std::move(guard).error();
+  (*opened)->guard_ = std::move(*guard);
+  return opened;
+}
+
+Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::join(const Options& options) {
+  return open_with(options, MDB_RDONLY);
+}
+
+Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Options& options, unsigned flags) {
+  if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
+  MDB_env* environment = nullptr;
+  int code = mdb_env_create(&environment);
+  if (code != 0) return lmdb_error(code, options.folder);
+  mdb_env_set_maxdbs(environment, options.tables_max);
+  mdb_env_set_maxreaders(environment, lmdb_readers_max);
+  mdb_env_set_mapsize(environment, options.map_size);
+  os::reserve_standard_descriptors();
+  code = mdb_env_open(environment, options.folder.c_str(), MDB_NOTLS | flags, 0600);
+  if (code != 0) {
+    mdb_env_close(environment);
+    return os::is_resource_error(code) ? read_error(code, options.folder) : lmdb_error(code, options.folder);
+  }
+  std::shared_ptr<LmdbEnvironment> opened(new LmdbEnvironment(environment, options));
+  mdb_env_get_fd(environment, &opened->descriptor_);
+  fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
+  opened->counts_links_ = !is_unlinked(opened->descriptor_);
+  MDB_stat facts{};
+  mdb_env_stat(environment, &facts);
+  opened->page_size_ = facts.ms_psize;
+  return opened;
+}
+
+Result<void> LmdbEnvironment::made_by_this_process() const {
+  if (process_ == getpid()) return {};
+  return Error(errc::forked);
+}
+
+/// Writes to a removed file succeed, but nothing of them survives a restart.
+Result<void> LmdbEnvironment::check_not_removed() const {
+  if (counts_links_ && is_unlinked(descriptor_)) {
+    return Error(errc::node_failed, folder_ + "/data.mdb was removed or replaced while it was open");
+  }
+  return dependency_ != nullptr ? dependency_->check_not_removed() : Result<void>();
+}
+
+Result<LmdbTransaction> LmdbEnvironment::begin_write() {
+  if (auto made = made_by_this_process(); !made) return std::move(made).error();
+  MDB_txn* transaction = nullptr;
+  const int code = mdb_txn_begin(environment_, nullptr, 0, &transaction);
+  if (code != 0) return lmdb_error(code, folder_);
+  return LmdbTransaction(transaction);
+}
+
+Result<LmdbTransaction> LmdbEnvironment::begin_read() const {
+  if (auto made = made_by_this_process(); !made) return std::move(made).error();
+  MDB_txn* transaction = nullptr;
+  const int code = mdb_txn_begin(environment_, nullptr, MDB_RDONLY, &transaction);
+  if (code != 0) return lmdb_error(code, folder_);
+  return LmdbTransaction(transaction);
+}
+
+Result<MDB_dbi> LmdbEnvironment::table(const LmdbTransaction& transaction, const std::string& name,
+                                       bool create) {
+  MDB_dbi handle = 0;
+  int code = mdb_dbi_open(transaction.get(), name.c_str(), 0, &handle);
+  if (code == MDB_NOTFOUND && create) {
+    code = mdb_dbi_open(transaction.get(), name.c_str(), MDB_CREATE, &handle);
+    created_ = true;
+  }
+  if (code == MDB_NOTFOUND) return MDB_dbi{0};
+  if (code != 0) return lmdb_error(code, folder_ + ", table " + name);
+  names_[handle] = name;
+  names_made_ = std::max(names_made_, handle + 1);
+  return handle;
+}
+
+std::string LmdbEnvironment::commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const {
+  CommitRecord record;
+  for (MDB_dbi handle = main_table + 1; handle < names_made_; ++handle) {
+    MDB_stat facts{};
+    if (mdb_stat(transaction.get(), handle, &facts) != 0) continue;
+    record.add_table(names_[handle], {.depth = static_cast<std::uint16_t>(facts.ms_depth),
+                                      .branch_pages = facts.ms_branch_pages,
+                                      .leaf_pages = facts.ms_leaf_pages,
+                                      .overflow_pages = facts.ms_overflow_pages,
+                                      .rows = facts.ms_entries});
+  }
+  return record.finish(mdb_txn_id(transaction.get()), contents);
+}
+
+Result<void> LmdbEnvironment::commit_opening(LmdbTransaction transaction, const Contents& contents) {
+  if (created_) {
+    // Only a new file lacks tables: in one that was committed to, a name is damaged.
+    MDB_val key = lmdb_value(as_bytes(commit_key));
+    MDB_val value{};
+    const int code = mdb_get(transaction.get(), main_table, &key, &value);
+    if (code != MDB_NOTFOUND) return Error(errc::corrupt, folder_ + "/data.mdb: a table is missing");
+    Error error;
+    return commit(std::move(transaction), 0, error) == CommitEnd::durable ? Result<void>()
+                                                                          : Result<void>(error);
+  }
+  // It changed nothing; an abort would close the handles.
+  if (const int code = mdb_txn_commit(transaction.release()); code != 0) return lmdb_error(code, folder_);
+  names_end_.store(names_made_, std::memory_order_release);
+  auto reader = begin_read();
+  if (!reader) return std::move(reader).error();
+  const auto found = contents(*reader);
+  if (!found) return found.error();
+  const std::string expected = commit_record(*reader, *found);
+  MDB_val key = lmdb_value(as_bytes(commit_key));
+  MDB_val value{};
+  const int code = mdb_get(reader->get(), main_table, &key, &value);
+  const bool same = code == 0 && as_text(bytes_of(value)) == expected;
+  if (same || PEERQ_PLANTED(checksum_skipped)) return {};
+  return Error(errc::corrupt, folder_ + "/data.mdb: the tables do not match the checksum of the last commit");
+}
+
+CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t contents, Error& error) {
+  const std::string record = commit_record(transaction, contents);
+  MDB_val key = lmdb_value(as_bytes(commit_key));
+  MDB_val value = lmdb_value(as_bytes(record));
+  errno = 0;
+  int code = mdb_put(transaction.get(), main_table, &key, &value, 0);
+  if (code == 0) {
+    code = mdb_txn_commit(transaction.release());  // durable: data pages, then the page that names them
+  } else {
+    transaction = LmdbTransaction();
+  }
+  if (code == 0) {
+    names_end_.store(names_made_, std::memory_order_release);
+    auto present = check_not_removed();
+    if (present) return CommitEnd::durable;
+    error = std::move(present).error();
+    return CommitEnd::failed;
+  }
+  // LMDB reports a short write as EIO, without an error from the system. The disk was full then, even if
+  // another thread has made room since.
+  if (code == EIO && errno != EIO) code = ENOSPC;
+  names_made_ = names_end_.load(std::memory_order_relaxed);  // LMDB took back the handles of new tables
+  error = lmdb_error(code, folder_);
+  // LMDB writes data pages, syncs them, then writes the meta page through a synchronous descriptor. A failure
+  // at the last step poisons the environment (mdb_env_write_meta sets MDB_FATAL_ERROR); at an earlier one no
+  // page that anything refers to was touched, and the transaction was aborted.
+  MDB_txn* probe = nullptr;
+  if (mdb_txn_begin(environment_, nullptr, 0, &probe) != 0) return CommitEnd::failed;
+  mdb_txn_abort(probe);
+  const bool full = code_of(code) == errc::storage_full || (code == EIO && disk_is_full(descriptor_));
+  return full ? CommitEnd::full : CommitEnd::failed;
+}
+
+Result<std::vector<PageTree>> LmdbEnvironment::trees(std::uint64_t commit) const {
+  auto named = guard_->trees(commit);
+  if (!named) return std::move(named).error();
+  std::vector<PageTree> out(names_.size());
+  const MDB_dbi end = names_end_.load(std::memory_order_acquire);
+  for (MDB_dbi handle = main_table + 1; handle < end; ++handle) {
+    const auto at = named->find(names_[handle]);
+    if (at != named->end()) out[handle] = at->second;
+  }
+  return out;
+}
+
+Result<LmdbPages> LmdbEnvironment::pages(const LmdbTransaction& transaction) const {
+  LmdbPages out;
+  out.size = page_size_;
+  std::uint64_t used = 2;  // the meta pages
+  const MDB_dbi end = std::max(names_end_.load(std::memory_order_acquire), main_table + 1);
+  for (MDB_dbi handle = 0; handle < end; ++handle) {  // 0 and 1 are LMDB's own
+    MDB_stat facts{};
+    if (mdb_stat(transaction.get(), handle, &facts) != 0) continue;
+    used += facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
+  }
+  MDB_envinfo info{};
+  if (const int code = mdb_env_info(environment_, &info); code != 0) return lmdb_error(code, folder_);
+  out.end_bytes = (info.me_last_pgno + 1) * page_size_;
+  out.live_bytes = std::min(out.end_bytes, used * page_size_);
+  return out;
+}
+
+std::uint64_t LmdbEnvironment::last_commit() const noexcept {
+  MDB_envinfo info{};
+  return mdb_env_info(environment_, &info) == 0 ? info.me_last_txnid : 0;
+}
+
+Result<std::uint64_t> LmdbEnvironment::freed_since(std::uint64_t commit) const {
+  auto reader = begin_read();
+  if (!reader) return std::move(reader).error();
+  LmdbCursor cursor;
+  int code = cursor.open(reader->get(), free_table);
+  // By the commit: how many pages, then their numbers.
+  auto number = static_cast<std::size_t>(commit);
+  MDB_val key{sizeof(number), &number};
+  MDB_val value{};
+  std::uint64_t pages = 0;
+  if (code == 0) code = mdb_cursor_get(cursor.get(), &key, &value, MDB_SET_RANGE);
+  while (code == 0) {
+    pages += page_number_at<std::uint64_t>(static_cast<const std::byte*>(value.mv_data));
+    code = mdb_cursor_get(cursor.get(), &key, &value, MDB_NEXT);
+  }
+  if (code != MDB_NOTFOUND) return lmdb_error(code, folder_);
+  return pages * page_size_;
+}
+
+void LmdbEnvironment::check_readers() noexcept {
+  int dead = 0;
+  mdb_reader_check(environment_, &dead);
+}
+
+}  // namespace peerq::storage

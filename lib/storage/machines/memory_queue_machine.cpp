@@ -1,0 +1,11 @@
+#include "storage/machines/machine.hpp"
+#include "storage/machines/machines.hpp"
+#include "storage/machines/memory_shard.hpp"
+
+namespace peerq::storage {
+
+std::unique_ptr<port::QueueMachine> make_memory_queue_machine() {
+  return std::make_unique<QueueMachineOver<MemoryShard>>(MemoryShard());
+}
+
+}  // namespace peerq::storage

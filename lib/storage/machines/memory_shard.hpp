@@ -1,0 +1,51 @@
+#pragma once
+// A shard that lives in memory alone, with the face of ShardDelta: nothing is ever written.
+
+#include <cstddef>
+#include <memory>
+
+#include "peerq/base/assert.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/engine/query.hpp"
+#include "storage/snapshot/snapshot_stream.hpp"
+#include "storage/tables/memory_tables.hpp"
+
+namespace peerq::storage {
+
+/// **Thread** core.
+class MemoryShard {
+ public:
+  using Tables = MemoryTables;
+
+  Tables& tables() noexcept { return *tables_; }
+  LogIndex applied() const noexcept { return applied_; }
+  Stamps stamps() const noexcept { return stamps_; }
+  /// It has no replicas.
+  StateDigest digest() const noexcept { return {}; }
+
+  void begin_entry(std::size_t size) noexcept { tables_->begin_entry(size); }
+  void applied(LogIndex index, Term, Stamps stamps, std::size_t) noexcept {
+    applied_ = index;
+    stamps_ = stamps;
+  }
+  void passed(LogIndex index, Term, bool, Bytes) noexcept { applied_ = index; }
+
+  std::unique_ptr<port::StateStream> stream(std::size_t) const {
+    return make_failed_stream(errc::not_supported);
+  }
+  bool checkpoint_due() const noexcept { return false; }
+  bool over_budget() const noexcept { return false; }
+  bool small_checkpoint_due() const noexcept { return false; }
+  void stop() noexcept {}
+  bool freeze(LogIndex) noexcept { return false; }
+  Result<void> write() { return Error(errc::not_supported); }
+  Result<engine::Checkpoint> finish() { return Error(errc::not_supported); }
+
+ private:
+  std::unique_ptr<MemoryTables> tables_ = std::make_unique<MemoryTables>();
+  LogIndex applied_;
+  Stamps stamps_;
+};
+
+}  // namespace peerq::storage

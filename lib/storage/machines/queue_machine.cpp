@@ -1,0 +1,17 @@
+#include "storage/machines/machine.hpp"
+#include "storage/machines/machines.hpp"
+#include "storage/machines/shard_delta.hpp"
+
+namespace peerq::storage {
+
+Result<std::unique_ptr<port::QueueMachine>> make_queue_machine(ShardId shard, StateStore& store,
+                                                               DeltaBudget& budget, bool may_be_damaged) {
+  ShardDelta state(shard, store, budget);
+  auto opened = state.open();
+  if (!opened && !(may_be_damaged && opened.error() == errc::corrupt)) return std::move(opened).error();
+  auto machine = std::make_unique<QueueMachineOver<ShardDelta>>(std::move(state));
+  if (!opened) machine->poison(std::move(opened).error());
+  return std::unique_ptr<port::QueueMachine>(std::move(machine));
+}
+
+}  // namespace peerq::storage

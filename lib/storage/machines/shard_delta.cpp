@@ -1,0 +1,132 @@
+#include "storage/machines/shard_delta.hpp"
+
+#include "peerq/base/assert.hpp"
+#include "peerq/base/plant.hpp"
+#include "storage/snapshot/snapshot_stream.hpp"
+#include "storage/tables/level_rows.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+using engine::ShardRow;
+
+/// How many entries pass between two looks at the room on disk.
+constexpr std::uint32_t look_interval = 1024;
+
+}  // namespace
+
+ShardDelta::ShardDelta(ShardId shard, StateStore& store, DeltaBudget& budget)
+    : shard_(shard),
+      store_(&store),
+      budget_(&budget),
+      tables_(DiskBase(shard, store), shard != interval_shard) {}
+
+Result<void> ShardDelta::open() {
+  // The shard may have had another state before.
+  budget_->set_active(shard_, 0, 0);
+  budget_->set_frozen(shard_, 0);
+  try {
+    if (auto row = tables_.find<ShardRow>({})) {
+      saved_ = now_ = *row;
+      tables_.set_digest(now_.digest);
+      saved_before_ = true;
+    }
+  } catch (const engine::TablesFailure& failure) {
+    return failure.error;
+  }
+  return {};
+}
+
+void ShardDelta::applied(LogIndex index, Term term, Stamps stamps, std::size_t size) {
+  now_.applied = index;
+  now_.applied_term = term;
+  now_.stamps = stamps;
+  now_.digest = tables_.digest();
+  log_bytes_ += size;
+  account();
+}
+
+void ShardDelta::passed(LogIndex index, Term term, bool configuration, Bytes body) {
+  now_.applied = index;
+  now_.applied_term = term;
+  if (configuration) {
+    now_.configuration_index = index;
+    now_.configuration.assign(as_text(body));
+  }
+  log_bytes_ += body.size();
+  account();
+}
+
+std::size_t ShardDelta::dirty_pages(const DeltaLevel& level, std::uint64_t payload_pages_per_row) const {
+  return level.dirty_pages(
+      payload_pages_per_row, [&](engine::TableId table) { return tables_.base().pages(table); },
+      budget_->limits().page_size);
+}
+
+void ShardDelta::account() {
+  const DeltaLevel& active = tables_.active();
+  dirty_pages_ = dirty_pages(active, tables_.base().payload_pages_per_row());
+  budget_->set_active(shard_, active.memory(), dirty_pages_);
+  if (++entries_ % look_interval == 0) budget_->look_at_disk();
+}
+
+bool ShardDelta::checkpoint_due() const noexcept {
+  if (course_ != Course::idle || now_.applied == saved_.applied) return false;
+  return budget_->freeze_due(shard_, dirty_pages_, log_bytes_);
+}
+
+void ShardDelta::stop() noexcept {
+  budget_->set_active(shard_, 0, 0);
+  budget_->set_frozen(shard_, 0);
+}
+
+bool ShardDelta::freeze(LogIndex durable) {
+  PEERQ_ASSERT(course_ == Course::idle);
+  if (now_.applied == saved_.applied || durable < now_.applied) return false;
+  ShardRow row = now_;
+  // Planted: the checkpoint says that it holds an entry more than it does.
+  if (PEERQ_PLANTED(checkpoint_ahead_of_log)) row.applied = next(row.applied);
+  if (saved_before_) {
+    tables_.update<ShardRow>({}, row);
+  } else {
+    tables_.insert<ShardRow>({}, row);
+  }
+  saved_ = now_;
+  saved_before_ = true;
+  write_size_ = dirty_pages(tables_.active(), LevelRows::whole_pages) * budget_->limits().page_size;
+  tables_.freeze();
+  log_bytes_ = 0;
+  course_ = Course::frozen;
+  budget_->set_frozen(shard_, tables_.frozen()->memory());
+  account();
+  return true;
+}
+
+Result<void> ShardDelta::write() {
+  PEERQ_ASSERT(course_ == Course::frozen);
+  const LevelRows rows(shard_, *tables_.frozen(), write_size_);
+  auto written = store_->write(shard_, rows);
+  if (written) course_ = Course::written;
+  return written;
+}
+
+Result<engine::Checkpoint> ShardDelta::finish() {
+  PEERQ_ASSERT(course_ == Course::written);
+  // The new snapshot first: without it the rows of the frozen level would be nowhere.
+  if (auto refreshed = store_->refresh(); !refreshed) return std::move(refreshed).error();
+  tables_.drop_frozen();
+  course_ = Course::idle;
+  budget_->set_frozen(shard_, 0);
+  budget_->look_at_disk();
+  return engine::Checkpoint{saved_.applied, saved_.applied_term, saved_.configuration_index,
+                            saved_.configuration};
+}
+
+std::unique_ptr<port::StateStream> ShardDelta::stream(std::size_t chunk_bytes) const {
+  auto snapshot = store_->pin();
+  if (!snapshot) return make_failed_stream(std::move(snapshot).error());
+  return make_snapshot_stream(shard_, std::move(*snapshot), chunk_bytes);
+}
+
+}  // namespace peerq::storage

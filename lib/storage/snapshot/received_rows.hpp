@@ -1,0 +1,42 @@
+#pragma once
+// Checked rows of an incoming snapshot that are waiting to be written.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "storage/snapshot/snapshot_chunk.hpp"
+#include "storage/state/state_store.hpp"
+
+namespace peerq::storage {
+
+/// **Thread** one at a time.
+class ReceivedRows final : public RowSource {
+ public:
+  ReceivedRows(ShardId shard, std::size_t page_size) noexcept : shard_(shard), page_size_(page_size) {}
+
+  /// The rows of one table must come in key order.
+  void add(ChunkRow row);
+  /// Returns false if there is a payload with this id already.
+  bool add_payload(MessageId id, std::string payload);
+
+  /// Estimated bytes of memory.
+  std::size_t memory() const noexcept { return bytes_ + count_ * sizeof(ChunkRow); }
+
+  Result<void> give(RowSink& sink) const override;
+  std::uint64_t write_size() const override;
+
+ private:
+  ShardId shard_;
+  std::size_t page_size_;
+  /// Keys and sealed rows as they are stored.
+  std::map<engine::TableId, std::vector<ChunkRow>> tables_;
+  std::map<MessageId, std::string> payloads_;
+  /// Both count rows and payloads.
+  std::size_t bytes_ = 0;
+  std::size_t count_ = 0;
+};
+
+}  // namespace peerq::storage

@@ -1,0 +1,42 @@
+#include "storage/snapshot/snapshot_receiver.hpp"
+
+#include <utility>
+
+namespace peerq::storage {
+
+StagedState::StagedState(Options options, TwinStateStore& store)
+    : options_(std::move(options)),
+      store_(&store),
+      rows_(options_.shard, options_.page_size),
+      decoder_(options_.shard) {}
+
+Result<void> StagedState::put(Bytes chunk) {
+  if (failed_.code != errc::ok) return failed_;
+  auto taken = take(chunk);
+  if (!taken) {
+    failed_ = taken.error();
+    rows_ = ReceivedRows(options_.shard, options_.page_size);
+  }
+  return taken;
+}
+
+Result<void> StagedState::take(Bytes chunk) {
+  if (auto put = decoder_.put(chunk, rows_); !put) return put;
+  // The shard's own row is in the last commit, so tables without it are known to be incomplete.
+  if (!decoder_.complete() && rows_.memory() < options_.write_bytes) return {};
+  return store_->write_spare(options_.shard,
+                             std::exchange(rows_, ReceivedRows(options_.shard, options_.page_size)));
+}
+
+Result<port::SnapshotMeta> StagedState::finish() {
+  if (failed_.code != errc::ok) return failed_;
+  const auto& now = decoder_.complete();
+  if (!now) return Error(errc::corrupt, "received snapshot: it ends early");
+  return port::SnapshotMeta{.index = now->applied,
+                            .term = now->applied_term,
+                            .configuration_index = now->configuration_index,
+                            .configuration = now->configuration,
+                            .generation = options_.generation};
+}
+
+}  // namespace peerq::storage

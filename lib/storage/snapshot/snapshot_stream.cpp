@@ -1,0 +1,125 @@
+#include "storage/snapshot/snapshot_stream.hpp"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "peerq/engine/tables.hpp"
+#include "storage/integrity/row_checksum.hpp"
+#include "storage/snapshot/snapshot_chunk.hpp"
+#include "storage/snapshot/table_formats.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+class FailedStream final : public port::StateStream {
+ public:
+  explicit FailedStream(Error error) : error_(std::move(error)) {}
+  Result<SharedBytes> next() override { return error_; }
+
+ private:
+  Error error_;
+};
+
+class SnapshotStream final : public port::StateStream {
+ public:
+  SnapshotStream(ShardId shard, std::shared_ptr<Snapshot> snapshot, std::size_t chunk_bytes)
+      : snapshot_(std::move(snapshot)), chunk_bytes_(chunk_bytes) {
+    header_.shard = shard;
+  }
+
+  Result<SharedBytes> next() override {
+    if (header_.last) return SharedBytes();
+    ChunkWriter chunk(chunk_bytes_);
+    try {
+      if (header_.number == 0) read_shard_row();
+      while (!tables_.empty() && add_rows(tables_.front(), chunk)) tables_ = tables_.subspan(1);
+    } catch (const engine::TablesFailure& failure) {
+      header_.last = true;
+      return failure.error;
+    }
+    header_.last = tables_.empty();
+    if (header_.last) chunk.add(engine::TableId::shard, {}, shard_row_);
+    SharedBytes bytes = chunk.finish(header_);
+    ++header_.number;
+    return bytes;
+  }
+
+ private:
+  void read_shard_row() {
+    engine::ShardRow row;
+    const auto bytes = find(engine::TableId::shard, single_row_key);
+    if (bytes && !engine::decode_row<engine::ShardRow>(*bytes, row)) fail(engine::TableId::shard);
+    header_.applied = row.applied;
+    engine::encode_row<engine::ShardRow>(row, shard_row_);
+  }
+
+  /// Returns false if the chunk became full before the table ended.
+  bool add_rows(const TableFormat& format, ChunkWriter& chunk) {
+    if (snapshot_->empty(header_.shard, format.table)) return true;
+    if (format.has_single_row) {
+      if (const auto row = find(format.table, single_row_key)) add(format, {}, *row, chunk);
+      return true;
+    }
+    const std::string lowest = format.lowest_key();
+    while (const auto next = snapshot_->next(header_.shard, format.table,
+                                             as_bytes(last_key_.value_or(lowest)), last_key_.has_value())) {
+      if (chunk.full()) return false;
+      last_key_ = as_text(*next);
+      const auto row = find(format.table, *last_key_);
+      if (!row) fail(format.table);
+      add(format, *last_key_, *row, chunk);
+    }
+    last_key_.reset();
+    return true;
+  }
+
+  void add(const TableFormat& format, std::string_view key, Bytes row, ChunkWriter& chunk) {
+    std::optional<MessageId> owned;
+    if (!format.check(as_bytes(key), row, owned)) fail(format.table);
+    chunk.add(format.table, key, as_text(row));
+    if (!owned) return;
+    const auto payload = snapshot_->payload(header_.shard, *owned);
+    if (!payload) throw engine::TablesFailure{payload.error()};
+    std::string id;
+    payload_key(*owned, id);
+    chunk.add(engine::TableId::payloads, id, as_text(payload->bytes()));
+  }
+
+  /// The row without its checksum. The view is valid until the next read of the snapshot.
+  std::optional<Bytes> find(engine::TableId table, std::string_view key) {
+    if (snapshot_->empty(header_.shard, table)) return std::nullopt;
+    const auto value = snapshot_->get(header_.shard, table, as_bytes(key));
+    if (!value) return std::nullopt;
+    const auto row = open_row(header_.shard, table, as_bytes(key), *value);
+    if (!row) fail(table);
+    return row;
+  }
+
+  [[noreturn]] void fail(engine::TableId table) const {
+    throw engine::TablesFailure{corrupt_row(header_.shard, table)};
+  }
+
+  std::shared_ptr<Snapshot> snapshot_;
+  std::size_t chunk_bytes_;
+  ChunkHeader header_;
+  /// Encoded; it ends the stream.
+  std::string shard_row_;
+  /// The tables that are not sent completely, and the last key sent of the first of them.
+  std::span<const TableFormat> tables_ = streamed_tables();
+  std::optional<std::string> last_key_;
+};
+
+}  // namespace
+
+std::unique_ptr<port::StateStream> make_snapshot_stream(ShardId shard, std::shared_ptr<Snapshot> snapshot,
+                                                        std::size_t chunk_bytes) {
+  return std::make_unique<SnapshotStream>(shard, std::move(snapshot), chunk_bytes);
+}
+
+std::unique_ptr<port::StateStream> make_failed_stream(Error error) {
+  return std::make_unique<FailedStream>(std::move(error));
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,89 @@
+// The spare sets of the state environment's tables. How a set is emptied: row by row from each table's end,
+// some pages in a transaction. LMDB can drop a table at once, but lists its pages in one value then: for a
+// table of 5 GiB that is 10 MiB in a row, which the next commits read and write again, and large rows would
+// all be read first. Row by row takes a second for 500 MiB. **Source** docs/decisions.md, D59.
+
+#include "storage/disk/files.hpp"
+#include "storage/state/lmdb_state.hpp"
+#include "storage/state/lmdb_state_writer.hpp"
+#include "storage/state/state_table_names.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// Given back in one transaction: some milliseconds' worth.
+constexpr std::uint64_t stripped_pages = 1024;
+/// About what such a transaction writes.
+constexpr std::uint64_t strip_commit_pages = 16;
+
+}  // namespace
+
+/// What lies in the sets that are not in use, and that those in use are there.
+Result<void> LmdbState::find_spares() {
+  auto transaction = environment_->begin_read();
+  if (!transaction) return std::move(transaction).error();
+  for (std::uint32_t number = 0; number < durable_shards; ++number) {
+    const ShardId shard(number);
+    const TableSet set = set_in_use(shard);
+    if (!tables_->exists(shard, set)) {
+      return Error(errc::corrupt,
+                   environment_->folder() + "/data.mdb: the tables that the log refers to are missing");
+    }
+    has_spare_[number] = tables_->has_rows(*transaction, shard, other_set(set));
+  }
+  return {};
+}
+
+Result<void> LmdbState::write_spare(ShardId shard, const RowSource& rows) {
+  const std::uint64_t size = rows.write_size();
+  if (space_->send_room(size) == 0) return no_space_error(environment_->folder());
+  const TableSet set = other_set(set_in_use(shard));
+  if (!tables_->exists(shard, set)) {
+    if (announce_second_) {
+      if (auto announced = announce_second_(); !announced) return announced;
+    }
+    if (auto made = tables_->make(*environment_, shard, set, sum_of_sums_); !made) return made;
+  }
+  space_->prepare(DataFile::state, size);
+  auto written = change(shard, set, [&](LmdbStateWriter& writer) { return rows.give(writer); });
+  if (written) has_spare_[shard.value].store(true, std::memory_order_release);
+  return written;
+}
+
+Result<void> LmdbState::strip_spare(ShardId shard) {
+  const TableSet set = other_set(set_in_use(shard));
+  std::uint64_t stripped = 0;
+  const auto strip = [&](LmdbStateWriter& writer) -> Result<void> {
+    for (const StateTableName& table : state_table_names) {
+      if (!table.is_of(shard) || tables_->handle(shard, set, table.id) == 0) continue;
+      auto pages = writer.strip(table.id, stripped_pages - stripped);
+      if (!pages) return std::move(pages).error();
+      stripped += *pages;
+      if (stripped >= stripped_pages) return {};
+    }
+    return {};
+  };
+  space_->prepare(DataFile::state, strip_commit_pages * environment_->page_size());
+  if (auto done = change(shard, set, strip); !done) return done;
+  if (stripped < stripped_pages) has_spare_[shard.value].store(false, std::memory_order_release);
+  return {};
+}
+
+bool LmdbState::has_spare(ShardId shard) const noexcept {
+  return has_spare_[shard.value].load(std::memory_order_acquire);
+}
+
+void LmdbState::swap_sets(ShardId shard) noexcept {
+  in_use_[shard.value].store(other_set(set_in_use(shard)), std::memory_order_release);
+  has_spare_[shard.value].store(true, std::memory_order_release);
+}
+
+bool LmdbState::has_second_set() const noexcept {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
+    if (tables_->exists(ShardId(shard), 1)) return true;
+  }
+  return false;
+}
+
+}  // namespace peerq::storage

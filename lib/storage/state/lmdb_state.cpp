@@ -1,0 +1,114 @@
+#include "storage/state/lmdb_state.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "peerq/base/plant.hpp"
+#include "storage/integrity/bucket_verifier.hpp"
+#include "storage/lmdb/free_pages.hpp"
+#include "storage/state/lmdb_snapshot.hpp"
+#include "storage/state/lmdb_state_writer.hpp"
+
+namespace peerq::storage {
+
+Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Options& options,
+                                                   std::uint32_t format, DiskSpace& space, StateSets sets) {
+  auto environment = LmdbEnvironment::open(options);
+  if (!environment) return std::move(environment).error();
+  std::unique_ptr<LmdbState> state(new LmdbState(std::move(*environment), space, std::move(sets)));
+  auto opened = state->tables_->open(*state->environment_, format);
+  if (!opened) return std::move(opened).error();
+  state->sum_of_sums_ = *opened;
+  attach_environment(space, DataFile::state, state->environment_);
+  if (auto found = state->find_spares(); !found) return std::move(found).error();
+  if (auto refreshed = state->refresh(); !refreshed) return std::move(refreshed).error();
+  state->report_pages();
+  return state;
+}
+
+LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets)
+    : environment_(std::move(environment)),
+      space_(&space),
+      known_(std::make_shared<KnownBuckets>()),
+      announce_second_(std::move(sets.announce_second)) {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) in_use_[shard] = sets.in_use[shard];
+}
+
+void LmdbState::report_pages() {
+  auto transaction = environment_->begin_read();
+  if (!transaction) return;  // the figures stay a little old
+  if (auto pages = environment_->pages(*transaction)) {
+    space_->committed(DataFile::state, pages->end_bytes, pages->live_bytes);
+  }
+}
+
+Result<void> LmdbState::write(ShardId shard, const RowSource& rows) {
+  space_->prepare(DataFile::state, rows.write_size());
+  return change(shard, set_in_use(shard), [&](LmdbStateWriter& writer) { return rows.give(writer); });
+}
+
+Result<void> LmdbState::change(ShardId shard, TableSet set,
+                               const std::function<Result<void>(LmdbStateWriter&)>& fill) {
+  if (failed_)
+    return Error(errc::node_failed,
+                 environment_->folder() + ": an earlier write failed; check the disk and restart");
+  environment_->check_readers();
+  auto transaction = environment_->begin_write();
+  if (!transaction) return std::move(transaction).error();
+  auto trees = environment_->trees(mdb_txn_id(transaction->get()) - 1);
+  if (!trees) return std::move(trees).error();
+  std::uint64_t sums = sum_of_sums_;
+  {
+    LmdbStateWriter writer(shard, set, *tables_, *transaction, *environment_, std::move(*trees));
+    if (auto filled = fill(writer); !filled) return filled;
+    auto change = writer.finish();
+    if (!change) return std::move(change).error();
+    sums += *change;
+  }
+  // Planted: the commit does not wait for the disk, but the log is trimmed as if it had.
+  if (PEERQ_PLANTED(trim_before_checkpoint)) mdb_env_set_flags(environment_->get(), MDB_NOSYNC, 1);
+  Error error;
+  switch (environment_->commit(std::move(*transaction), sums, error)) {
+    case CommitEnd::durable:
+      sum_of_sums_ = sums;
+      report_pages();
+      return space_->is_short() ? release_pages() : Result<void>();
+    case CommitEnd::full: return Error(errc::storage_full, error.detail);
+    case CommitEnd::failed: break;
+  }
+  failed_ = true;
+  return Error(errc::node_failed, error.detail);
+}
+
+/// The pages that a commit frees can be used by the next but one: an empty one in between brings them nearer.
+Result<void> LmdbState::release_pages() {
+  auto transaction = environment_->begin_write();
+  if (!transaction) return std::move(transaction).error();
+  Error error;
+  const CommitEnd end = environment_->commit(std::move(*transaction), sum_of_sums_, error);
+  failed_ = end == CommitEnd::failed;
+  if (failed_) return Error(errc::node_failed, error.detail);
+  report_pages();
+  return {};
+}
+
+Result<std::shared_ptr<Snapshot>> LmdbState::open_snapshot(std::shared_ptr<KnownBuckets> known) const {
+  SetsInUse sets{};
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) sets[shard] = set_in_use(ShardId(shard));
+  auto snapshot = LmdbSnapshot::open(environment_, TablesInUse(tables_, sets), std::move(known));
+  if (!snapshot) return std::move(snapshot).error();
+  return std::shared_ptr<Snapshot>(std::move(*snapshot));
+}
+
+Result<void> LmdbState::refresh() {
+  auto snapshot = open_snapshot(known_);
+  if (!snapshot) return std::move(snapshot).error();
+  snapshot_ = std::move(*snapshot);
+  return {};
+}
+
+/// What the core knows to be as it was written is the core's alone: here it is compared anew.
+Result<std::shared_ptr<Snapshot>> LmdbState::pin() { return open_snapshot(std::make_shared<KnownBuckets>()); }
+
+}  // namespace peerq::storage

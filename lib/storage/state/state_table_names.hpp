@@ -1,0 +1,93 @@
+#pragma once
+// The names of the state's tables. **Source** docs/formats.md, state tables.
+
+#include <cstdint>
+#include <string>
+
+#include "peerq/engine/rows.hpp"
+#include "storage/integrity/bucket_checksum.hpp"
+#include "storage/state/table_set.hpp"
+
+namespace peerq::storage {
+
+/// A table of the state environment.
+struct StateTableName {
+  engine::TableId id;
+  const char* name;
+  bool catalog;
+  /// The first format of a directory that has it.
+  std::uint32_t since = 1;
+
+  /// Whether this shard has it.
+  constexpr bool is_of(ShardId shard) const noexcept { return catalog == (shard == catalog_shard); }
+};
+
+inline constexpr StateTableName state_table_names[] = {
+    {engine::TableId::shard, "shard", true},
+    {engine::TableId::shard, "shard", false},
+    {sums_table, "sums", true},
+    {sums_table, "sums", false},
+    {engine::TableId::configs, "configs", false},
+    {engine::TableId::queues, "queues", false},
+    {engine::TableId::lanes, "lanes", false},
+    {engine::TableId::messages, "messages", false},
+    {engine::TableId::payloads, "payloads", false},
+    {engine::TableId::ready, "ready", false},
+    {engine::TableId::parked, "parked", false},
+    {engine::TableId::aged, "aged", false},
+    {engine::TableId::lease_due, "lease_due", false},
+    {engine::TableId::wall_due, "wall_due", false},
+    {engine::TableId::notes, "notes", false},
+    {engine::TableId::foreign, "foreign", false},
+    {engine::TableId::attempts, "attempts", false},
+    {engine::TableId::attempt_ids, "attempt_ids", false},
+    {engine::TableId::reclaim, "reclaim", false},
+    {engine::TableId::epoch, "epoch", false},
+    {engine::TableId::group_names, "group_names", false, 2},
+    {engine::TableId::groups, "groups", false, 2},
+    {engine::TableId::group_order, "group_order", false, 2},
+    {engine::TableId::group_flights, "group_flights", false, 2},
+    {engine::TableId::ranks, "ranks", false, 2},
+    {engine::TableId::group_timers, "group_timers", false, 2},
+    {engine::TableId::windows, "windows", false, 2},
+    {engine::TableId::deduplication, "deduplication", false, 2},
+    {engine::TableId::deduplication_ends, "deduplication_ends", false, 2},
+    {engine::TableId::message_deduplication, "message_deduplication", false, 2},
+    {engine::TableId::sessions, "sessions", true, 2},
+    {engine::TableId::sessions, "sessions", false, 2},
+    {engine::TableId::session_replies, "session_replies", true, 2},
+    {engine::TableId::session_replies, "session_replies", false, 2},
+    {engine::TableId::session_timers, "session_timers", true, 2},
+    {engine::TableId::session_timers, "session_timers", false, 2},
+    {engine::TableId::session_leases, "session_leases", true, 2},
+    {engine::TableId::session_leases, "session_leases", false, 2},
+    {engine::TableId::session_count, "session_count", true, 2},
+    {engine::TableId::session_count, "session_count", false, 2},
+    {engine::TableId::moving, "moving", false, 2},
+    {engine::TableId::transfers, "transfers", false, 2},
+    {engine::TableId::redrives, "redrives", false, 2},
+    {engine::TableId::outcomes, "outcomes", false, 2},
+    {engine::TableId::outcome_due, "outcome_due", false, 2},
+    {engine::TableId::schedules, "schedules", false, 2},
+    {engine::TableId::schedule_due, "schedule_due", false, 2},
+    {engine::TableId::schedule_count, "schedule_count", false, 2},
+    {engine::TableId::far_due, "far_due", false, 2},
+    {engine::TableId::droppable, "droppable", false, 3},
+    {engine::TableId::group_marks, "group_marks", false, 3},
+    {engine::TableId::catalog_queues, "catalog_queues", true},
+    {engine::TableId::catalog_ids, "catalog_ids", true},
+    {engine::TableId::catalog_sources, "catalog_sources", true},
+    {engine::TableId::catalog_removed, "catalog_removed", true},
+    {engine::TableId::catalog_counters, "catalog_counters", true},
+    {engine::TableId::users, "users", true, 3},
+    {engine::TableId::user_rights, "user_rights", true, 3},
+    {engine::TableId::schedule_bodies, "schedule_bodies", false, 3},
+    {engine::TableId::members, "members", true, 3},
+};
+
+/// `1.messages`; in the second set `1b.messages`.
+inline std::string state_table_name(ShardId shard, TableSet set, const char* name) {
+  return std::to_string(shard.value) + (set == 0 ? "." : "b.") + name;
+}
+
+}  // namespace peerq::storage

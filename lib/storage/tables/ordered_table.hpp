@@ -1,0 +1,206 @@
+#pragma once
+// An ordered table in memory: a list of sorted runs of up to 64 rows, found by binary search. Two to three
+// times as fast as std::map for a few thousand rows, and free of an allocation per row (docs/decisions.md).
+// Cheap by design is what a queue does all the time: append at the end, take from the front.
+//
+//   separators_ | s0 | s1 | s2 | ...          s(i) <= every key of run i, s(i) > every key of run i-1; s0
+//   counts as -oo runs_       | .  | .  | .  | ...   ->     run: keys[begin, end) ascending, values beside
+//   them
+
+#include <cstddef>
+#include <type_traits>
+#include <utility>
+
+#include "peerq/base/assert.hpp"
+#include "storage/tables/key_order.hpp"
+#include "storage/tables/plain_list.hpp"
+
+namespace peerq::storage {
+
+/// **Thread** one at a time; several readers when nobody changes it.
+template <class Key, class Value>
+class OrderedTable {
+  static constexpr std::size_t run_size = 64;
+
+  struct Run {
+    std::size_t begin = 0;
+    std::size_t end = 0;
+    Key keys[run_size]{};
+    Value values[run_size]{};
+  };
+
+ public:
+  /// A row, or the end of the table.
+  struct Place {
+    const OrderedTable* table = nullptr;
+    std::size_t run = 0;
+    std::size_t at = 0;
+
+    explicit operator bool() const noexcept { return run < table->runs_.size(); }
+    const Key& key() const noexcept { return table->run_at(run).keys[at]; }
+    const Value& value() const noexcept { return table->run_at(run).values[at]; }
+    void advance() noexcept {
+      if (++at < table->run_at(run).end) return;
+      ++run;
+      at = run < table->runs_.size() ? table->run_at(run).begin : 0;
+    }
+  };
+
+  OrderedTable() = default;
+  OrderedTable(const OrderedTable&) = delete;
+  OrderedTable& operator=(const OrderedTable&) = delete;
+  ~OrderedTable() {
+    for (void* run : runs_) delete static_cast<Run*>(run);
+    delete spare_;
+  }
+
+  Value* find(const Key& key) {
+    if (runs_.empty()) return nullptr;
+    Run& run = run_at(run_of(key));
+    const std::size_t at = lower(run, key);
+    return at < run.end && run.keys[at] == key ? &run.values[at] : nullptr;
+  }
+  const Value* find(const Key& key) const { return const_cast<OrderedTable*>(this)->find(key); }
+
+  /// The value of `key`, made by default if it was not there, and whether it was made.
+  std::pair<Value*, bool> need(const Key& key) {
+    if (runs_.empty()) add_run(0, key);
+    std::size_t index = runs_.size() - 1;
+    Run* run = &run_at(index);
+    if (run->begin == run->end || key_less(run->keys[run->end - 1], key)) {
+      if (run->end == run_size) {
+        add_run(++index, key);
+        run = &run_at(index);
+      }
+      return {place_row(*run, run->end, key), true};
+    }
+    index = run_of(key);
+    run = &run_at(index);
+    std::size_t at = lower(*run, key);
+    if (at < run->end && run->keys[at] == key) return {&run->values[at], false};
+    if (run->end - run->begin == run_size) {
+      split(index);
+      index = run_of(key);
+      run = &run_at(index);
+      at = lower(*run, key);
+    }
+    return {place_row(*run, at, key), true};
+  }
+
+  void erase(const Key& key) {
+    PEERQ_ASSERT(!runs_.empty());
+    const std::size_t index = run_of(key);
+    Run& run = run_at(index);
+    const std::size_t at = lower(run, key);
+    PEERQ_ASSERT(at < run.end && run.keys[at] == key);
+    take_row(run, at);
+    --size_;
+    if (run.begin == run.end) remove_run(index);
+  }
+
+  /// The first row whose key is at least `from`, or greater when `after`.
+  Place next(const Key& from, bool after) const {
+    if (runs_.empty()) return {this, 0, 0};
+    const std::size_t index = run_of(from);
+    const Run& run = run_at(index);
+    std::size_t at = lower(run, from);
+    if (after && at < run.end && run.keys[at] == from) ++at;
+    if (at < run.end) return {this, index, at};
+    return {this, index + 1, index + 1 < runs_.size() ? run_at(index + 1).begin : 0};
+  }
+
+  Place begin() const { return {this, 0, runs_.empty() ? 0 : run_at(0).begin}; }
+  std::size_t size() const noexcept { return size_; }
+  bool empty() const noexcept { return size_ == 0; }
+  /// Without what keys and values hold elsewhere.
+  std::size_t memory() const noexcept { return runs_.size() * (sizeof(Run) + sizeof(Key) + sizeof(void*)); }
+
+ private:
+  Run& run_at(std::size_t index) const noexcept { return *static_cast<Run*>(runs_[index]); }
+
+  /// The run in which `key` is or belongs.
+  std::size_t run_of(const Key& key) const {
+    if (runs_.size() == 1 || key_less(key, separators_[1])) return 0;
+    const std::size_t count = separators_.size() - 1;
+    const std::size_t at = 1 + lower_index(separators_.begin() + 1, count, key);
+    return at <= count && separators_[at] == key ? at : at - 1;
+  }
+
+  static std::size_t lower(const Run& run, const Key& key) {
+    if (run.begin < run.end && !key_less(run.keys[run.begin], key)) return run.begin;
+    return run.begin + lower_index(run.keys + run.begin, run.end - run.begin, key);
+  }
+
+  void add_run(std::size_t index, const Key& separator) {
+    if (spare_ == nullptr) spare_ = new Run();
+    separators_.insert(index, separator);
+    runs_.insert(index, spare_);
+    spare_->begin = spare_->end = 0;
+    spare_ = nullptr;
+  }
+
+  void remove_run(std::size_t index) {
+    delete spare_;
+    spare_ = &run_at(index);
+    runs_.erase(index);
+    separators_.erase(index);
+  }
+
+  void split(std::size_t index) {
+    Run& low = run_at(index);
+    const std::size_t middle = low.begin + (low.end - low.begin) / 2;
+    add_run(index + 1, low.keys[middle]);
+    Run& left = run_at(index);
+    Run& right = run_at(index + 1);
+    right.end = left.end - middle;
+    move_rows(left, middle, right.end, right, 0);
+    left.end = middle;
+  }
+
+  static void move_rows(Run& from, std::size_t first, std::size_t count, Run& to, std::size_t at) {
+    move_items(from.keys + first, count, to.keys + at);
+    move_items(from.values + first, count, to.values + at);
+  }
+
+  /// Makes room at `at` by moving the shorter side that has room.
+  Value* place_row(Run& run, std::size_t at, const Key& key) {
+    const bool to_front = run.end == run_size || (run.begin > 0 && at - run.begin < run.end - at);
+    if (to_front) {
+      move_rows(run, run.begin, at - run.begin, run, run.begin - 1);
+      --run.begin;
+      --at;
+    } else {
+      move_rows(run, at, run.end - at, run, at + 1);
+      ++run.end;
+    }
+    run.keys[at] = key;
+    run.values[at] = Value{};
+    ++size_;
+    return &run.values[at];
+  }
+
+  void take_row(Run& run, std::size_t at) {
+    if (at - run.begin < run.end - at) {
+      move_rows(run, run.begin, at - run.begin, run, run.begin + 1);
+      clear(run, run.begin++);
+    } else {
+      move_rows(run, at + 1, run.end - at - 1, run, at);
+      clear(run, --run.end);
+    }
+  }
+
+  /// Lets go of what an unused place holds.
+  static void clear(Run& run, std::size_t at) {
+    if constexpr (!std::is_trivially_copyable_v<Key>) run.keys[at] = Key{};
+    if constexpr (!std::is_trivially_copyable_v<Value>) run.values[at] = Value{};
+  }
+
+  PlainList<Key> separators_;
+  /// Owning pointers to `Run`. Untyped, so that all tables share the code of the list.
+  PlainList<void*> runs_;
+  /// An empty run that is kept for reuse, or null. Owned.
+  Run* spare_ = nullptr;
+  std::size_t size_ = 0;
+};
+
+}  // namespace peerq::storage
