@@ -12,7 +12,7 @@ namespace peerq::storage {
 
 namespace {
 
-constexpr std::string_view founder_prefix = "peerq founder 1 ";
+constexpr std::string_view bootstrap_prefix = "peerq founder 1 ";
 
 std::string file_in(const std::string& directory) { return directory + "/FOUNDER"; }
 
@@ -22,16 +22,16 @@ bool is_data_directory(const std::string& path) {
   return DataDirectory(path).format().value_or(directory_format) != 0;
 }
 
-Result<PeerId> founder_id(const std::string& directory, port::Entropy& entropy) {
+Result<PeerId> bootstrap_id(const std::string& directory, port::Entropy& entropy) {
   if (auto made = DataDirectory(directory).make(); !made) return std::move(made).error();
   const auto text = read_short_file(file_in(directory));
   if (!text) return text.error();
   // An id that was cut short counts for none: nobody had heard of it.
-  auto id = number_after<std::uint64_t>(*text, founder_prefix);
+  auto id = number_after<std::uint64_t>(*text, bootstrap_prefix);
   if (id != 0) return PeerId(id);
   // Short enough to be read out, and nobody draws it twice.
   id = (entropy.number() >> 16) + 1;
-  if (auto written = write_short_file(file_in(directory), fmt::format("{}{}\n", founder_prefix, id));
+  if (auto written = write_short_file(file_in(directory), fmt::format("{}{}\n", bootstrap_prefix, id));
       !written)
     return std::move(written).error();
   if (auto synced = sync_path(directory); !synced) return std::move(synced).error();
@@ -39,6 +39,6 @@ Result<PeerId> founder_id(const std::string& directory, port::Entropy& entropy) 
   return PeerId(id);
 }
 
-void forget_founder_id(const std::string& directory) { (void)::unlink(file_in(directory).c_str()); }
+void remove_bootstrap_id(const std::string& directory) { (void)::unlink(file_in(directory).c_str()); }
 
 }  // namespace peerq::storage

@@ -15,9 +15,9 @@ bool is_data_directory(const std::string& path);
 
 /// A new one, or the one that was drawn before. Makes the directory. **Durable** on return.
 /// **Errors** data_dir_unsupported, storage_full.
-Result<PeerId> founder_id(const std::string& directory, port::Entropy& entropy);
+Result<PeerId> bootstrap_id(const std::string& directory, port::Entropy& entropy);
 
 /// The directory has its identity now.
-void forget_founder_id(const std::string& directory);
+void remove_bootstrap_id(const std::string& directory);
 
 }  // namespace peerq::storage

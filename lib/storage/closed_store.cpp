@@ -9,7 +9,7 @@ namespace peerq::storage {
 namespace {
 
 /// For the log alone, and a few entries more.
-constexpr std::uint64_t map_size_more = std::uint64_t{64} << 20;
+constexpr std::uint64_t map_headroom = std::uint64_t{64} << 20;
 
 }  // namespace
 
@@ -21,7 +21,7 @@ Result<ClosedStore> open_closed_store(ClosedStoreOptions options, DiskSpace& spa
     return Error(errc::corrupt, options.name + ": " + found->damages.first().front().what);
   if (!found->identity) return Error(errc::corrupt, options.name + ": the directory's identity is missing");
   auto log = LmdbLog::open({.folder = DataDirectory(options.directory).log_folder(),
-                            .map_size = found->log_bytes + map_size_more,
+                            .map_size = found->log_bytes + map_headroom,
                             .tables_max = 16,
                             .check_all = true,
                             .keep_alive = std::move(options.keep_alive)},

@@ -21,7 +21,7 @@ namespace peerq::storage {
 namespace {
 
 constexpr std::uint64_t new_directory_bytes_min = 512 * 1024;
-constexpr std::uint64_t leftover_bytes_max = 1024 * 1024;
+constexpr std::uint64_t partial_bytes_max = 1024 * 1024;
 /// The `statfs` type of every FUSE file system, and of virtiofs.
 constexpr std::uint64_t fuse_type = 0x65735546;
 constexpr std::string_view format_prefix = "peerq ";
@@ -47,7 +47,7 @@ Result<std::uint32_t> DataDirectory::format() const {
   return number_after<std::uint32_t>(*text, format_prefix);
 }
 
-Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) const {
+Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) const {
   std::string nearest = path_;
   while (!path_exists(nearest) && nearest != "/" && nearest != ".") nearest = parent_of(nearest);
   struct stat found {};
@@ -77,7 +77,7 @@ Result<DirectoryFacts> DataDirectory::inspect(port::FileSystem& file_system) con
   }
   const auto found_format = format();
   if (!found_format) return found_format.error();
-  DirectoryFacts out;
+  DirectoryStatus out;
   out.free_bytes = facts->free_bytes;
   out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
@@ -107,13 +107,13 @@ Result<void> DataDirectory::make_folders() const {
   return {};
 }
 
-bool DataDirectory::holds_data() const { return data_bytes() > leftover_bytes_max; }
+bool DataDirectory::holds_data() const { return data_bytes() > partial_bytes_max; }
 
 std::uint64_t DataDirectory::data_bytes() const {
   return file_size(log_folder() + "/data.mdb") + file_size(state_folder() + "/data.mdb");
 }
 
-Result<void> DataDirectory::remove_leftovers() const {
+Result<void> DataDirectory::remove_partial_files() const {
   for (const std::string& folder : {log_folder(), state_folder()}) {
     for (const char* file : {"/data.mdb", "/lock.mdb"}) {
       const std::string path = folder + file;
@@ -131,10 +131,10 @@ Result<void> DataDirectory::complete(std::uint32_t format) const {
   }
   if (auto synced = sync_path(path_); !synced) return synced;
   if (auto synced = sync_name(path_); !synced) return synced;
-  return mark(format);
+  return write_format(format);
 }
 
-Result<void> DataDirectory::mark(std::uint32_t format) const {
+Result<void> DataDirectory::write_format(std::uint32_t format) const {
   const std::string text = fmt::format("{}{}\n", format_prefix, format);
   if (auto written = write_short_file(path_ + "/FORMAT", text); !written) return written;
   return sync_path(path_);

@@ -23,7 +23,7 @@
 namespace peerq::storage {
 
 /// What was found at the path.
-struct DirectoryFacts {
+struct DirectoryStatus {
   /// FORMAT is there, with this number; 0 = no.
   std::uint32_t format = 0;
   bool complete() const noexcept { return format != 0; }
@@ -41,7 +41,7 @@ class DataDirectory {
   Result<std::uint32_t> format() const;
 
   /// Looks, writes nothing. **Errors** data_dir_unsupported, storage_full; the detail says what to do.
-  Result<DirectoryFacts> inspect(port::FileSystem& file_system) const;
+  Result<DirectoryStatus> inspect(port::FileSystem& file_system) const;
 
   /// Makes the directory and those above it, durably.
   Result<void> make() const;
@@ -53,7 +53,7 @@ class DataDirectory {
   bool holds_data() const;
 
   /// Removes what a creation that was cut short has left in the folders.
-  Result<void> remove_leftovers() const;
+  Result<void> remove_partial_files() const;
 
   /// Syncs files and folders once after creation or an upgrade, then writes FORMAT. **Durable** on return.
   /// A restored one has the format of its backup, and is brought up at its next open.
@@ -61,7 +61,7 @@ class DataDirectory {
 
   /// Writes FORMAT alone, for a directory that is complete. **Errors** storage_full, data_dir_unsupported.
   /// **Durable** on return.
-  Result<void> mark(std::uint32_t format) const;
+  Result<void> write_format(std::uint32_t format) const;
 
   /// Makes LMDB's lock files and allocates their blocks: their pages are written through a memory map, which
   /// on a full disk would end the process. Never while they are in use: to close a file gives up the

@@ -45,7 +45,7 @@ class DirectoryStore final : public port::Store {
         maps_(std::move(maps)),
         space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {}
 
-  Result<void> open(const port::StoreOptions& options, const DirectoryFacts& facts, port::Entropy& entropy,
+  Result<void> open(const port::StoreOptions& options, const DirectoryStatus& facts, port::Entropy& entropy,
                     Observer& observer);
 
   const port::Identity& identity() const noexcept override { return identity_; }
@@ -53,8 +53,9 @@ class DirectoryStore final : public port::Store {
   port::CatalogMachine& catalog() noexcept override { return machines_->catalog(); }
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
   port::StoreUsage usage() override {
-    const std::uint64_t room = space_->send_room(budget_->total());
-    return {space_->end_bytes(DataFile::log), space_->end_bytes(DataFile::state), room > 0, room};
+    const std::uint64_t available_bytes = space_->send_capacity(budget_->total());
+    return {space_->end_bytes(DataFile::log), space_->end_bytes(DataFile::state), available_bytes > 0,
+            available_bytes};
   }
   std::string capacity_limit() override;
   std::shared_ptr<port::StoreCopier> copier() override {
@@ -72,7 +73,7 @@ class DirectoryStore final : public port::Store {
   Result<std::string> set_aside(port::Look look) override;
 
  private:
-  void divide_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
+  void plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
   Result<void> open_environments(std::uint32_t format, std::shared_ptr<void> lock);
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
@@ -113,8 +114,8 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
                                 .tables_max = StateTables::tables_max,
                                 .keep_alive = std::move(lock),
                                 .guard_map_size = maps_.is_limited() ? maps_.state.map_size : 0},
-                               format, *space_, {.in_use = *sets, .announce_second = [this] {
-                                                   return directory_.mark(directory_format_newest);
+                               format, *space_, {.in_use = *sets, .before_second_set = [this] {
+                                                   return directory_.write_format(directory_format_newest);
                                                  }});
   if (!state) return std::move(state).error();
   state_ = std::move(*state);
@@ -123,8 +124,8 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
 }
 
 /// Sizes the reserves and the checkpoints. A file keeps the page size of the machine that created it.
-void DirectoryStore::divide_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
-                                  Observer& observer) {
+void DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
+                                Observer& observer) {
   const std::uint64_t log_page = log_->environment()->page_size();
   const std::uint64_t state_page = state_->environment()->page_size();
   const std::uint64_t page = std::max(log_page, state_page);
@@ -140,15 +141,16 @@ void DirectoryStore::divide_space(const port::StoreOptions& options, std::uint64
     if (most != 0) capacity = std::min(capacity, most);
   }
   const DeltaLimits limits = DeltaLimits::of(options.memory_budget, capacity, state_page);
-  space_->set_aside_reserve({.max_bytes = limit,
-                             .log_reserve = std::clamp(capacity / 8, log_reserve_pages_min * log_page,
-                                                       log_reserve_pages_max * log_page),
-                             .state_reserve = limits.freeze_bytes,
-                             .log_max_bytes = maps_.log.max_bytes,
-                             .state_max_bytes = maps_.state.max_bytes,
-                             .log_page_size = log_page},
-                            directory_.path() + "/RESERVE");
-  budget_ = std::make_unique<DeltaBudget>(limits, [this] { return space_->room(DataFile::state); });
+  space_->allocate_reserve({.max_bytes = limit,
+                            .log_reserve = std::clamp(capacity / 8, log_reserve_pages_min * log_page,
+                                                      log_reserve_pages_max * log_page),
+                            .state_reserve = limits.freeze_bytes,
+                            .log_max_bytes = maps_.log.max_bytes,
+                            .state_max_bytes = maps_.state.max_bytes,
+                            .log_page_size = log_page},
+                           directory_.path() + "/RESERVE");
+  budget_ =
+      std::make_unique<DeltaBudget>(limits, [this] { return space_->available_bytes(DataFile::state); });
 }
 
 /// The log is the authority: a state that it names is the shard's.
@@ -162,7 +164,7 @@ Result<SetsInUse> DirectoryStore::sets_in_use() {
   return sets;
 }
 
-Result<void> DirectoryStore::open(const port::StoreOptions& options, const DirectoryFacts& facts,
+Result<void> DirectoryStore::open(const port::StoreOptions& options, const DirectoryStatus& facts,
                                   port::Entropy& entropy, Observer& observer) {
   const std::uint64_t disk_bytes = facts.free_bytes +
                                    bytes_without_holes(directory_.log_folder() + "/data.mdb") +
@@ -177,12 +179,12 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
   const bool unfinished = !facts.complete() && !directory_.holds_data();
   if (!opened && unfinished && opened.error().code != errc::limit_exceeded) {
     log_.reset();
-    if (auto removed = directory_.remove_leftovers(); !removed) return removed;
+    if (auto removed = directory_.remove_partial_files(); !removed) return removed;
     if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
     opened = open_environments(facts.format, *lock);
   }
   if (!opened) return opened;
-  divide_space(options, disk_bytes, observer);
+  plan_space(options, disk_bytes, observer);
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
   auto machines = StoreMachines::open({.log = log_.get(),
                                        .state = state_.get(),
@@ -268,9 +270,9 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   auto maps = plan_maps(sizes, options.max_disk_bytes);
   // Where address space is short, stores open one at a time, so that each sees what the others have taken.
   static std::mutex limited_open;
-  std::unique_lock turn(limited_open, std::defer_lock);
+  std::unique_lock open_lock(limited_open, std::defer_lock);
   if (maps && maps->is_limited()) {
-    turn.lock();
+    open_lock.lock();
     maps = plan_maps(sizes, options.max_disk_bytes);
   }
   if (!maps) return std::move(maps).error();
@@ -280,7 +282,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   auto store = std::make_unique<DirectoryStore>(options, file_system, std::move(*maps));
   if (auto opened = store->open(options, *facts, entropy, observer); !opened)
     return std::move(opened).error();
-  if (turn) turn.unlock();
+  if (open_lock) open_lock.unlock();
   if (facts->is_on_fuse) {
     // Not refused: some FUSE file systems are local and safe, and the type does not tell which.
     observer.log(LogLevel::warning, options.directory +

@@ -29,14 +29,14 @@ Error not_a_backup(const std::string& directory, std::string_view why) {
 
 }  // namespace
 
-std::string BackupFacts::text() const {
+std::string BackupManifest::text() const {
   std::string out =
       fmt::format("{}{}\nformat {}\nmade_ms {}\nlog {} {:016x}\nstate {} {:016x}\n", backup_heading,
                   backup_version, format, made_ms, log.bytes, log.checksum, state.bytes, state.checksum);
   return out + fmt::format("sum {:016x}\n", checksum(backup_seed, as_bytes(out)));
 }
 
-Result<BackupFacts> BackupFacts::read(const std::string& directory) {
+Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   if (path_exists(directory + "/" + copying_file)) {
     return not_a_backup(directory, "the backup was interrupted and is incomplete; use another one");
   }
@@ -56,24 +56,24 @@ Result<BackupFacts> BackupFacts::read(const std::string& directory) {
                         fmt::format("the backup has version {}, but this peerq reads up to {}; upgrade peerq",
                                     version, backup_version));
   }
-  BackupFacts facts;
+  BackupManifest manifest;
   std::string word;
-  in >> word >> facts.format;
-  in >> word >> facts.made_ms;
-  in >> word >> facts.log.bytes >> std::hex >> facts.log.checksum >> std::dec;
-  in >> word >> facts.state.bytes >> std::hex >> facts.state.checksum;
+  in >> word >> manifest.format;
+  in >> word >> manifest.made_ms;
+  in >> word >> manifest.log.bytes >> std::hex >> manifest.log.checksum >> std::dec;
+  in >> word >> manifest.state.bytes >> std::hex >> manifest.state.checksum;
   // Everything is compared at once, the sum too.
-  if (!in || facts.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
-  if (facts.format <= directory_format_newest) return facts;
+  if (!in || manifest.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
+  if (manifest.format <= directory_format_newest) return manifest;
   return not_a_backup(directory,
                       fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq",
-                                  facts.format, directory_format_newest));
+                                  manifest.format, directory_format_newest));
 }
 
 Result<CopyTarget> CopyTarget::make(const std::string& path) {
   std::error_code failed;
-  const bool there = path_exists(path);
-  if (there && (!std::filesystem::is_directory(path, failed) || !std::filesystem::is_empty(path, failed))) {
+  const bool exists = path_exists(path);
+  if (exists && (!std::filesystem::is_directory(path, failed) || !std::filesystem::is_empty(path, failed))) {
     return Error(errc::invalid_argument,
                  path + ": already exists and is not an empty directory; choose a new or empty one");
   }
@@ -83,7 +83,7 @@ Result<CopyTarget> CopyTarget::make(const std::string& path) {
   // Whoever makes the marker has the directory.
   const Descriptor file(os::open_file(marker, O_WRONLY | O_CREAT | O_EXCL));
   if (file.number() < 0) return file_error(errno, marker, "cannot be created");
-  CopyTarget target(path, !there);
+  CopyTarget target(path, !exists);
   if (auto made = directory.make_folders(); !made) return std::move(made).error();
   if (auto synced = sync_path(path); !synced) return std::move(synced).error();
   if (auto synced = sync_name(path); !synced) return std::move(synced).error();
@@ -107,13 +107,13 @@ void CopyTarget::remove() const noexcept {
   if (made_) std::filesystem::remove(path_, ignored);
 }
 
-Result<void> CopyTarget::finish_backup(const BackupFacts& facts) {
+Result<void> CopyTarget::finish_backup(const BackupManifest& manifest) {
   const std::string marker = path_ + "/" + copying_file;
   const std::string name = path_ + "/" + backup_file;
   for (const char* folder : {"/log", "/state"}) {
     if (auto synced = sync_path(path_ + folder); !synced) return synced;
   }
-  if (auto written = write_short_file(marker, facts.text()); !written) return written;
+  if (auto written = write_short_file(marker, manifest.text()); !written) return written;
   if (std::rename(marker.c_str(), name.c_str()) != 0) return file_error(errno, name, "cannot be created");
   auto synced = sync_path(path_);  // durable: the backup is complete
   if (synced) path_.clear();

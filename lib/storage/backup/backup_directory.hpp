@@ -28,7 +28,7 @@ struct CopiedFile {
 };
 
 /// What BACKUP says.
-struct BackupFacts {
+struct BackupManifest {
   /// Of the files, as FORMAT has it in a data directory.
   std::uint32_t format = 0;
   /// When it was begun.
@@ -38,7 +38,7 @@ struct BackupFacts {
 
   std::string text() const;
   /// **Errors** data_dir_unsupported: it is no backup, not a finished one, or of a newer version; corrupt.
-  static Result<BackupFacts> read(const std::string& directory);
+  static Result<BackupManifest> read(const std::string& directory);
 };
 
 /// A directory that is being filled. What was made goes when it is not finished. **Thread** one at a time.
@@ -55,7 +55,7 @@ class CopyTarget {
   const std::string& path() const noexcept { return path_; }
 
   /// The files are synced: from now on it is a backup. **Durable** on return.
-  Result<void> finish_backup(const BackupFacts& facts);
+  Result<void> finish_backup(const BackupManifest& manifest);
   /// The directory is complete: from now on it may be opened. **Durable** on return.
   Result<void> finish_restore();
 

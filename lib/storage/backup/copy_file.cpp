@@ -18,8 +18,8 @@ namespace peerq::storage {
 namespace {
 
 /// How much is written before the disk is waited for.
-constexpr std::uint64_t write_out_step = std::uint64_t{4} << 20;
-constexpr auto look_interval_max = std::chrono::milliseconds(20);
+constexpr std::uint64_t flush_step = std::uint64_t{4} << 20;
+constexpr auto progress_interval_max = std::chrono::milliseconds(20);
 /// Smallest page of LMDB that is left out when it is zero.
 constexpr std::size_t hole_size = 4096;
 
@@ -35,9 +35,9 @@ Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
   lists.keys_are_numbers();
   while (const auto row = lists.next()) {
     // How many, then their numbers.
-    const std::size_t room = row->value.size() / 8;
-    const auto count = room == 0 ? 0 : page_number_at<std::uint64_t>(row->value.data());
-    damaged = damaged || count >= room;
+    const std::size_t extent = row->value.size() / 8;
+    const auto count = extent == 0 ? 0 : page_number_at<std::uint64_t>(row->value.data());
+    damaged = damaged || count >= extent;
     for (std::size_t i = 1; !damaged && i <= count; ++i) {
       const auto number = page_number_at<std::uint64_t>(row->value.data() + i * 8);
       if (number < out.size()) out[number] = true;
@@ -49,21 +49,24 @@ Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
 
 }  // namespace
 
-Pace::Pace(std::uint64_t bytes_per_second, port::Look look, std::uint64_t all)
-    : bytes_per_second_(bytes_per_second), look_(std::move(look)), all_(all) {}
+RateLimiter::RateLimiter(std::uint64_t bytes_per_second, port::Look progress, std::uint64_t all)
+    : bytes_per_second_(bytes_per_second), progress_(std::move(progress)), all_(all) {}
 
-Result<void> Pace::look() { return look_ ? look_(std::min(done_, all_), all_) : Result<void>(); }
+Result<void> RateLimiter::report_progress() {
+  return progress_ ? progress_(std::min(done_, all_), all_) : Result<void>();
+}
 
-Result<void> Pace::done(std::uint64_t bytes, std::uint64_t written) {
+Result<void> RateLimiter::done(std::uint64_t bytes, std::uint64_t written) {
   done_ += bytes;
   written_ += written;
-  if (auto go_on = look(); !go_on || bytes_per_second_ == 0) return go_on;
+  if (auto proceed = report_progress(); !proceed || bytes_per_second_ == 0) return proceed;
   const auto due =
       start_ + std::chrono::duration_cast<std::chrono::steady_clock::duration>(std::chrono::duration<double>(
                    static_cast<double>(written_) / static_cast<double>(bytes_per_second_)));
   for (auto now = std::chrono::steady_clock::now(); now < due; now = std::chrono::steady_clock::now()) {
-    std::this_thread::sleep_for(std::min<std::chrono::steady_clock::duration>(due - now, look_interval_max));
-    if (auto go_on = look(); !go_on) return go_on;
+    std::this_thread::sleep_for(
+        std::min<std::chrono::steady_clock::duration>(due - now, progress_interval_max));
+    if (auto proceed = report_progress(); !proceed) return proceed;
   }
   return {};
 }
@@ -75,7 +78,7 @@ Result<BlockWriter> BlockWriter::create(const std::string& path) {
 }
 
 Result<void> BlockWriter::write(std::span<const std::byte> bytes, std::uint64_t offset) {
-  waiting_ += bytes.size();
+  unflushed_ += bytes.size();
   while (!bytes.empty()) {
     const ssize_t put = ::pwrite(file_.number(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
     if (put < 0 && errno == EINTR) continue;
@@ -101,28 +104,29 @@ Result<void> BlockWriter::put(std::span<const std::byte> block) {
   return written;
 }
 
-Result<void> BlockWriter::write_out(Pace& pace) {
-  while (copied_.bytes - out_ >= write_out_step) {
+Result<void> BlockWriter::flush(RateLimiter& limiter) {
+  while (copied_.bytes - flushed_ >= flush_step) {
     const unsigned how = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     const int done =
-        ::sync_file_range(file_.number(), static_cast<off_t>(out_), static_cast<off_t>(write_out_step), how);
+        ::sync_file_range(file_.number(), static_cast<off_t>(flushed_), static_cast<off_t>(flush_step), how);
     // Some file systems cannot: then `finish` does it all.
     if (done != 0 && errno != ENOSYS && errno != EINVAL && errno != ESPIPE)
       return file_error(errno, path_, "cannot be synced");
-    out_ += write_out_step;
-    const std::uint64_t written = std::min(waiting_, write_out_step);
-    waiting_ -= written;
-    if (auto go_on = pace.done(write_out_step, written); !go_on) return go_on;
+    flushed_ += flush_step;
+    const std::uint64_t written = std::min(unflushed_, flush_step);
+    unflushed_ -= written;
+    if (auto proceed = limiter.done(flush_step, written); !proceed) return proceed;
   }
   return {};
 }
 
-Result<CopiedFile> BlockWriter::finish(Pace& pace) {
+Result<CopiedFile> BlockWriter::finish(RateLimiter& limiter) {
   if (::ftruncate(file_.number(), static_cast<off_t>(copied_.bytes)) != 0) {
     return file_error(errno, path_, "cannot be extended");
   }
   if (::fsync(file_.number()) != 0) return file_error(errno, path_, "cannot be synced");
-  if (auto go_on = pace.done(copied_.bytes - out_, waiting_); !go_on) return std::move(go_on).error();
+  if (auto proceed = limiter.done(copied_.bytes - flushed_, unflushed_); !proceed)
+    return std::move(proceed).error();
   return copied_;
 }
 
@@ -137,11 +141,11 @@ Result<void> read_blocks(const FrozenFile& frozen,
     const std::uint64_t first = offset / page_size;
     const std::uint64_t end = first + block.size() / page_size;
     for (std::uint64_t page = first; page < end;) {
-      std::uint64_t behind = page;
-      while (behind < end && !(*free)[behind]) ++behind;
-      const auto room = std::span(block).subspan((page - first) * page_size, (behind - page) * page_size);
-      if (auto got = frozen.file.read(page * page_size, room); !got) return got;
-      page = behind;
+      std::uint64_t used_end = page;
+      while (used_end < end && !(*free)[used_end]) ++used_end;
+      const auto extent = std::span(block).subspan((page - first) * page_size, (used_end - page) * page_size);
+      if (auto got = frozen.file.read(page * page_size, extent); !got) return got;
+      page = used_end;
       while (page < end && (*free)[page]) ++page;
     }
     if (offset == 0) std::memcpy(block.data(), frozen.meta_pages.data(), frozen.meta_pages.size());
@@ -150,8 +154,8 @@ Result<void> read_blocks(const FrozenFile& frozen,
   return {};
 }
 
-Result<void> copy_back(const std::string& from, const std::string& to, const CopiedFile& expected,
-                       Pace& pace) {
+Result<void> restore_file(const std::string& from, const std::string& to, const CopiedFile& expected,
+                          RateLimiter& limiter) {
   const auto file = PageFile::open(from);
   if (!file) return file.error();
   if (file->size() != expected.bytes) {
@@ -165,9 +169,9 @@ Result<void> copy_back(const std::string& from, const std::string& to, const Cop
     block.resize(std::min<std::uint64_t>(copy_block_size, expected.bytes - offset));
     if (auto got = file->read(offset, block); !got) return got;
     if (auto put = writer->put(block); !put) return put;
-    if (auto out = writer->write_out(pace); !out) return out;
+    if (auto out = writer->flush(limiter); !out) return out;
   }
-  const auto copied = writer->finish(pace);
+  const auto copied = writer->finish(limiter);
   if (!copied) return copied.error();
   if (*copied == expected) return {};
   return Error(errc::corrupt, from + ": does not match the checksum recorded in the backup");

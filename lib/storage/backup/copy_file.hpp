@@ -22,19 +22,19 @@ namespace peerq::storage {
 inline constexpr std::size_t copy_block_size = std::size_t{1} << 20;
 
 /// Waits as long as the rate asks, and looks whether to go on. **Thread** one at a time.
-class Pace {
+class RateLimiter {
  public:
   /// `all`: how many bytes there are to do.
-  Pace(std::uint64_t bytes_per_second, port::Look look, std::uint64_t all);
+  RateLimiter(std::uint64_t bytes_per_second, port::Look progress, std::uint64_t all);
 
   /// `bytes` more are done, of which so many were written. **Errors** the looker's own.
   Result<void> done(std::uint64_t bytes, std::uint64_t written);
   /// Nothing more was done.
-  Result<void> look();
+  Result<void> report_progress();
 
  private:
   std::uint64_t bytes_per_second_;
-  port::Look look_;
+  port::Look progress_;
   std::uint64_t all_;
   std::uint64_t done_ = 0;
   std::uint64_t written_ = 0;
@@ -51,9 +51,9 @@ class BlockWriter {
   /// data_dir_unsupported.
   Result<void> put(std::span<const std::byte> block);
   /// Has what was put written out, step by step. **Errors** as `put`, and the looker's.
-  Result<void> write_out(Pace& pace);
+  Result<void> flush(RateLimiter& limiter);
   /// **Durable** on return. **Errors** as `write_out`.
-  Result<CopiedFile> finish(Pace& pace);
+  Result<CopiedFile> finish(RateLimiter& limiter);
 
  private:
   BlockWriter(std::string path, Descriptor file) : path_(std::move(path)), file_(std::move(file)) {}
@@ -63,8 +63,8 @@ class BlockWriter {
   Descriptor file_;
   CopiedFile copied_;
   /// Written out up to here; and of what lies behind, so much is no hole.
-  std::uint64_t out_ = 0;
-  std::uint64_t waiting_ = 0;
+  std::uint64_t flushed_ = 0;
+  std::uint64_t unflushed_ = 0;
 };
 
 /// A data file as one commit left it.
@@ -84,7 +84,7 @@ Result<void> read_blocks(const FrozenFile& frozen,
 
 /// Copies a file of a backup. **Errors** corrupt: it is not what the backup wrote; node_failed: it cannot be
 /// read; those of BlockWriter.
-Result<void> copy_back(const std::string& from, const std::string& to, const CopiedFile& expected,
-                       Pace& pace);
+Result<void> restore_file(const std::string& from, const std::string& to, const CopiedFile& expected,
+                          RateLimiter& limiter);
 
 }  // namespace peerq::storage

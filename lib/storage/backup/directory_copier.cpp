@@ -21,9 +21,9 @@ constexpr int freeze_tries = 100'000;
 /// After so many looks log and state of damaged files are taken as they are.
 constexpr int damaged_tries = 10;
 /// The part of the room on disk that a backup may take by keeping old pages.
-constexpr std::uint64_t room_part = 2;
+constexpr std::uint64_t pinned_divisor = 2;
 
-std::int64_t calendar_ms() {
+std::int64_t wall_clock_ms() {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
 }
@@ -59,27 +59,27 @@ class DirectoryCopier final : public port::StoreCopier {
   Result<std::uint64_t> copy(const std::string& directory, port::CopyOptions options) override {
     auto target = CopyTarget::make(directory);
     if (!target) return std::move(target).error();
-    BackupFacts facts{.format = directory_format, .made_ms = calendar_ms(), .log = {}, .state = {}};
+    BackupManifest manifest{.format = directory_format, .made_ms = wall_clock_ms(), .log = {}, .state = {}};
     auto frozen = freeze_both(options.as_it_is);
     if (!frozen) return std::move(frozen).error();
     // It is raised before there is anything that needs it.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
     if (!format) return format.error();
-    facts.format = std::max(facts.format, *format);
+    manifest.format = std::max(manifest.format, *format);
     auto& [log, state] = *frozen;
     const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes();
-    Pace pace(options.bytes_per_second, watching(state.meta.transaction, options.look),
-              options.check ? 2 * bytes : bytes);
-    auto copied = copy_log(std::move(log), directory, pace);
+    RateLimiter limiter(options.bytes_per_second, with_space_check(state.meta.transaction, options.look),
+                        options.check ? 2 * bytes : bytes);
+    auto copied = copy_log(std::move(log), directory, limiter);
     if (!copied) return std::move(copied).error();
-    facts.log = *copied;
-    copied = copy_state(std::move(state), directory, pace);
+    manifest.log = *copied;
+    copied = copy_state(std::move(state), directory, limiter);
     if (!copied) return std::move(copied).error();
-    facts.state = *copied;
+    manifest.state = *copied;
     if (options.check) {
       if (auto checked = check(directory, bytes, options.look); !checked) return std::move(checked).error();
     }
-    if (auto finished = target->finish_backup(facts); !finished) return std::move(finished).error();
+    if (auto finished = target->finish_backup(manifest); !finished) return std::move(finished).error();
     return bytes;
   }
 
@@ -107,51 +107,51 @@ class DirectoryCopier final : public port::StoreCopier {
 
   static Result<bool> belong_together(const FrozenFile& log, const FrozenFile& state) {
     InspectedStore found;
-    port::Look nobody;
-    InspectionProgress progress(nobody, 0);
+    port::Look no_callback;
+    InspectionProgress progress(no_callback, 0);
     InspectedFile log_view(log.file, log.meta, "log/data.mdb", found.damages, progress);
     InspectedFile state_view(state.file, state.meta, "state/data.mdb", found.damages, progress);
     if (auto read = inspect_log(log_view, false, found); !read) return std::move(read).error();
     if (auto read = inspect_applied(state_view, found); !read) return std::move(read).error();
-    if (found.damages.count() == 0) return !find_misfit(found);
+    if (found.damages.count() == 0) return !find_log_gap(found);
     return Error(errc::corrupt, found.damages.first().front().what);
   }
 
   /// At once, and written out afterwards: each commit of the log leaves some ten pages that a reader keeps.
-  static Result<CopiedFile> copy_log(FrozenFile log, const std::string& directory, Pace& pace) {
+  static Result<CopiedFile> copy_log(FrozenFile log, const std::string& directory, RateLimiter& limiter) {
     auto writer = BlockWriter::create(directory + "/log/data.mdb");
     if (!writer) return std::move(writer).error();
     auto read = read_blocks(log, [&](auto block) { return writer->put(block); });
     if (!read) return std::move(read).error();
     log.hold.reset();
-    if (auto out = writer->write_out(pace); !out) return std::move(out).error();
-    return writer->finish(pace);
+    if (auto out = writer->flush(limiter); !out) return std::move(out).error();
+    return writer->finish(limiter);
   }
 
-  static Result<CopiedFile> copy_state(FrozenFile state, const std::string& directory, Pace& pace) {
+  static Result<CopiedFile> copy_state(FrozenFile state, const std::string& directory, RateLimiter& limiter) {
     auto writer = BlockWriter::create(directory + "/state/data.mdb");
     if (!writer) return std::move(writer).error();
     auto read = read_blocks(state, [&](auto block) {
       auto put = writer->put(block);
-      return put ? writer->write_out(pace) : put;
+      return put ? writer->flush(limiter) : put;
     });
     if (!read) return std::move(read).error();
-    return writer->finish(pace);
+    return writer->finish(limiter);
   }
 
   /// Looks as the caller wants, and at the room that is left while the state of `commit` is held.
-  port::Look watching(std::uint64_t commit, port::Look& look) {
-    const std::uint64_t room =
-        space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->room(DataFile::state);
-    return [this, commit, room, &look](std::uint64_t done, std::uint64_t all) -> Result<void> {
-      if (auto go_on = look ? look(done, all) : Result<void>(); !go_on) return go_on;
+  port::Look with_space_check(std::uint64_t commit, port::Look& look) {
+    const std::uint64_t available_bytes =
+        space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->available_bytes(DataFile::state);
+    return [this, commit, available_bytes, &look](std::uint64_t done, std::uint64_t all) -> Result<void> {
+      if (auto proceed = look ? look(done, all) : Result<void>(); !proceed) return proceed;
       const auto kept = state_->freed_since(commit);
       if (!kept) return kept.error();
-      if (*kept <= room / room_part) return {};
+      if (*kept <= available_bytes / pinned_divisor) return {};
       return Error(errc::storage_full,
                    fmt::format("{}: the backup was aborted because it kept {} MiB of old pages from being "
                                "reused, with {} MiB free; raise its rate limit or free disk space",
-                               state_->folder(), *kept >> 20, room >> 20));
+                               state_->folder(), *kept >> 20, available_bytes >> 20));
     };
   }
 

@@ -19,6 +19,6 @@ std::shared_ptr<port::StoreCopier> make_directory_copier(std::shared_ptr<LmdbEnv
 /// Of a directory that no node of this process has open: a closed one, which is locked meanwhile, or one that
 /// another process runs, beside which LMDB lets others read.
 /// **Errors** data_dir_unsupported: it is none; data_dir_locked: a node of this process has it; corrupt.
-Result<std::shared_ptr<port::StoreCopier>> make_outside_copier(const std::string& directory);
+Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::string& directory);
 
 }  // namespace peerq::storage

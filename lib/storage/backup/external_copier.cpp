@@ -24,7 +24,7 @@ constexpr std::uint64_t joined_map_size = std::uint64_t{1} << 40;
 
 /// Whether somebody holds LMDB's lock on the environment. Whoever joins without that makes the lock file
 /// anew, under the feet of the one who runs it.
-bool is_kept(const std::string& folder) {
+bool is_locked(const std::string& folder) {
   const Descriptor file(os::open_file(folder + "/lock.mdb", O_RDONLY));
   struct flock lock {};
   lock.l_type = F_WRLCK;
@@ -35,7 +35,7 @@ bool is_kept(const std::string& folder) {
 
 Result<void> await_node(const DataDirectory& directory) {
   const auto until = std::chrono::steady_clock::now() + start_time_max;
-  while (!is_kept(directory.log_folder()) || !is_kept(directory.state_folder())) {
+  while (!is_locked(directory.log_folder()) || !is_locked(directory.state_folder())) {
     if (std::chrono::steady_clock::now() >= until) {
       return Error(errc::data_dir_locked,
                    directory.path() + ": is locked by a process that is not running a node on it; try again");
@@ -58,7 +58,7 @@ Result<void> check_closed(const DataDirectory& directory) {
 
 }  // namespace
 
-Result<std::shared_ptr<port::StoreCopier>> make_outside_copier(const std::string& path) {
+Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::string& path) {
   const DataDirectory directory(path);
   const auto found = directory.format();
   if (!found) return found.error();

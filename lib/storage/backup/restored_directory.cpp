@@ -11,29 +11,31 @@ Result<std::unique_ptr<RestoredDirectory>> RestoredDirectory::copy(const std::st
                                                                    const std::string& to,
                                                                    port::CopyOptions options,
                                                                    port::FileSystem& file_system) {
-  const auto facts = BackupFacts::read(from);
-  if (!facts) return facts.error();
+  const auto manifest = BackupManifest::read(from);
+  if (!manifest) return manifest.error();
   if (auto usable = DataDirectory(to).inspect(file_system); !usable) return std::move(usable).error();
   auto target = CopyTarget::make(to);
   if (!target) return std::move(target).error();
   std::unique_ptr<RestoredDirectory> restored(new RestoredDirectory(std::move(*target), file_system));
-  if (auto filled = restored->fill(from, *facts, std::move(options)); !filled)
+  if (auto filled = restored->fill(from, *manifest, std::move(options)); !filled)
     return std::move(filled).error();
   return restored;
 }
 
-Result<void> RestoredDirectory::fill(const std::string& from, const BackupFacts& facts,
+Result<void> RestoredDirectory::fill(const std::string& from, const BackupManifest& manifest,
                                      port::CopyOptions options) {
   const std::string& to = target_.path();
-  format_ = facts.format;
-  const std::uint64_t bytes = facts.log.bytes + facts.state.bytes;
+  format_ = manifest.format;
+  const std::uint64_t bytes = manifest.log.bytes + manifest.state.bytes;
   const auto look = [&](std::uint64_t done, std::uint64_t) {
     return options.look ? options.look(done, 2 * bytes) : Result<void>();
   };
-  Pace pace(options.bytes_per_second, look, bytes);
-  if (auto copied = copy_back(from + "/log/data.mdb", to + "/log/data.mdb", facts.log, pace); !copied)
+  RateLimiter limiter(options.bytes_per_second, look, bytes);
+  if (auto copied = restore_file(from + "/log/data.mdb", to + "/log/data.mdb", manifest.log, limiter);
+      !copied)
     return copied;
-  if (auto copied = copy_back(from + "/state/data.mdb", to + "/state/data.mdb", facts.state, pace); !copied)
+  if (auto copied = restore_file(from + "/state/data.mdb", to + "/state/data.mdb", manifest.state, limiter);
+      !copied)
     return copied;
   auto store = open_closed_store(
       {.directory = to,

@@ -35,7 +35,7 @@ class RestoredDirectory {
  private:
   RestoredDirectory(CopyTarget target, port::FileSystem& file_system)
       : target_(std::move(target)), space_({}, file_system) {}
-  Result<void> fill(const std::string& from, const BackupFacts& facts, port::CopyOptions options);
+  Result<void> fill(const std::string& from, const BackupManifest& manifest, port::CopyOptions options);
 
   CopyTarget target_;
   std::uint32_t format_ = 0;

@@ -13,13 +13,13 @@ namespace peerq::storage {
 namespace {
 
 /// With this much left, the disk is asked every so many times only.
-constexpr std::uint64_t plenty = std::uint64_t{1} << 30;
-constexpr unsigned looks = 32;
+constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
+constexpr unsigned cached_queries = 32;
 /// Room for messages is told as a multiple of the least, both powers of 2.
-constexpr std::uint64_t room_min = std::uint64_t{16} << 10;
-constexpr std::uint64_t room_max = std::uint64_t{1} << 40;
+constexpr std::uint64_t capacity_min = std::uint64_t{16} << 10;
+constexpr std::uint64_t capacity_max = std::uint64_t{1} << 40;
 /// Holes are filled if they take at most this part of what the disk has left.
-constexpr std::uint64_t holes_part = 4;
+constexpr std::uint64_t holes_divisor = 4;
 
 /// Also true of blocks that are allocated but were never written.
 bool may_have_holes(int descriptor) {
@@ -50,7 +50,7 @@ void DiskSpace::measure(File& file) {
   file.allocated = file_system_->allocated_bytes(file.descriptor).value_or(0);
 }
 
-void DiskSpace::set_aside_reserve(Options options, const std::string& reserve_path) {
+void DiskSpace::allocate_reserve(Options options, const std::string& reserve_path) {
   const std::lock_guard lock(mutex_);
   options_ = options;
   files_[index(DataFile::log)].reserve = options_.log_reserve;
@@ -70,10 +70,10 @@ void DiskSpace::set_aside_reserve(Options options, const std::string& reserve_pa
 void DiskSpace::fill_holes() {
   for (File& file : files_) {
     const std::uint64_t holes = file.end - std::min(file.end, file.allocated);
-    if (file.in_place || file.copies_on_write || holes > disk_left() / holes_part) continue;
+    if (file.in_place || file.copies_on_write || holes > disk_left() / holes_divisor) continue;
     file.in_place = file_system_->preallocate(file.descriptor, file.end).has_value();
     measure(file);
-    looks_left_ = 0;
+    cached_queries_left_ = 0;
   }
 }
 
@@ -89,7 +89,7 @@ void DiskSpace::sync_free_space(std::unique_lock<std::mutex>& lock) {
   lock.unlock();
   syncfs(files_[0].descriptor);
   lock.lock();
-  looks_left_ = 0;
+  cached_queries_left_ = 0;
 }
 
 /// When the disk runs low, returns the blocks of free pages to it, and if that is not enough, the reserve.
@@ -149,17 +149,17 @@ std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
 }
 
 std::uint64_t DiskSpace::disk_left() {
-  if (looks_left_ > 0 && disk_left_ >= plenty) {
-    --looks_left_;
+  if (cached_queries_left_ > 0 && disk_left_ >= ample_bytes) {
+    --cached_queries_left_;
     return disk_left_;
   }
   // By the open file: the process may have left the directory that a relative name starts from.
-  looks_left_ = looks;
+  cached_queries_left_ = cached_queries;
   return disk_left_ = file_system_->free_bytes(files_[0].descriptor).value_or(0);
 }
 
 /// Of a small rest the file takes no more blocks than it needs: they may be the last that the other one has.
-bool DiskSpace::may_go_ahead(const File& file) { return 16 * file.reserve <= disk_left(); }
+bool DiskSpace::may_allocate_ahead(const File& file) { return 16 * file.reserve <= disk_left(); }
 
 void DiskSpace::top_up(File& file, std::uint64_t bytes) {
   if (!file.in_place) return;
@@ -169,7 +169,7 @@ void DiskSpace::top_up(File& file, std::uint64_t bytes) {
   if (missing - file.allocated_ahead() > disk_left()) return;
   // Some more: one call for many commits, since each costs the next sync a journal entry.
   const std::uint64_t more = missing + file.reserve;
-  if (more <= limit_left(file) && may_go_ahead(file) && allocate(file, file.end + more)) return;
+  if (more <= limit_left(file) && may_allocate_ahead(file) && allocate(file, file.end + more)) return;
   allocate(file, file.end + missing);
 }
 
@@ -184,7 +184,7 @@ bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
   if (fits_inside) return true;
   if (file.end + bytes <= file.allocated) return true;
   // Ahead, so that the reserve stays whole.
-  const bool ahead = file.reserve <= limit_left(file) - bytes && may_go_ahead(file);
+  const bool ahead = file.reserve <= limit_left(file) - bytes && may_allocate_ahead(file);
   if (ahead && allocate(file, file.end + bytes + file.reserve)) return true;
   return allocate(file, file.end + bytes);
 }
@@ -210,8 +210,8 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
     std::uint64_t missing = need - std::min(need, file.free_inside());
     // Free pages lie scattered: what finds no place among them, as `prepare` has it, goes to the end, with
     // the other pages of its commit.
-    const bool behind = log && need + log_bytes > file.free_inside();
-    if (behind) missing = std::max(missing, log_bytes + file.reserve / 2);
+    const bool extends_file = log && need + log_bytes > file.free_inside();
+    if (extends_file) missing = std::max(missing, log_bytes + file.reserve / 2);
     if (missing > limit_left(file)) return false;
     grow += missing;
     blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : need;
@@ -219,28 +219,28 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
   return grow <= shared_limit_left(files_[index(DataFile::log)]) && blocks <= disk_left;
 }
 
-std::uint64_t DiskSpace::send_room(std::uint64_t unwritten) {
+std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
   std::uint64_t left = disk_obtainable();
   left -= std::min(left, reserve_file_.missing());
   // The node rounds records up to pages of 4 KiB. On larger pages they take up to twice as much.
   const std::uint64_t log_factor = options_.log_page_size > 4096 ? 2 : 1;
-  std::uint64_t room = 0;
-  for (std::uint64_t step = room_max; step >= room_min; step /= 2) {
+  std::uint64_t available_bytes = 0;
+  for (std::uint64_t step = capacity_max; step >= capacity_min; step /= 2) {
     // Rows do not fill their pages: what the state is still to take needs up to half as much again.
-    const std::uint64_t rows = unwritten + room + step;
-    if (leaves_reserve(log_factor * (room + step), rows + rows / 2, left)) room += step;
+    const std::uint64_t rows = unwritten + available_bytes + step;
+    if (leaves_reserve(log_factor * (available_bytes + step), rows + rows / 2, left)) available_bytes += step;
   }
   // What was accepted has its blocks, whoever else fills the disk.
   top_up(files_[index(DataFile::log)], 0);
   top_up(files_[index(DataFile::state)], unwritten + unwritten / 2);
-  return room;
+  return available_bytes;
 }
 
-bool DiskSpace::is_short() {
+bool DiskSpace::is_low() {
   const std::lock_guard lock(mutex_);
   return std::min({limit_left(files_[index(DataFile::log)]), file_limit_left(files_[index(DataFile::state)]),
-                   disk_left()}) < plenty;
+                   disk_left()}) < ample_bytes;
 }
 
 bool DiskSpace::is_bound_by_file_limit() {
@@ -251,7 +251,7 @@ bool DiskSpace::is_bound_by_file_limit() {
   return std::any_of(files_.begin(), files_.end(), is_bound);
 }
 
-std::uint64_t DiskSpace::room(DataFile which) {
+std::uint64_t DiskSpace::available_bytes(DataFile which) {
   const std::lock_guard lock(mutex_);
   const File& file = files_[index(which)];
   if (file.in_place)

@@ -48,7 +48,7 @@ class DiskSpace {
 
   /// Replaces the options and sets the reserve aside. Call it once both files are attached, before they are
   /// used by several threads. `reserve_path` names the ReserveFile, which exists only if it is needed.
-  void set_aside_reserve(Options options, const std::string& reserve_path);
+  void allocate_reserve(Options options, const std::string& reserve_path);
 
   /// Whether `bytes` more can be written to the file; provides blocks for them. The caller must not have a
   /// write transaction on either file.
@@ -59,13 +59,13 @@ class DiskSpace {
 
   /// How many bytes of new messages may come in: the log takes them, then the state beside `unwritten`
   /// others, and the reserve is left. 0 when that is less than a few pages.
-  std::uint64_t send_room(std::uint64_t unwritten);
+  std::uint64_t send_capacity(std::uint64_t unwritten);
 
   /// Whether it is worth some work that more can be written.
-  bool is_short();
+  bool is_low();
 
   /// Bytes that can be written to the file before it is full, free pages inside it too.
-  std::uint64_t room(DataFile file);
+  std::uint64_t available_bytes(DataFile file);
 
   /// Whether the size limit of one file is nearer than `max_bytes` and the end of the disk.
   bool is_bound_by_file_limit();
@@ -115,7 +115,7 @@ class DiskSpace {
   std::uint64_t disk_left();
   /// Whether the reserve is left when the files have taken so much more.
   bool leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes, std::uint64_t disk_left) const;
-  bool may_go_ahead(const File& file);
+  bool may_allocate_ahead(const File& file);
   /// Takes blocks for the reserve and so many bytes.
   void top_up(File& file, std::uint64_t bytes);
 
@@ -127,7 +127,7 @@ class DiskSpace {
   /// Bytes written since `sync_free_space`.
   std::uint64_t unreported_ = 0;
   std::uint64_t disk_left_ = 0;
-  unsigned looks_left_ = 0;
+  unsigned cached_queries_left_ = 0;
 };
 
 }  // namespace peerq::storage

@@ -62,31 +62,31 @@ std::string parent_of(const std::string& path) {
 }
 
 bool path_exists(const std::string& path) {
-  struct stat facts {};
-  return stat(path.c_str(), &facts) == 0;
+  struct stat info {};
+  return stat(path.c_str(), &info) == 0;
 }
 
 std::uint64_t file_size(int descriptor) {
-  struct stat facts {};
-  return fstat(descriptor, &facts) == 0 ? static_cast<std::uint64_t>(facts.st_size) : 0;
+  struct stat info {};
+  return fstat(descriptor, &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
 std::uint64_t file_size(const std::string& path) {
-  struct stat facts {};
-  return stat(path.c_str(), &facts) == 0 ? static_cast<std::uint64_t>(facts.st_size) : 0;
+  struct stat info {};
+  return stat(path.c_str(), &info) == 0 ? static_cast<std::uint64_t>(info.st_size) : 0;
 }
 
 bool is_unlinked(int descriptor) noexcept {
   // Not fstat: asking for timestamps makes recent kernels update the inode at the next write.
-  struct statx facts {};
-  if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &facts) != 0) return false;
-  return (facts.stx_mask & STATX_NLINK) != 0 && facts.stx_nlink == 0;
+  struct statx info {};
+  if (statx(descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &info) != 0) return false;
+  return (info.stx_mask & STATX_NLINK) != 0 && info.stx_nlink == 0;
 }
 
 std::uint64_t free_bytes_of(int descriptor) {
-  struct statvfs facts {};
-  if (fstatvfs(descriptor, &facts) != 0) return 0;
-  return std::uint64_t{facts.f_bavail} * facts.f_frsize;
+  struct statvfs info {};
+  if (fstatvfs(descriptor, &info) != 0) return 0;
+  return std::uint64_t{info.f_bavail} * info.f_frsize;
 }
 
 Result<void> make_directory(const std::string& path) {

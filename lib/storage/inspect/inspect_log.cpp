@@ -118,9 +118,9 @@ class LogInspection {
 
   /// As LmdbLog sums them up.
   void add_contents(Bytes value) {
-    std::uint64_t its_own = 0;
-    engine::RowReader(value.first(std::min<std::size_t>(8, value.size()))).field(its_own);
-    contents_ ^= its_own;
+    std::uint64_t value_checksum = 0;
+    engine::RowReader(value.first(std::min<std::size_t>(8, value.size()))).field(value_checksum);
+    contents_ ^= value_checksum;
   }
 
   void check_commit() {

@@ -35,10 +35,10 @@ struct ShardTables {
 };
 
 /// Adds up the rows of each bucket as they come, and compares with the table of sums beside them.
-class SumComparison {
+class BucketComparison {
  public:
-  SumComparison(InspectedFile& file, const ShardTables& tables)
-      : file_(&file), shard_(tables.shard), sums_(file.silent_reader(tables.name(sums_table))) {
+  BucketComparison(InspectedFile& file, const ShardTables& tables)
+      : file_(&file), shard_(tables.shard), sums_(file.silent_reader(tables.name(bucket_table))) {
     advance();
   }
 
@@ -84,8 +84,9 @@ class SumComparison {
     if (!row) return;
     name_ = as_text(row->key);
     sum_.emplace();
-    const auto bytes = open_row(shard_, sums_table, row->key, row->value);
-    if (!bytes || !engine::decode_row<RowSum>(*bytes, *sum_)) *sum_ = {};  // reported where rows are checked
+    const auto bytes = verify_row(shard_, bucket_table, row->key, row->value);
+    if (!bytes || !engine::decode_row<BucketChecksum>(*bytes, *sum_))
+      *sum_ = {};  // reported where rows are checked
   }
 
   /// That rows of a damaged page are missing is no news.
@@ -99,12 +100,12 @@ class SumComparison {
   std::uint64_t pages_damaged_ = 0;
   TableReader sums_;
   /// The next sum, and the bucket it is of.
-  std::optional<RowSum> sum_;
+  std::optional<BucketChecksum> sum_;
   std::string name_;
   /// The bucket being read.
   std::string bucket_;
   std::uint64_t page_ = 0;
-  RowSum found_;
+  BucketChecksum found_;
   std::string key_;
 };
 
@@ -116,7 +117,7 @@ class PayloadCheck {
   void add(const PageRow& row) {
     if (row.key.size() == payload_key_size) {
       end();
-      if (!open_row(shard_, engine::TableId::payloads, row.key, row.value)) report(row.page);
+      if (!verify_row(shard_, engine::TableId::payloads, row.key, row.value)) report(row.page);
       return;
     }
     const std::string_view key = as_text(row.key);
@@ -131,7 +132,8 @@ class PayloadCheck {
   void end() {
     if (key_.empty()) return;
     const bool whole = bytes_.size() == size_ &&
-                       seal_ == row_seal(shard_, engine::TableId::payloads, as_bytes(key_), as_bytes(bytes_));
+                       expected_checksum_ ==
+                           row_checksum(shard_, engine::TableId::payloads, as_bytes(key_), as_bytes(bytes_));
     if (!whole) report(page_);
     key_.clear();
     bytes_.clear();
@@ -146,7 +148,7 @@ class PayloadCheck {
     page_ = row.page;
     std::uint32_t size = 0;
     engine::RowReader reader(row.value.first(chain_head_size));
-    reader.field(seal_);
+    reader.field(expected_checksum_);
     reader.field(size);
     size_ = size;
     bytes_ = as_text(row.value.subspan(chain_head_size));
@@ -161,7 +163,7 @@ class PayloadCheck {
   ShardId shard_;
   std::string key_;
   std::uint64_t page_ = 0;
-  std::uint32_t seal_ = 0;
+  std::uint32_t expected_checksum_ = 0;
   std::size_t size_ = 0;
   std::string bytes_;
 };
@@ -223,7 +225,7 @@ class StateInspection {
   template <class Row, class Visit>
   Result<void> each(ShardId shard, Visit visit) {
     return file_->each(in_use(shard).name(Row::table), [&](const PageRow& found) {
-      const auto bytes = open_row(shard, Row::table, found.key, found.value);
+      const auto bytes = verify_row(shard, Row::table, found.key, found.value);
       typename Row::Key key{};
       Row row;
       if (bytes && read_disk_key<Row>(found.key, key) && engine::decode_row<Row>(*bytes, row)) {
@@ -271,32 +273,32 @@ class StateInspection {
     file_->set_quiet(false);
     const std::uint64_t damages = out_->damages.count();
     const ShardTables tables = in_use(shard);
-    SumComparison sums(*file_, tables);
+    BucketComparison sums(*file_, tables);
     for (const engine::TableId table : tables_of(shard)) {
       const std::string name = tables.name(table);
       PayloadCheck payloads(*file_, shard);
       sums.begin_table();
       auto read = file_->each(name, [&](const PageRow& row) {
         if (table == engine::TableId::payloads) return payloads.add(row);
-        if (!open_row(shard, table, row.key, row.value)) {
+        if (!verify_row(shard, table, row.key, row.value)) {
           file_->damaged(row.page, table_text(shard, table) + ": a row does not match its checksum");
         }
-        if (table == sums_table) return contents_.add(row.value);
+        if (table == bucket_table) return contents_.add(row.value);
         sums.add(table, row);
       });
       if (!read) return read;
       payloads.end();
       if (bucket_size(table)) sums.end_table(table, file_->tree(name).root);
     }
-    if (auto counted = count_spare(shard); !counted) return counted;
+    if (auto counted = add_staging_checksums(shard); !counted) return counted;
     if (shard == catalog_shard || out_->damages.count() != damages) return {};
     return check_messages(shard);
   }
 
   /// Rows that no shard uses (table_set.hpp) need not fit together; the commit record counts their sums.
-  Result<void> count_spare(ShardId shard) {
-    const ShardTables spare{shard, other_set(in_use(shard).set)};
-    return file_->each(spare.name(sums_table), [&](const PageRow& row) { contents_.add(row.value); });
+  Result<void> add_staging_checksums(ShardId shard) {
+    const ShardTables staging{shard, other_set(in_use(shard).set)};
+    return file_->each(staging.name(bucket_table), [&](const PageRow& row) { contents_.add(row.value); });
   }
 
   /// The log says which; it was looked at before.
@@ -333,14 +335,14 @@ class StateInspection {
   void check_commit() {
     CommitRecord record;
     for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
-    if (record.finish(file_->meta().transaction, contents_.seals) == file_->commit_record()) return;
+    if (record.finish(file_->meta().transaction, contents_.checksum_sum) == file_->commit_record()) return;
     file_->damaged(file_->meta().main.root, "the tables do not match the checksum of the last commit");
   }
 
   InspectedFile* file_;
   InspectedStore* out_;
   std::map<QueueId, engine::QueueRow> counters_;
-  RowSum contents_;
+  BucketChecksum contents_;
 };
 
 }  // namespace

@@ -18,8 +18,8 @@ constexpr const char* log_file = "log/data.mdb";
 constexpr const char* state_file = "state/data.mdb";
 
 /// For how long what a running node changed is read again.
-constexpr auto patience = std::chrono::seconds(2);
-constexpr auto pause = std::chrono::milliseconds(1);
+constexpr auto retry_time_max = std::chrono::seconds(2);
+constexpr auto retry_interval = std::chrono::milliseconds(1);
 
 /// One reading of both files, which a running node may have changed under it.
 class Attempt {
@@ -48,7 +48,7 @@ class Attempt {
     const bool is_lost = out_.format != 0 && !out_.identity && out_.damages.count() == 0;
     if (is_lost) out_.damages.add({log_file, 0, "the directory's identity is missing"});
     if (out_.damages.count() == 0) check_bounds(state ? state->newest_meta() : state.error());
-    if (state && state_meta_ && !state->still_has(*state_meta_)) changed_ = true;
+    if (state && state_meta_ && !state->is_intact(*state_meta_)) changed_ = true;
     return {};
   }
 
@@ -68,11 +68,11 @@ class Attempt {
     InspectedFile inspected(*file, *meta, name, out_.damages, progress);
     if (auto read = inspect(inspected, options_->check, out_); !read) return read;
     if (inspect == inspect_state) state_meta_ = *meta;
-    if (!file->still_has(*meta)) changed_ = true;
+    if (!file->is_intact(*meta)) changed_ = true;
     const bool good = !changed_ && out_.damages.count() == damages;
     if (!options_->check || !good) return {};
     auto checked = check_pages(name);
-    if (!file->still_has(*meta)) changed_ = true;
+    if (!file->is_intact(*meta)) changed_ = true;
     return checked;
   }
 
@@ -82,8 +82,8 @@ class Attempt {
     const auto meta = newest_meta(file);
     if (!meta) return;
     InspectedStore found;
-    port::Look nobody;
-    InspectionProgress progress(nobody, 0);
+    port::Look no_callback;
+    InspectionProgress progress(no_callback, 0);
     InspectedFile inspected(file, *meta, log_file, found.damages, progress);
     if (inspect_log(inspected, false, found)) out_.shard = std::move(found.shard);
   }
@@ -97,7 +97,7 @@ class Attempt {
   static Result<PageMeta> newest_meta(const PageFile& file) {
     auto meta = file.newest_meta();
     for (int tries = 0; !meta && tries < 3; ++tries) {
-      std::this_thread::sleep_for(pause);
+      std::this_thread::sleep_for(retry_interval);
       meta = file.newest_meta();
     }
     return meta;
@@ -120,16 +120,16 @@ class Attempt {
 
   /// The log forgets what a checkpoint has: one that ended since the state was read explains a gap.
   void check_bounds(const Result<PageMeta>& newest_state) {
-    const auto misfit = find_misfit(out_);
-    if (!misfit) return;
+    const auto gap_shard = find_log_gap(out_);
+    if (!gap_shard) return;
     changed_ =
         changed_ || (newest_state && state_meta_ && newest_state->transaction > state_meta_->transaction);
-    const InspectedShard& found = out_.shard[misfit->value];
+    const InspectedShard& found = out_.shard[gap_shard->value];
     out_.damages.add(
         {state_file, 0,
          fmt::format(
              "shard {}: the state is at entry {}, but the log holds {} to {}: the two do not belong together",
-             misfit->value, found.state.applied.value, found.log.first.value, found.log.last.value)});
+             gap_shard->value, found.state.applied.value, found.log.first.value, found.log.last.value)});
   }
 
   const std::string* directory_;
@@ -141,7 +141,7 @@ class Attempt {
 
 }  // namespace
 
-std::optional<ShardId> find_misfit(const InspectedStore& store) {
+std::optional<ShardId> find_log_gap(const InspectedStore& store) {
   for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
     const port::ShardLogState& log = store.shard[shard].log;
     const LogIndex applied = store.shard[shard].state.applied;
@@ -154,7 +154,7 @@ Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreO
   if (!path_exists(directory + "/" + log_file) && !path_exists(directory + "/" + state_file)) {
     return wrong_directory_error(directory, "not a data directory or a backup");
   }
-  const auto until = std::chrono::steady_clock::now() + patience;
+  const auto until = std::chrono::steady_clock::now() + retry_time_max;
   for (;;) {
     Attempt attempt(directory, options);
     if (auto done = attempt.run(); !done) return std::move(done).error();
@@ -164,7 +164,7 @@ Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreO
           errc::data_dir_locked,
           fmt::format("{}: a running node keeps changing it; make a backup and inspect that", directory));
     }
-    std::this_thread::sleep_for(pause);
+    std::this_thread::sleep_for(retry_interval);
   }
 }
 

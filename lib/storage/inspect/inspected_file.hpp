@@ -17,16 +17,16 @@ namespace peerq::storage {
 /// How far an inspection is. **Thread** one at a time.
 class InspectionProgress {
  public:
-  InspectionProgress(port::Look& look, std::uint64_t all) : look_(&look), all_(all) {}
+  InspectionProgress(port::Look& callback, std::uint64_t all) : callback_(&callback), all_(all) {}
 
   /// So much more was read. **Errors** the looker's own.
   Result<void> read(std::uint64_t bytes) {
     done_ += bytes;
-    return *look_ ? (*look_)(std::min(done_, all_), all_) : Result<void>();
+    return *callback_ ? (*callback_)(std::min(done_, all_), all_) : Result<void>();
   }
 
  private:
-  port::Look* look_;
+  port::Look* callback_;
   std::uint64_t all_;
   std::uint64_t done_ = 0;
 };
@@ -65,14 +65,14 @@ class InspectedFile {
   Result<void> each(std::string_view table, Visit visit) {
     constexpr std::uint64_t step = std::uint64_t{1} << 20;
     TableReader rows(*file_, meta_, tree(table), reporter());
-    std::uint64_t told = 0;
+    std::uint64_t reported = 0;
     while (const auto row = rows.next()) {
       visit(*row);
-      if (rows.bytes_read() - told < step) continue;
-      if (auto go_on = progress_->read(rows.bytes_read() - told); !go_on) return go_on;
-      told = rows.bytes_read();
+      if (rows.bytes_read() - reported < step) continue;
+      if (auto proceed = progress_->read(rows.bytes_read() - reported); !proceed) return proceed;
+      reported = rows.bytes_read();
     }
-    return progress_->read(rows.bytes_read() - told);
+    return progress_->read(rows.bytes_read() - reported);
   }
 
   /// Damaged pages are left out without a word: another reading reports them.
@@ -112,6 +112,6 @@ Result<void> inspect_state(InspectedFile& file, bool check, InspectedStore& out)
 Result<void> inspect_applied(InspectedFile& file, InspectedStore& out);
 
 /// The first shard whose log cannot take its state on; none: the two belong together.
-std::optional<ShardId> find_misfit(const InspectedStore& store);
+std::optional<ShardId> find_log_gap(const InspectedStore& store);
 
 }  // namespace peerq::storage

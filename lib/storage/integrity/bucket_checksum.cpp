@@ -8,34 +8,34 @@ namespace peerq::storage {
 
 namespace {
 
-std::uint64_t seal_of(Bytes value) noexcept {
-  std::uint32_t seal = 0;
-  if (value.size() >= row_seal_size) engine::RowReader(value.last(row_seal_size)).field(seal);
-  return seal;
+std::uint64_t stored_checksum(Bytes value) noexcept {
+  std::uint32_t stored = 0;
+  if (value.size() >= row_checksum_size) engine::RowReader(value.last(row_checksum_size)).field(stored);
+  return stored;
 }
 
 }  // namespace
 
-void RowSum::add(Bytes value) noexcept {
+void BucketChecksum::add(Bytes value) noexcept {
   ++rows;
-  seals += seal_of(value);
+  checksum_sum += stored_checksum(value);
 }
 
-void RowSum::remove(Bytes value) noexcept {
+void BucketChecksum::remove(Bytes value) noexcept {
   --rows;
-  seals -= seal_of(value);
+  checksum_sum -= stored_checksum(value);
 }
 
-void RowSum::add(const RowSum& change) noexcept {
+void BucketChecksum::add(const BucketChecksum& change) noexcept {
   rows += change.rows;
-  seals += change.seals;
+  checksum_sum += change.checksum_sum;
 }
 
 /// So that a bucket has some hundreds of rows at most where rows are many, and the sums stay few: 256 numbers
 /// of a lane, 65 ms of leases, 256 ms of the calendar, 256 queues or groups.
 std::optional<std::size_t> bucket_size(engine::TableId table) noexcept {
   using engine::TableId;
-  if (table == sums_table) return std::nullopt;
+  if (table == bucket_table) return std::nullopt;
   switch (table) {
     case TableId::payloads: return std::nullopt;
     case TableId::messages:

@@ -20,23 +20,23 @@
 namespace peerq::storage {
 
 /// The table of sums: not one of the engine's.
-inline constexpr auto sums_table = static_cast<engine::TableId>(31);
+inline constexpr auto bucket_table = static_cast<engine::TableId>(31);
 
 /// Of a bucket, or a change of one: then the numbers wrap around.
-struct RowSum {
+struct BucketChecksum {
   std::uint64_t rows = 0;
-  std::uint64_t seals = 0;
+  std::uint64_t checksum_sum = 0;
 
   /// A row with its seal comes in, or goes out.
   void add(Bytes value) noexcept;
   void remove(Bytes value) noexcept;
-  void add(const RowSum& change) noexcept;
-  bool empty() const noexcept { return rows == 0 && seals == 0; }
+  void add(const BucketChecksum& change) noexcept;
+  bool empty() const noexcept { return rows == 0 && checksum_sum == 0; }
 
-  friend bool operator==(const RowSum&, const RowSum&) = default;
+  friend bool operator==(const BucketChecksum&, const BucketChecksum&) = default;
   static void layout(auto& archive, auto& sum) {
     archive.field(sum.rows);
-    archive.field(sum.seals);
+    archive.field(sum.checksum_sum);
   }
 };
 
@@ -48,16 +48,16 @@ std::optional<std::size_t> bucket_size(engine::TableId table) noexcept;
 void bucket_key(engine::TableId table, std::size_t size, Bytes key, std::string& out);
 
 /// What a checkpoint changes, by key of the sum. **Thread** one at a time.
-class SumChanges {
+class BucketChanges {
  public:
   void add(engine::TableId table, Bytes key, Bytes value) {
-    change(table, key, [&](RowSum& sum) { sum.add(value); });
+    change(table, key, [&](BucketChecksum& sum) { sum.add(value); });
   }
   void remove(engine::TableId table, Bytes key, Bytes value) {
-    change(table, key, [&](RowSum& sum) { sum.remove(value); });
+    change(table, key, [&](BucketChecksum& sum) { sum.remove(value); });
   }
 
-  const std::map<std::string, RowSum>& all() const noexcept { return changes_; }
+  const std::map<std::string, BucketChecksum>& all() const noexcept { return changes_; }
 
  private:
   template <class Apply>
@@ -69,9 +69,9 @@ class SumChanges {
     apply(latest_->second);
   }
 
-  std::map<std::string, RowSum> changes_;
+  std::map<std::string, BucketChecksum> changes_;
   /// Rows come in the order of their keys.
-  std::map<std::string, RowSum>::iterator latest_ = changes_.end();
+  std::map<std::string, BucketChecksum>::iterator latest_ = changes_.end();
   std::string key_;
 };
 

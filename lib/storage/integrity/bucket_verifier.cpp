@@ -26,8 +26,8 @@ Bytes least_key(Bytes prefix) noexcept {
 
 }  // namespace
 
-bool RowSumCheck::move(ShardId shard, engine::TableId table, Place& place, MDB_val& key, MDB_val& value,
-                       MDB_cursor_op how) {
+bool BucketVerifier::move(ShardId shard, engine::TableId table, Position& place, MDB_val& key, MDB_val& value,
+                          MDB_cursor_op how) {
   const MDB_dbi handle = tables_->handle(shard, table);
   if (auto good = environment_->guard().check_key((*trees_)[handle], bytes_of(key), place.seen); !good) {
     throw engine::TablesFailure{std::move(good).error()};
@@ -39,50 +39,52 @@ bool RowSumCheck::move(ShardId shard, engine::TableId table, Place& place, MDB_v
   return code == 0;
 }
 
-void RowSumCheck::cover(ShardId shard, engine::TableId table, Bytes from, std::optional<Bytes> found) {
+void BucketVerifier::verify_search(ShardId shard, engine::TableId table, Bytes from,
+                                   std::optional<Bytes> found) {
   const auto size = bucket_size(table);
   if (!size || PEERQ_PLANTED(checksum_skipped)) return;
   bucket_key(table, *size, from, first_);
   if (found) {
     bucket_key(table, *size, *found, last_);
-    need(shard, last_);
+    verify_bucket(shard, last_);
     if (first_ == last_) return;
   }
-  cover_between(shard, table, !found);
+  verify_gap(shard, table, !found);
 }
 
 /// There are no rows from `first_` up to `last_` or the end, but for those of the first bucket that lie
 /// before: no sum may know of others.
-void RowSumCheck::cover_between(ShardId shard, engine::TableId table, bool to_the_end) {
-  Place place;
+void BucketVerifier::verify_gap(ShardId shard, engine::TableId table, bool to_the_end) {
+  Position place;
   MDB_val key = lmdb_value(as_bytes(first_));
   MDB_val value{};
   const auto inside = [&] {
     if (bytes_of(key)[0] != static_cast<std::byte>(table)) return false;
     return to_the_end || key_order(bytes_of(key), as_bytes(last_)) < 0;
   };
-  for (bool more = move(shard, sums_table, place, key, value, MDB_SET_RANGE); more && inside();
-       more = move(shard, sums_table, place, key, value, MDB_NEXT)) {
-    need(shard, std::string(as_text(bytes_of(key))));
+  for (bool more = move(shard, bucket_table, place, key, value, MDB_SET_RANGE); more && inside();
+       more = move(shard, bucket_table, place, key, value, MDB_NEXT)) {
+    verify_bucket(shard, std::string(as_text(bytes_of(key))));
   }
 }
 
-void RowSumCheck::need(ShardId shard, const std::string& bucket) {
+void BucketVerifier::verify_bucket(ShardId shard, const std::string& bucket) {
   const auto table = static_cast<engine::TableId>(bucket[0]);
   std::string& latest = latest_[tables_->handle(shard, table)];
   if (latest == bucket) return;
   name_.assign(1, static_cast<char>(shard.value | (std::uint32_t{tables_->set(shard)} << 4)));
   name_ += bucket;
   if (!known_->contains(name_)) {
-    if (rows_of(shard, table, as_bytes(bucket).subspan(1)) != sum_of(shard, bucket)) damaged(shard, table);
+    if (compute_checksum(shard, table, as_bytes(bucket).subspan(1)) != read_checksum(shard, bucket))
+      damaged(shard, table);
     known_->add(name_);
   }
   latest = bucket;
 }
 
-RowSum RowSumCheck::rows_of(ShardId shard, engine::TableId table, Bytes prefix) {
-  RowSum sum;
-  Place place;
+BucketChecksum BucketVerifier::compute_checksum(ShardId shard, engine::TableId table, Bytes prefix) {
+  BucketChecksum sum;
+  Position place;
   MDB_val key = lmdb_value(least_key(prefix));
   MDB_val value{};
   for (bool more = move(shard, table, place, key, value, MDB_SET_RANGE); more && begins_with(key, prefix);
@@ -92,14 +94,14 @@ RowSum RowSumCheck::rows_of(ShardId shard, engine::TableId table, Bytes prefix) 
   return sum;
 }
 
-RowSum RowSumCheck::sum_of(ShardId shard, const std::string& bucket) {
-  RowSum sum;
-  Place place;
+BucketChecksum BucketVerifier::read_checksum(ShardId shard, const std::string& bucket) {
+  BucketChecksum sum;
+  Position place;
   MDB_val key = lmdb_value(as_bytes(bucket));
   MDB_val value{};
-  if (!move(shard, sums_table, place, key, value, MDB_SET_KEY)) return sum;
-  const auto row = open_row(shard, sums_table, as_bytes(bucket), bytes_of(value));
-  if (!row || !engine::decode_row<RowSum>(*row, sum)) damaged(shard, sums_table);
+  if (!move(shard, bucket_table, place, key, value, MDB_SET_KEY)) return sum;
+  const auto row = verify_row(shard, bucket_table, as_bytes(bucket), bytes_of(value));
+  if (!row || !engine::decode_row<BucketChecksum>(*row, sum)) damaged(shard, bucket_table);
   return sum;
 }
 

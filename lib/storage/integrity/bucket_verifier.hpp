@@ -17,7 +17,7 @@
 namespace peerq::storage {
 
 /// Buckets that were found to be as their sums say. **Thread** core.
-class KnownBuckets {
+class VerifiedBuckets {
  public:
   bool contains(const std::string& bucket) const { return known_.contains(bucket); }
   /// Forgets all when they become many: to compare again costs little.
@@ -33,12 +33,12 @@ class KnownBuckets {
 
 /// Of one snapshot. **Thread** core. **Errors** all members throw engine::TablesFailure: corrupt,
 /// node_failed.
-class RowSumCheck {
+class BucketVerifier {
  public:
   /// All outlive it; `trees` are the transaction's.
-  RowSumCheck(const LmdbEnvironment& environment, const TablesInUse& tables,
-              const LmdbTransaction& transaction, const std::vector<PageTree>& trees,
-              std::shared_ptr<KnownBuckets> known)
+  BucketVerifier(const LmdbEnvironment& environment, const TablesInUse& tables,
+                 const LmdbTransaction& transaction, const std::vector<PageTree>& trees,
+                 std::shared_ptr<VerifiedBuckets> known)
       : environment_(&environment),
         tables_(&tables),
         transaction_(transaction.get()),
@@ -46,28 +46,28 @@ class RowSumCheck {
         known_(std::move(known)) {}
 
   /// Before it is believed that the first key from `from` on is `found`; none: that there is no more.
-  void cover(ShardId shard, engine::TableId table, Bytes from, std::optional<Bytes> found);
+  void verify_search(ShardId shard, engine::TableId table, Bytes from, std::optional<Bytes> found);
 
  private:
   /// A table being read, and the keys of it whose page was checked.
-  struct Place {
+  struct Position {
     LmdbCursor cursor;
     PageRange seen;
   };
 
-  void cover_between(ShardId shard, engine::TableId table, bool to_the_end);
-  void need(ShardId shard, const std::string& bucket);
-  RowSum rows_of(ShardId shard, engine::TableId table, Bytes prefix);
-  RowSum sum_of(ShardId shard, const std::string& bucket);
+  void verify_gap(ShardId shard, engine::TableId table, bool to_the_end);
+  void verify_bucket(ShardId shard, const std::string& bucket);
+  BucketChecksum compute_checksum(ShardId shard, engine::TableId table, Bytes prefix);
+  BucketChecksum read_checksum(ShardId shard, const std::string& bucket);
   /// Moves to a key or beside it, after a look at the pages there; false when there is none.
-  bool move(ShardId shard, engine::TableId table, Place& place, MDB_val& key, MDB_val& value,
+  bool move(ShardId shard, engine::TableId table, Position& place, MDB_val& key, MDB_val& value,
             MDB_cursor_op how);
 
   const LmdbEnvironment* environment_;
   const TablesInUse* tables_;
   MDB_txn* transaction_;
   const std::vector<PageTree>* trees_;
-  std::shared_ptr<KnownBuckets> known_;
+  std::shared_ptr<VerifiedBuckets> known_;
   /// Of each table, the bucket that was needed last.
   std::array<std::string, StateTables::tables_max> latest_;
   std::string first_;

@@ -23,10 +23,10 @@ namespace peerq::storage {
 
 /// Folds the fields of one change into 128 bits: an archive as those of engine/layout.hpp. It is on the way
 /// of every message, so no bytes are written for it.
-class ChangeFold {
+class ChangeHasher {
  public:
   static constexpr bool reading = false;
-  explicit ChangeFold(std::uint64_t kind) noexcept { add(kind); }
+  explicit ChangeHasher(std::uint64_t kind) noexcept { add(kind); }
 
   template <class T>
   void field(const T& value) noexcept {
@@ -42,35 +42,35 @@ class ChangeFold {
   /// After the last field, once.
   StateDigest finish() noexcept {
     add(0);
-    return folded_;
+    return hash_;
   }
 
  private:
   void add(std::uint64_t number) noexcept {
-    folded_.high = (folded_.high ^ number) * 0x9e37'79b9'7f4a'7c15;
-    folded_.high ^= folded_.high >> 32U;
-    folded_.low = (folded_.low + number) * 0xd6e8'feb8'6659'fd93;
-    folded_.low ^= folded_.low >> 32U;
+    hash_.high = (hash_.high ^ number) * 0x9e37'79b9'7f4a'7c15;
+    hash_.high ^= hash_.high >> 32U;
+    hash_.low = (hash_.low + number) * 0xd6e8'feb8'6659'fd93;
+    hash_.low ^= hash_.low >> 32U;
   }
 
-  StateDigest folded_;
+  StateDigest hash_;
 };
 
 /// **Thread** one at a time.
 class ChangeDigest {
  public:
   /// `counts`: false where nobody else has the state; then it stays as it is.
-  explicit ChangeDigest(bool counts = true) noexcept : counts_(counts) {}
+  explicit ChangeDigest(bool enabled = true) noexcept : enabled_(enabled) {}
 
   const StateDigest& value() const noexcept { return sum_; }
   /// Of a state that was found.
-  void go_on_from(const StateDigest& found) noexcept { sum_ = found; }
+  void resume_from(const StateDigest& stored) noexcept { sum_ = stored; }
 
   template <class Row>
   void put(const typename Row::Key& key, const Row& row) noexcept {
     if constexpr (!std::is_same_v<Row, engine::ShardRow>) {
-      if (!counts_) return;
-      ChangeFold change(kind_of<Row>());
+      if (!enabled_) return;
+      ChangeHasher change(kind_of<Row>());
       Row::Key::layout(change, key);
       Row::layout(change, row);
       add(change.finish());
@@ -78,8 +78,8 @@ class ChangeDigest {
   }
   template <class Row>
   void erase(const typename Row::Key& key) noexcept {
-    if (!counts_) return;
-    ChangeFold change(kind_of<Row>() + erased);
+    if (!enabled_) return;
+    ChangeHasher change(kind_of<Row>() + erased);
     Row::Key::layout(change, key);
     add(change.finish());
   }
@@ -97,7 +97,7 @@ class ChangeDigest {
     sum_.low += change.low;
   }
 
-  bool counts_;
+  bool enabled_;
   StateDigest sum_;
 };
 

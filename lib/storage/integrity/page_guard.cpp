@@ -116,7 +116,7 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
   if (page.number() != number) return damaged(number, "has the header of a different page");
   if (page.flags() != (leaf ? page_is_leaf : page_is_branch))
     return damaged(number, "has the wrong page type");
-  if (!page.sound(last_page_, false)) return damaged(number, "its contents are damaged");
+  if (!page.is_valid(last_page_, false)) return damaged(number, "its contents are damaged");
   const std::size_t first = leaf ? 0 : 1;
   const bool fits = (!low || key_order(*low, page.key(first)) <= 0) &&
                     (!high || key_order(page.key(page.count() - 1), *high) < 0);
@@ -132,30 +132,31 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
   return {};
 }
 
-Result<PageGuard::Way> PageGuard::descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours) {
-  Way way;
+Result<PageGuard::Descent> PageGuard::descend(const PageTree& tree, Bytes key, Side side,
+                                              bool with_neighbours) {
+  Descent descent;
   std::uint64_t number = tree.root;
   for (std::uint16_t level = 1;; ++level) {
-    if (auto good = check_page(tree, number, level == tree.depth, way.low, way.high); !good)
+    if (auto good = check_page(tree, number, level == tree.depth, descent.low, descent.high); !good)
       return std::move(good).error();
-    if (level == tree.depth) return way;
+    if (level == tree.depth) return descent;
     const PageView page(base_ + number * page_size_, page_size_);
     const std::size_t at = child_for(page, key, side == Side::before);
     const auto check_child = [&](std::size_t child) {
-      const auto low = child == 0 ? way.low : std::optional(page.key(child));
-      const auto high = child + 1 < page.count() ? std::optional(page.key(child + 1)) : way.high;
+      const auto low = child == 0 ? descent.low : std::optional(page.key(child));
+      const auto high = child + 1 < page.count() ? std::optional(page.key(child + 1)) : descent.high;
       return check_page(tree, page.child(child), level + 1 == tree.depth, low, high);
     };
-    way.first = at == 0;
-    way.last = at + 1 == page.count();
-    if (with_neighbours && !way.first) {
+    descent.first = at == 0;
+    descent.last = at + 1 == page.count();
+    if (with_neighbours && !descent.first) {
       if (auto good = check_child(at - 1); !good) return std::move(good).error();
     }
-    if (with_neighbours && !way.last) {
+    if (with_neighbours && !descent.last) {
       if (auto good = check_child(at + 1); !good) return std::move(good).error();
     }
-    if (at > 0) way.low = page.key(at);
-    if (!way.last) way.high = page.key(at + 1);
+    if (at > 0) descent.low = page.key(at);
+    if (!descent.last) descent.high = page.key(at + 1);
     number = page.child(at);
   }
 }
@@ -164,17 +165,17 @@ Result<void> PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& se
   if (tree.depth == 0) return {};
   if (seen.holds(key)) return {};
   const std::lock_guard lock(mutex_);
-  auto way = descend(tree, key, Side::at, true);
-  if (!way) return std::move(way).error();
+  auto descent = descend(tree, key, Side::at, true);
+  if (!descent) return std::move(descent).error();
   // A step to the next or previous row may leave the branch.
-  if (way->last && way->high) {
-    if (auto next = descend(tree, *way->high, Side::at, false); !next) return std::move(next).error();
+  if (descent->last && descent->high) {
+    if (auto next = descend(tree, *descent->high, Side::at, false); !next) return std::move(next).error();
   }
-  if (way->first && way->low) {
-    if (auto before = descend(tree, *way->low, Side::before, false); !before)
+  if (descent->first && descent->low) {
+    if (auto before = descend(tree, *descent->low, Side::before, false); !before)
       return std::move(before).error();
   }
-  seen.set(way->low, way->high);
+  seen.set(descent->low, descent->high);
   return {};
 }
 
@@ -205,7 +206,8 @@ class PageGuard::Walk {
     if (view.flags() != (levels == 1 ? page_is_leaf : page_is_branch)) {
       return guard_->damaged(number, "has the wrong page type");
     }
-    if (!view.sound(guard_->last_page_, numbers_)) return guard_->damaged(number, "its contents are damaged");
+    if (!view.is_valid(guard_->last_page_, numbers_))
+      return guard_->damaged(number, "its contents are damaged");
     const std::size_t first = levels == 1 ? 0 : 1;
     const bool fits = (!low || key_order(*low, view.key(first), numbers_) <= 0) &&
                       (!high || key_order(view.key(view.count() - 1), *high, numbers_) < 0);
@@ -275,9 +277,9 @@ Result<void> PageGuard::check_free(const PageMeta& meta, std::vector<bool>& used
         const bool large = view.node_flags(at) == node_is_large;
         const std::byte* data =
             large ? base_ + view.large_page(at) * page_size_ + page_header_size : view.data(at);
-        const std::uint64_t room = view.data_size(at) / 8;
-        const std::uint64_t count = room == 0 ? 0 : page_number_at<std::uint64_t>(data);
-        if (view.key(at).size() != 8 || room == 0 || count >= room)
+        const std::uint64_t slots = view.data_size(at) / 8;
+        const std::uint64_t count = slots == 0 ? 0 : page_number_at<std::uint64_t>(data);
+        if (view.key(at).size() != 8 || slots == 0 || count >= slots)
           return damaged(view.number(), "a free list is damaged");
         std::uint64_t above = last_page_ + 1;
         for (std::uint64_t i = 1; i <= count; ++i) {

@@ -66,7 +66,7 @@ class PageGuard {
 
  private:
   /// What is found on the way down to a leaf.
-  struct Way {
+  struct Descent {
     std::optional<Bytes> low;
     std::optional<Bytes> high;
     bool first = false;
@@ -85,7 +85,7 @@ class PageGuard {
   Result<void> check_page(const PageTree& tree, std::uint64_t number, bool leaf,
                           const std::optional<Bytes>& low, const std::optional<Bytes>& high);
   Result<void> check_tree(const PageTree& tree);
-  Result<Way> descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours);
+  Result<Descent> descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours);
   Error damaged(std::uint64_t number, const char* what) const;
 
   std::string path_;

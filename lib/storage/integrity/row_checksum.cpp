@@ -7,22 +7,22 @@
 
 namespace peerq::storage {
 
-std::uint32_t row_seal(ShardId shard, engine::TableId table, Bytes key, Bytes row) noexcept {
+std::uint32_t row_checksum(ShardId shard, engine::TableId table, Bytes key, Bytes row) noexcept {
   const std::uint64_t place = (std::uint64_t{shard.value} << 8) | static_cast<std::uint8_t>(table);
   return static_cast<std::uint32_t>(checksum(checksum(place, key), row));
 }
 
-void seal_row(ShardId shard, engine::TableId table, Bytes key, std::string& value) {
-  const std::uint32_t seal = row_seal(shard, table, key, as_bytes(value));
-  engine::RowWriter(value).field(seal);
+void append_row_checksum(ShardId shard, engine::TableId table, Bytes key, std::string& value) {
+  const std::uint32_t stored = row_checksum(shard, table, key, as_bytes(value));
+  engine::RowWriter(value).field(stored);
 }
 
-std::optional<Bytes> open_row(ShardId shard, engine::TableId table, Bytes key, Bytes value) noexcept {
-  if (value.size() < row_seal_size) return std::nullopt;
-  const Bytes row = value.first(value.size() - row_seal_size);
-  std::uint32_t seal = 0;
-  engine::RowReader(value.last(row_seal_size)).field(seal);
-  if (seal != row_seal(shard, table, key, row) && !PEERQ_PLANTED(checksum_skipped)) return std::nullopt;
+std::optional<Bytes> verify_row(ShardId shard, engine::TableId table, Bytes key, Bytes value) noexcept {
+  if (value.size() < row_checksum_size) return std::nullopt;
+  const Bytes row = value.first(value.size() - row_checksum_size);
+  std::uint32_t stored = 0;
+  engine::RowReader(value.last(row_checksum_size)).field(stored);
+  if (stored != row_checksum(shard, table, key, row) && !PEERQ_PLANTED(checksum_skipped)) return std::nullopt;
   return row;
 }
 

@@ -17,16 +17,16 @@
 
 namespace peerq::storage {
 
-inline constexpr std::size_t row_seal_size = 4;
+inline constexpr std::size_t row_checksum_size = 4;
 
 /// The checksum of a row's bytes under its shard, table and key.
-std::uint32_t row_seal(ShardId shard, engine::TableId table, Bytes key, Bytes row) noexcept;
+std::uint32_t row_checksum(ShardId shard, engine::TableId table, Bytes key, Bytes row) noexcept;
 
 /// Appends the seal to `value`, which holds the row's bytes.
-void seal_row(ShardId shard, engine::TableId table, Bytes key, std::string& value);
+void append_row_checksum(ShardId shard, engine::TableId table, Bytes key, std::string& value);
 
 /// The row's bytes inside a sealed value; none when the seal does not fit.
-std::optional<Bytes> open_row(ShardId shard, engine::TableId table, Bytes key, Bytes value) noexcept;
+std::optional<Bytes> verify_row(ShardId shard, engine::TableId table, Bytes key, Bytes value) noexcept;
 
 /// The stored key of a table with one row: LMDB has no empty keys.
 inline constexpr std::string_view single_row_key{"\0", 1};

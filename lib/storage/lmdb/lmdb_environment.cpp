@@ -44,9 +44,9 @@ errc code_of(int code) noexcept {
 }
 
 bool disk_is_full(int descriptor) noexcept {
-  struct statvfs facts {};
-  if (fstatvfs(descriptor, &facts) != 0) return false;
-  return facts.f_bavail * facts.f_frsize < full_below_bytes;
+  struct statvfs stats {};
+  if (fstatvfs(descriptor, &stats) != 0) return false;
+  return stats.f_bavail * stats.f_frsize < full_below_bytes;
 }
 
 }  // namespace
@@ -109,9 +109,9 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open_with(const Option
   mdb_env_get_fd(environment, &opened->descriptor_);
   fcntl(opened->descriptor_, F_SETFD, FD_CLOEXEC);  // LMDB sets it on all its descriptors but this one
   opened->counts_links_ = !is_unlinked(opened->descriptor_);
-  MDB_stat facts{};
-  mdb_env_stat(environment, &facts);
-  opened->page_size_ = facts.ms_psize;
+  MDB_stat stats{};
+  mdb_env_stat(environment, &stats);
+  opened->page_size_ = stats.ms_psize;
   return opened;
 }
 
@@ -155,20 +155,20 @@ Result<MDB_dbi> LmdbEnvironment::table(const LmdbTransaction& transaction, const
   if (code == MDB_NOTFOUND) return MDB_dbi{0};
   if (code != 0) return lmdb_error(code, folder_ + ", table " + name);
   names_[handle] = name;
-  names_made_ = std::max(names_made_, handle + 1);
+  names_pending_end_ = std::max(names_pending_end_, handle + 1);
   return handle;
 }
 
 std::string LmdbEnvironment::commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const {
   CommitRecord record;
-  for (MDB_dbi handle = main_table + 1; handle < names_made_; ++handle) {
-    MDB_stat facts{};
-    if (mdb_stat(transaction.get(), handle, &facts) != 0) continue;
-    record.add_table(names_[handle], {.depth = static_cast<std::uint16_t>(facts.ms_depth),
-                                      .branch_pages = facts.ms_branch_pages,
-                                      .leaf_pages = facts.ms_leaf_pages,
-                                      .overflow_pages = facts.ms_overflow_pages,
-                                      .rows = facts.ms_entries});
+  for (MDB_dbi handle = main_table + 1; handle < names_pending_end_; ++handle) {
+    MDB_stat stats{};
+    if (mdb_stat(transaction.get(), handle, &stats) != 0) continue;
+    record.add_table(names_[handle], {.depth = static_cast<std::uint16_t>(stats.ms_depth),
+                                      .branch_pages = stats.ms_branch_pages,
+                                      .leaf_pages = stats.ms_leaf_pages,
+                                      .overflow_pages = stats.ms_overflow_pages,
+                                      .rows = stats.ms_entries});
   }
   return record.finish(mdb_txn_id(transaction.get()), contents);
 }
@@ -181,12 +181,12 @@ Result<void> LmdbEnvironment::commit_opening(LmdbTransaction transaction, const 
     const int code = mdb_get(transaction.get(), main_table, &key, &value);
     if (code != MDB_NOTFOUND) return Error(errc::corrupt, folder_ + "/data.mdb: a table is missing");
     Error error;
-    return commit(std::move(transaction), 0, error) == CommitEnd::durable ? Result<void>()
-                                                                          : Result<void>(error);
+    return commit(std::move(transaction), 0, error) == CommitOutcome::durable ? Result<void>()
+                                                                              : Result<void>(error);
   }
   // It changed nothing; an abort would close the handles.
   if (const int code = mdb_txn_commit(transaction.release()); code != 0) return lmdb_error(code, folder_);
-  names_end_.store(names_made_, std::memory_order_release);
+  names_end_.store(names_pending_end_, std::memory_order_release);
   auto reader = begin_read();
   if (!reader) return std::move(reader).error();
   const auto found = contents(*reader);
@@ -200,7 +200,7 @@ Result<void> LmdbEnvironment::commit_opening(LmdbTransaction transaction, const 
   return Error(errc::corrupt, folder_ + "/data.mdb: the tables do not match the checksum of the last commit");
 }
 
-CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t contents, Error& error) {
+CommitOutcome LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t contents, Error& error) {
   const std::string record = commit_record(transaction, contents);
   MDB_val key = lmdb_value(as_bytes(commit_key));
   MDB_val value = lmdb_value(as_bytes(record));
@@ -212,25 +212,26 @@ CommitEnd LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t con
     transaction = LmdbTransaction();
   }
   if (code == 0) {
-    names_end_.store(names_made_, std::memory_order_release);
+    names_end_.store(names_pending_end_, std::memory_order_release);
     auto present = check_not_removed();
-    if (present) return CommitEnd::durable;
+    if (present) return CommitOutcome::durable;
     error = std::move(present).error();
-    return CommitEnd::failed;
+    return CommitOutcome::failed;
   }
   // LMDB reports a short write as EIO, without an error from the system. The disk was full then, even if
   // another thread has made room since.
   if (code == EIO && errno != EIO) code = ENOSPC;
-  names_made_ = names_end_.load(std::memory_order_relaxed);  // LMDB took back the handles of new tables
+  names_pending_end_ =
+      names_end_.load(std::memory_order_relaxed);  // LMDB took back the handles of new tables
   error = lmdb_error(code, folder_);
   // LMDB writes data pages, syncs them, then writes the meta page through a synchronous descriptor. A failure
   // at the last step poisons the environment (mdb_env_write_meta sets MDB_FATAL_ERROR); at an earlier one no
   // page that anything refers to was touched, and the transaction was aborted.
   MDB_txn* probe = nullptr;
-  if (mdb_txn_begin(environment_, nullptr, 0, &probe) != 0) return CommitEnd::failed;
+  if (mdb_txn_begin(environment_, nullptr, 0, &probe) != 0) return CommitOutcome::failed;
   mdb_txn_abort(probe);
   const bool full = code_of(code) == errc::storage_full || (code == EIO && disk_is_full(descriptor_));
-  return full ? CommitEnd::full : CommitEnd::failed;
+  return full ? CommitOutcome::full : CommitOutcome::failed;
 }
 
 Result<std::vector<PageTree>> LmdbEnvironment::trees(std::uint64_t commit) const {
@@ -251,9 +252,9 @@ Result<LmdbPages> LmdbEnvironment::pages(const LmdbTransaction& transaction) con
   std::uint64_t used = 2;  // the meta pages
   const MDB_dbi end = std::max(names_end_.load(std::memory_order_acquire), main_table + 1);
   for (MDB_dbi handle = 0; handle < end; ++handle) {  // 0 and 1 are LMDB's own
-    MDB_stat facts{};
-    if (mdb_stat(transaction.get(), handle, &facts) != 0) continue;
-    used += facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
+    MDB_stat stats{};
+    if (mdb_stat(transaction.get(), handle, &stats) != 0) continue;
+    used += stats.ms_branch_pages + stats.ms_leaf_pages + stats.ms_overflow_pages;
   }
   MDB_envinfo info{};
   if (const int code = mdb_env_info(environment_, &info); code != 0) return lmdb_error(code, folder_);

@@ -92,7 +92,7 @@ struct LmdbPages {
 };
 
 /// How a commit ended.
-enum class CommitEnd : std::uint8_t {
+enum class CommitOutcome : std::uint8_t {
   durable,
   /// Nothing was changed, the environment is usable.
   full,
@@ -137,7 +137,7 @@ class LmdbEnvironment {
 
   /// Commits, with a record of what was committed. `contents` is a checksum over what the caller wants to
   /// find again exactly; of empty tables, 0. `error` says why it did not end durable.
-  CommitEnd commit(LmdbTransaction transaction, std::uint64_t contents, Error& error);
+  CommitOutcome commit(LmdbTransaction transaction, std::uint64_t contents, Error& error);
 
   /// `contents` as it is found.
   using Contents = std::function<Result<std::uint64_t>(const LmdbTransaction&)>;
@@ -191,7 +191,7 @@ class LmdbEnvironment {
   /// below `names_end_`, whoever writes of those below `names_made_`.
   std::vector<std::string> names_;
   std::atomic<MDB_dbi> names_end_{0};
-  MDB_dbi names_made_ = 0;
+  MDB_dbi names_pending_end_ = 0;
   bool created_ = false;
 };
 

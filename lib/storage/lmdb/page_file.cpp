@@ -43,7 +43,7 @@ Result<PageMeta> PageFile::newest_meta() const {
   return read_newest_meta(path_, start);
 }
 
-bool PageFile::still_has(const PageMeta& meta) const {
+bool PageFile::is_intact(const PageMeta& meta) const {
   const auto now = newest_meta();
   return now && now->transaction <= meta.transaction + 1;
 }

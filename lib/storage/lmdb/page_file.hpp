@@ -28,7 +28,7 @@ class PageFile {
 
   /// Whether the pages of this commit are still whole, so that what was read of them was true. LMDB writes to
   /// a page two commits after the one that freed it.
-  bool still_has(const PageMeta& meta) const;
+  bool is_intact(const PageMeta& meta) const;
 
   std::uint64_t size() const;
   const std::string& path() const noexcept { return path_; }

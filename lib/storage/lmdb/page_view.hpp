@@ -78,7 +78,7 @@ class PageView {
 
   /// Whether every bound and every node is where it may be, keys ascend, and numbers of pages are at most
   /// `last_page`.
-  bool sound(std::uint64_t last_page, bool numbers) const noexcept;
+  bool is_valid(std::uint64_t last_page, bool numbers) const noexcept;
 
  private:
   std::uint16_t half(std::size_t at) const noexcept { return page_number_at<std::uint16_t>(page_ + at); }
@@ -90,7 +90,7 @@ class PageView {
     return page_number_at<std::uint16_t>(node(at) + 6);
   }
   std::uint64_t low_half(std::size_t at) const noexcept { return page_number_at<std::uint32_t>(node(at)); }
-  bool sound_node(std::size_t at, std::uint64_t last_page, std::size_t& size) const noexcept;
+  bool is_valid_node(std::size_t at, std::uint64_t last_page, std::size_t& size) const noexcept;
 
   const std::byte* page_;
   std::uint64_t size_;

@@ -105,9 +105,9 @@ Result<std::uint64_t> LmdbLog::contents(const LmdbTransaction& transaction) cons
   std::uint64_t sum = 0;
   // Each value begins with its checksum.
   const auto add_value = [&sum](Bytes value) {
-    std::uint64_t its_own = 0;
-    engine::RowReader(value.first(std::min<std::size_t>(8, value.size()))).field(its_own);
-    sum ^= its_own;
+    std::uint64_t value_checksum = 0;
+    engine::RowReader(value.first(std::min<std::size_t>(8, value.size()))).field(value_checksum);
+    sum ^= value_checksum;
   };
   const auto add = [&](MDB_dbi table, Bytes key) -> Result<void> {
     auto value = get(transaction, table, key);
@@ -200,7 +200,7 @@ Result<void> LmdbLog::commit(const std::vector<port::LogWrite>& writes) {
   auto done = commit_with(writes, nullptr);
   // The pages that a commit frees can be used by the next but one, and one trims only so much: some empty
   // ones behind it bring the room nearer.
-  for (int i = 0; i < empty_commits_max && done && trimmed() != before && space_->is_short(); ++i) {
+  for (int i = 0; i < empty_commits_max && done && trimmed() != before && space_->is_low(); ++i) {
     before = trimmed();
     done = commit_with({}, nullptr);
     if (!done && done.error() == errc::storage_full) return {};
@@ -255,10 +255,10 @@ Result<void> LmdbLog::commit_with(const std::vector<port::LogWrite>& writes,
   auto sum = contents(*transaction);
   if (!sum) return std::move(sum).error();
   Error error;
-  const CommitEnd end =
+  const CommitOutcome end =
       environment_->commit(std::move(*transaction), *sum, error);  // durable: the log's only commit
-  if (end == CommitEnd::full) return Error(errc::storage_full, error.detail);
-  if (end == CommitEnd::failed) return Error(errc::node_failed, error.detail);
+  if (end == CommitOutcome::full) return Error(errc::storage_full, error.detail);
+  if (end == CommitOutcome::failed) return Error(errc::node_failed, error.detail);
   tails_ = tails;
   report_pages();
   return {};
@@ -276,7 +276,7 @@ Result<void> LmdbLog::write(const LmdbTransaction& transaction, const port::LogW
   if (auto from = write.cut_from) {
     // What a snapshot covers needs no cut: it is gone for every reader, and removed over the next commits.
     if (write.snapshot && write.records.empty()) from = std::max(*from, next(write.snapshot->index));
-    if (auto done = cut(transaction, write.shard, *from, tail); !done) return done;
+    if (auto done = truncate_from(transaction, write.shard, *from, tail); !done) return done;
   }
   if (!write.records.empty()) {
     if (auto done = append(transaction, write, tail); !done) return done;
@@ -289,7 +289,8 @@ Result<void> LmdbLog::write(const LmdbTransaction& transaction, const port::LogW
   return write.snapshot ? record_snapshot(transaction, write, tail) : Result<void>();
 }
 
-Result<void> LmdbLog::cut(const LmdbTransaction& transaction, ShardId shard, LogIndex from, Tail& tail) {
+Result<void> LmdbLog::truncate_from(const LmdbTransaction& transaction, ShardId shard, LogIndex from,
+                                    Tail& tail) {
   PEERQ_ASSERT(from >= tail.first);
   LmdbCursor cursor;
   int code = cursor.open(transaction.get(), records_[shard.value]);
@@ -312,10 +313,10 @@ Result<void> LmdbLog::append(const LmdbTransaction& transaction, const port::Log
     PEERQ_ASSERT(record.index == next(tail.last));
     const auto key = index_key(record.index);
     MDB_val lmdb_key = lmdb_value(key);
-    MDB_val room{record_header_size + record.body.size(), nullptr};
-    if (code == 0) code = mdb_cursor_put(cursor.get(), &lmdb_key, &room, MDB_APPEND | MDB_RESERVE);
+    MDB_val slot{record_header_size + record.body.size(), nullptr};
+    if (code == 0) code = mdb_cursor_put(cursor.get(), &lmdb_key, &slot, MDB_APPEND | MDB_RESERVE);
     if (code != 0) return lmdb_error(code, named(write.shard));
-    write_record(write.shard, record, {static_cast<std::byte*>(room.mv_data), room.mv_size});
+    write_record(write.shard, record, {static_cast<std::byte*>(slot.mv_data), slot.mv_size});
     tail.last = record.index;
   }
   return {};

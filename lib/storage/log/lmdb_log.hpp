@@ -63,7 +63,7 @@ class LmdbLog final : public port::Log {
   Result<void> commit_with(const std::vector<port::LogWrite>& writes, const DirectoryIdentity* identity);
   Result<void> write(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
   Result<void> append(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
-  Result<void> cut(const LmdbTransaction& transaction, ShardId shard, LogIndex from, Tail& tail);
+  Result<void> truncate_from(const LmdbTransaction& transaction, ShardId shard, LogIndex from, Tail& tail);
   Result<void> record_snapshot(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
   Result<void> trim(const LmdbTransaction& transaction, ShardId shard, Tail& tail);
   Result<void> put(const LmdbTransaction& transaction, MDB_dbi table, Bytes key, Bytes value);

@@ -51,13 +51,13 @@ bool matches(std::uint64_t expected, std::uint64_t found) noexcept {
 }
 
 /// Puts the checksum of what `value` holds in front of it.
-std::string sealed(Kind kind, ShardId shard, const std::string& value) {
+std::string with_checksum(Kind kind, ShardId shard, const std::string& value) {
   std::string out;
   RowWriter(out).field(checksum(seed_of(kind, shard), as_bytes(value)));
   return out + value;
 }
 
-std::optional<Bytes> unsealed(Kind kind, ShardId shard, Bytes value) noexcept {
+std::optional<Bytes> verified(Kind kind, ShardId shard, Bytes value) noexcept {
   if (value.size() < 8) return std::nullopt;
   const Bytes inside = value.subspan(8);
   if (!matches(checksum(seed_of(kind, shard), inside), get_number(value.data()))) return std::nullopt;
@@ -84,10 +84,10 @@ std::optional<Term> read_record_term(ShardId shard, LogIndex index, Bytes value)
 std::optional<port::LogRecord> read_record(ShardId shard, LogIndex index, Bytes value) {
   const auto term = read_record_term(shard, index, value);
   if (!term) return std::nullopt;
-  const std::uint64_t facts = get_number(value.data() + 16);
-  const auto type = static_cast<std::uint8_t>(facts);
-  const bool known = type >= 1 && type <= 3 && ((facts >> 8) & 0xff) == record_version;
-  if (!known || (facts >> 32) != value.size() - record_header_size) return std::nullopt;
+  const std::uint64_t header = get_number(value.data() + 16);
+  const auto type = static_cast<std::uint8_t>(header);
+  const bool known = type >= 1 && type <= 3 && ((header >> 8) & 0xff) == record_version;
+  if (!known || (header >> 32) != value.size() - record_header_size) return std::nullopt;
   return port::LogRecord{index, *term, static_cast<port::EntryType>(type),
                          SharedBytes::copy(value.subspan(record_header_size))};
 }
@@ -97,11 +97,11 @@ std::string write_hard_state(ShardId shard, const port::HardState& hard) {
   RowWriter writer(value);
   writer.field(hard.term);
   writer.field(hard.vote);
-  return sealed(Kind::hard_state, shard, value);
+  return with_checksum(Kind::hard_state, shard, value);
 }
 
 std::optional<port::HardState> read_hard_state(ShardId shard, Bytes value) {
-  const auto inside = unsealed(Kind::hard_state, shard, value);
+  const auto inside = verified(Kind::hard_state, shard, value);
   if (!inside) return std::nullopt;
   port::HardState hard;
   RowReader reader(*inside);
@@ -118,11 +118,11 @@ std::string write_snapshot_meta(ShardId shard, const port::SnapshotMeta& meta) {
   writer.field(meta.configuration_index);
   writer.field(meta.generation);
   writer.rest(meta.configuration);
-  return sealed(Kind::snapshot, shard, value);
+  return with_checksum(Kind::snapshot, shard, value);
 }
 
 std::optional<port::SnapshotMeta> read_snapshot_meta(ShardId shard, Bytes value) {
-  const auto inside = unsealed(Kind::snapshot, shard, value);
+  const auto inside = verified(Kind::snapshot, shard, value);
   if (!inside) return std::nullopt;
   port::SnapshotMeta meta;
   RowReader reader(*inside);
@@ -144,11 +144,11 @@ std::string write_identity(const DirectoryIdentity& identity) {
   writer.rest(as_text(identity.identity.receipt_key));
   writer.field(identity.identity.first_queue);
   writer.field(identity.generation);
-  return sealed(Kind::identity, ShardId(0), value);
+  return with_checksum(Kind::identity, ShardId(0), value);
 }
 
 std::optional<DirectoryIdentity> read_identity(Bytes value) {
-  const auto inside = unsealed(Kind::identity, ShardId(0), value);
+  const auto inside = verified(Kind::identity, ShardId(0), value);
   if (!inside) return std::nullopt;
   DirectoryIdentity out;
   const auto part = [rest = *inside](std::size_t size) mutable {

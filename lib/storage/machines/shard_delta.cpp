@@ -12,7 +12,7 @@ namespace {
 using engine::ShardRow;
 
 /// How many entries pass between two looks at the room on disk.
-constexpr std::uint32_t look_interval = 1024;
+constexpr std::uint32_t disk_poll_interval = 1024;
 
 }  // namespace
 
@@ -44,7 +44,7 @@ void ShardDelta::applied(LogIndex index, Term term, Stamps stamps, std::size_t s
   now_.stamps = stamps;
   now_.digest = tables_.digest();
   log_bytes_ += size;
-  account();
+  update_budget();
 }
 
 void ShardDelta::passed(LogIndex index, Term term, bool configuration, Bytes body) {
@@ -55,7 +55,7 @@ void ShardDelta::passed(LogIndex index, Term term, bool configuration, Bytes bod
     now_.configuration.assign(as_text(body));
   }
   log_bytes_ += body.size();
-  account();
+  update_budget();
 }
 
 std::size_t ShardDelta::dirty_pages(const DeltaLevel& level, std::uint64_t payload_pages_per_row) const {
@@ -64,15 +64,15 @@ std::size_t ShardDelta::dirty_pages(const DeltaLevel& level, std::uint64_t paylo
       budget_->limits().page_size);
 }
 
-void ShardDelta::account() {
+void ShardDelta::update_budget() {
   const DeltaLevel& active = tables_.active();
   dirty_pages_ = dirty_pages(active, tables_.base().payload_pages_per_row());
   budget_->set_active(shard_, active.memory(), dirty_pages_);
-  if (++entries_ % look_interval == 0) budget_->look_at_disk();
+  if (++entries_ % disk_poll_interval == 0) budget_->poll_disk_space();
 }
 
 bool ShardDelta::checkpoint_due() const noexcept {
-  if (course_ != Course::idle || now_.applied == saved_.applied) return false;
+  if (phase_ != Phase::idle || now_.applied == saved_.applied) return false;
   return budget_->freeze_due(shard_, dirty_pages_, log_bytes_);
 }
 
@@ -82,7 +82,7 @@ void ShardDelta::stop() noexcept {
 }
 
 bool ShardDelta::freeze(LogIndex durable) {
-  PEERQ_ASSERT(course_ == Course::idle);
+  PEERQ_ASSERT(phase_ == Phase::idle);
   if (now_.applied == saved_.applied || durable < now_.applied) return false;
   ShardRow row = now_;
   // Planted: the checkpoint says that it holds an entry more than it does.
@@ -97,28 +97,28 @@ bool ShardDelta::freeze(LogIndex durable) {
   write_size_ = dirty_pages(tables_.active(), LevelRows::whole_pages) * budget_->limits().page_size;
   tables_.freeze();
   log_bytes_ = 0;
-  course_ = Course::frozen;
+  phase_ = Phase::frozen;
   budget_->set_frozen(shard_, tables_.frozen()->memory());
-  account();
+  update_budget();
   return true;
 }
 
 Result<void> ShardDelta::write() {
-  PEERQ_ASSERT(course_ == Course::frozen);
+  PEERQ_ASSERT(phase_ == Phase::frozen);
   const LevelRows rows(shard_, *tables_.frozen(), write_size_);
   auto written = store_->write(shard_, rows);
-  if (written) course_ = Course::written;
+  if (written) phase_ = Phase::written;
   return written;
 }
 
 Result<engine::Checkpoint> ShardDelta::finish() {
-  PEERQ_ASSERT(course_ == Course::written);
+  PEERQ_ASSERT(phase_ == Phase::written);
   // The new snapshot first: without it the rows of the frozen level would be nowhere.
   if (auto refreshed = store_->refresh(); !refreshed) return std::move(refreshed).error();
   tables_.drop_frozen();
-  course_ = Course::idle;
+  phase_ = Phase::idle;
   budget_->set_frozen(shard_, 0);
-  budget_->look_at_disk();
+  budget_->poll_disk_space();
   return engine::Checkpoint{saved_.applied, saved_.applied_term, saved_.configuration_index,
                             saved_.configuration};
 }

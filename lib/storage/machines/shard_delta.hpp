@@ -50,9 +50,9 @@ class ShardDelta {
   std::unique_ptr<port::StateStream> stream(std::size_t chunk_bytes) const;
 
  private:
-  enum class Course : std::uint8_t { idle, frozen, written };
+  enum class Phase : std::uint8_t { idle, frozen, written };
 
-  void account();
+  void update_budget();
   std::size_t dirty_pages(const DeltaLevel& level, std::uint64_t payload_pages_per_row) const;
 
   ShardId shard_;
@@ -69,7 +69,7 @@ class ShardDelta {
   std::size_t dirty_pages_ = 0;
   /// Of the frozen one.
   std::uint64_t write_size_ = 0;
-  Course course_ = Course::idle;
+  Phase phase_ = Phase::idle;
 };
 
 }  // namespace peerq::storage

@@ -11,18 +11,18 @@
 
 namespace peerq::storage {
 
-Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Parts parts) {
-  std::unique_ptr<StoreMachines> machines(new StoreMachines(std::move(parts)));
+Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Dependencies dependencies) {
+  std::unique_ptr<StoreMachines> machines(new StoreMachines(std::move(dependencies)));
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
-    auto log = machines->parts_.log->state(ShardId(shard));
+    auto log = machines->dependencies_.log->state(ShardId(shard));
     if (!log) return std::move(log).error();
     machines->generations_[shard] = log->snapshot.generation;
     // The interval shard is each peer's own.
-    const bool may_be_damaged = machines->parts_.opens_damaged && ShardId(shard) != interval_shard;
+    const bool may_be_damaged = machines->dependencies_.opens_damaged && ShardId(shard) != interval_shard;
     if (auto made = machines->make(ShardId(shard), may_be_damaged); !made) return std::move(made).error();
   }
   machines->queues_[memory_shard.value] = make_memory_queue_machine();
-  machines->parts_.budget->look_at_disk();
+  machines->dependencies_.budget->poll_disk_space();
   return machines;
 }
 
@@ -40,53 +40,57 @@ Result<void> StoreMachines::make(ShardId shard, bool may_be_damaged) {
     return {};
   };
   if (shard == catalog_shard)
-    return put(make_catalog_machine(parts_.first_queue, *parts_.state, *parts_.budget, may_be_damaged),
+    return put(make_catalog_machine(dependencies_.first_queue, *dependencies_.state, *dependencies_.budget,
+                                    may_be_damaged),
                catalog_);
-  return put(make_queue_machine(shard, *parts_.state, *parts_.budget, may_be_damaged), queues_[shard.value]);
+  return put(make_queue_machine(shard, *dependencies_.state, *dependencies_.budget, may_be_damaged),
+             queues_[shard.value]);
 }
 
 /// The rule of every start: the log can take the tables on from where they are. Of damaged ones nobody knows.
 Result<void> StoreMachines::check_bounds(ShardId shard, const port::StateMachine& machine) const {
   if (machine.damage().code != errc::ok) return {};
   const LogIndex applied = machine.applied();
-  auto log = parts_.log->state(shard);
+  auto log = dependencies_.log->state(shard);
   if (!log) return std::move(log).error();
   if (next(applied) >= log->first && applied <= log->last) return {};
-  return Error(errc::corrupt,
-               fmt::format("{}: shard {}: state/ is at entry {}, but log/ holds {} to {}; the two "
-                           "do not belong together; restore both from the same backup",
-                           parts_.place, shard.value, applied.value, log->first.value, log->last.value));
+  return Error(
+      errc::corrupt,
+      fmt::format("{}: shard {}: state/ is at entry {}, but log/ holds {} to {}; the two "
+                  "do not belong together; restore both from the same backup",
+                  dependencies_.place, shard.value, applied.value, log->first.value, log->last.value));
 }
 
 Result<std::unique_ptr<port::StateReceiver>> StoreMachines::receive(ShardId shard) {
   if (shard.value >= durable_shards)
     return Error(errc::not_supported, "an in-memory shard cannot install a snapshot");
-  const bool is_free = claims_[shard.value].expired() && !parts_.state->has_spare(shard);
+  const bool is_free = claims_[shard.value].expired() && !dependencies_.state->has_staging_rows(shard);
   if (!is_free) return std::unique_ptr<port::StateReceiver>();
-  StagedState::Options options{.shard = shard, .generation = generations_[shard.value] + 1};
-  options.write_bytes = std::min(options.write_bytes, parts_.budget->limits().freeze_bytes / 2);
-  options.page_size = parts_.budget->limits().page_size;
+  SnapshotReceiver::Options options{.shard = shard, .generation = generations_[shard.value] + 1};
+  options.write_bytes = std::min(options.write_bytes, dependencies_.budget->limits().freeze_bytes / 2);
+  options.page_size = dependencies_.budget->limits().page_size;
   options.claim = std::make_shared<char>();
   claims_[shard.value] = options.claim;
   return std::unique_ptr<port::StateReceiver>(
-      std::make_unique<StagedState>(std::move(options), *parts_.state));
+      std::make_unique<SnapshotReceiver>(std::move(options), *dependencies_.state));
 }
 
 Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& state) {
   PEERQ_ASSERT(shard.value < durable_shards);
-  auto log = parts_.log->state(shard);
+  auto log = dependencies_.log->state(shard);
   if (!log) return std::move(log).error();
-  const bool is_named = log->snapshot.generation == state.generation && log->snapshot.index == state.index &&
-                        state.generation == generations_[shard.value] + 1;
-  if (!is_named)
+  const bool is_recorded = log->snapshot.generation == state.generation &&
+                           log->snapshot.index == state.index &&
+                           state.generation == generations_[shard.value] + 1;
+  if (!is_recorded)
     return Error(errc::invalid_argument, "cannot install a snapshot that is not recorded in the log");
-  parts_.state->swap_sets(shard);
-  auto taken = parts_.state->refresh();
+  dependencies_.state->swap_sets(shard);
+  auto taken = dependencies_.state->refresh();
   if (taken) taken = make(shard, false);
   if (!taken) {
     // The old machine is over the old tables again, until whoever drives it stops the shard.
-    parts_.state->swap_sets(shard);
-    (void)parts_.state->refresh();
+    dependencies_.state->swap_sets(shard);
+    (void)dependencies_.state->refresh();
     return taken;
   }
   generations_[shard.value] = state.generation;
@@ -96,16 +100,16 @@ Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& s
 
 Result<std::optional<ShardId>> StoreMachines::leftover() {
   // Pages that were freed can be used again when nobody reads what was before.
-  if (std::exchange(stripped_, false)) {
-    if (auto refreshed = parts_.state->refresh(); !refreshed) return std::move(refreshed).error();
+  if (std::exchange(collected_, false)) {
+    if (auto refreshed = dependencies_.state->refresh(); !refreshed) return std::move(refreshed).error();
   }
   for (std::uint32_t number = 0; number < durable_shards; ++number) {
     const ShardId shard(number);
-    if (!parts_.state->has_spare(shard) || !claims_[number].expired()) continue;
-    auto log = parts_.log->state(shard);
+    if (!dependencies_.state->has_staging_rows(shard) || !claims_[number].expired()) continue;
+    auto log = dependencies_.log->state(shard);
     if (!log) return std::move(log).error();
     if (log->snapshot.generation != generations_[number]) continue;  // it is to be taken over
-    stripped_ = true;
+    collected_ = true;
     return std::optional(shard);
   }
   return std::optional<ShardId>();

@@ -22,10 +22,10 @@ namespace peerq::storage {
 /// **Thread** core, unless said otherwise. All parts outlive it.
 class StoreMachines {
  public:
-  struct Parts {
+  struct Dependencies {
     port::Log* log = nullptr;
     /// The sets in use are those that the log names.
-    TwinStateStore* state = nullptr;
+    StagingStateStore* state = nullptr;
     DeltaBudget* budget = nullptr;
     /// The first id that a new catalog gives.
     QueueId first_queue;
@@ -37,7 +37,7 @@ class StoreMachines {
 
   /// **Errors** corrupt: damage that is not to be opened, or log and state do not belong together;
   /// node_failed.
-  static Result<std::unique_ptr<StoreMachines>> open(Parts parts);
+  static Result<std::unique_ptr<StoreMachines>> open(Dependencies dependencies);
 
   port::CatalogMachine& catalog() noexcept { return *catalog_; }
   port::QueueMachine& queues(ShardId shard) noexcept;
@@ -47,14 +47,14 @@ class StoreMachines {
   Result<void> take_over(ShardId shard, const port::SnapshotMeta& state);
   Result<std::optional<ShardId>> leftover();
   /// **Thread** checkpoint lane.
-  Result<void> strip(ShardId shard) { return parts_.state->strip_spare(shard); }
+  Result<void> strip(ShardId shard) { return dependencies_.state->collect_staging(shard); }
 
  private:
-  explicit StoreMachines(Parts parts) : parts_(std::move(parts)) {}
+  explicit StoreMachines(Dependencies dependencies) : dependencies_(std::move(dependencies)) {}
   Result<void> make(ShardId shard, bool may_be_damaged);
   Result<void> check_bounds(ShardId shard, const port::StateMachine& machine) const;
 
-  Parts parts_;
+  Dependencies dependencies_;
   std::unique_ptr<port::CatalogMachine> catalog_;
   std::array<std::unique_ptr<port::QueueMachine>, shard_count> queues_;
   /// Of the states in use, by shard.
@@ -62,7 +62,7 @@ class StoreMachines {
   /// Alive while a receiver has the shard's spare tables.
   std::array<std::weak_ptr<void>, durable_shards> claims_;
   /// Something was stripped since the last refresh.
-  bool stripped_ = false;
+  bool collected_ = false;
 };
 
 }  // namespace peerq::storage

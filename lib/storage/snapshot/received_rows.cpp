@@ -8,7 +8,7 @@ namespace peerq::storage {
 
 void ReceivedRows::add(ChunkRow row) {
   if (row.key.empty()) row.key = single_row_key;
-  seal_row(shard_, row.table, as_bytes(row.key), row.row);
+  append_row_checksum(shard_, row.table, as_bytes(row.key), row.row);
   bytes_ += row.key.size() + row.row.size();
   ++count_;
   auto& rows = tables_[row.table];
@@ -21,7 +21,7 @@ bool ReceivedRows::add_payload(MessageId id, std::string payload) {
   return payloads_.emplace(id, std::move(payload)).second;
 }
 
-Result<void> ReceivedRows::give(RowSink& sink) const {
+Result<void> ReceivedRows::write_to(RowSink& sink) const {
   for (const auto& [table, rows] : tables_) {
     for (const ChunkRow& row : rows) {
       if (auto put = sink.put(table, as_bytes(row.key), as_bytes(row.row), false); !put) return put;

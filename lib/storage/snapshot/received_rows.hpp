@@ -25,7 +25,7 @@ class ReceivedRows final : public RowSource {
   /// Estimated bytes of memory.
   std::size_t memory() const noexcept { return bytes_ + count_ * sizeof(ChunkRow); }
 
-  Result<void> give(RowSink& sink) const override;
+  Result<void> write_to(RowSink& sink) const override;
   std::uint64_t write_size() const override;
 
  private:

@@ -30,10 +30,10 @@ SharedBytes ChunkWriter::finish(const ChunkHeader& header) const {
   std::string sum;
   engine::RowWriter(sum).field(checksum(checksum(sum_seed, as_bytes(head)), as_bytes(rows_)));
 
-  auto [chunk, room] = SharedBytes::allocate(head.size() + rows_.size() + sum.size());
-  std::memcpy(room.data(), head.data(), head.size());
-  std::memcpy(room.data() + head.size(), rows_.data(), rows_.size());
-  std::memcpy(room.data() + head.size() + rows_.size(), sum.data(), sum.size());
+  auto [chunk, buffer] = SharedBytes::allocate(head.size() + rows_.size() + sum.size());
+  std::memcpy(buffer.data(), head.data(), head.size());
+  std::memcpy(buffer.data() + head.size(), rows_.data(), rows_.size());
+  std::memcpy(buffer.data() + head.size() + rows_.size(), sum.data(), sum.size());
   return chunk;
 }
 
@@ -42,7 +42,7 @@ Result<ChunkReader> ChunkReader::open(Bytes chunk) {
   engine::RowReader format_reader(chunk);
   format_reader.field(header.format);
   // Before the checksum: another format may have another one.
-  if (format_reader.ok() && header.format > ChunkHeader::format_now)
+  if (format_reader.ok() && header.format > ChunkHeader::current_format)
     return Error(errc::version_mismatch,
                  "received snapshot: its format is newer than this peerq reads; upgrade this peer");
 

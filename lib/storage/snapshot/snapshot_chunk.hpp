@@ -17,9 +17,9 @@ namespace peerq::storage {
 
 /// What a chunk is part of. Chunks of one stream differ in number and `last` only.
 struct ChunkHeader {
-  static constexpr std::uint16_t format_now = 1;
+  static constexpr std::uint16_t current_format = 1;
 
-  std::uint16_t format = format_now;
+  std::uint16_t format = current_format;
   ShardId shard;
   /// The entry up to which the state has everything.
   LogIndex applied;

@@ -4,13 +4,13 @@
 
 namespace peerq::storage {
 
-StagedState::StagedState(Options options, TwinStateStore& store)
+SnapshotReceiver::SnapshotReceiver(Options options, StagingStateStore& store)
     : options_(std::move(options)),
       store_(&store),
       rows_(options_.shard, options_.page_size),
       decoder_(options_.shard) {}
 
-Result<void> StagedState::put(Bytes chunk) {
+Result<void> SnapshotReceiver::put(Bytes chunk) {
   if (failed_.code != errc::ok) return failed_;
   auto taken = take(chunk);
   if (!taken) {
@@ -20,15 +20,15 @@ Result<void> StagedState::put(Bytes chunk) {
   return taken;
 }
 
-Result<void> StagedState::take(Bytes chunk) {
+Result<void> SnapshotReceiver::take(Bytes chunk) {
   if (auto put = decoder_.put(chunk, rows_); !put) return put;
   // The shard's own row is in the last commit, so tables without it are known to be incomplete.
   if (!decoder_.complete() && rows_.memory() < options_.write_bytes) return {};
-  return store_->write_spare(options_.shard,
-                             std::exchange(rows_, ReceivedRows(options_.shard, options_.page_size)));
+  return store_->write_staging(options_.shard,
+                               std::exchange(rows_, ReceivedRows(options_.shard, options_.page_size)));
 }
 
-Result<port::SnapshotMeta> StagedState::finish() {
+Result<port::SnapshotMeta> SnapshotReceiver::finish() {
   if (failed_.code != errc::ok) return failed_;
   const auto& now = decoder_.complete();
   if (!now) return Error(errc::corrupt, "received snapshot: it ends early");

@@ -14,7 +14,7 @@
 namespace peerq::storage {
 
 /// **Thread** as StateReceiver.
-class StagedState final : public port::StateReceiver {
+class SnapshotReceiver final : public port::StateReceiver {
  public:
   struct Options {
     ShardId shard;
@@ -29,7 +29,7 @@ class StagedState final : public port::StateReceiver {
   };
 
   /// The shard's spare tables are empty. `store` outlives it.
-  StagedState(Options options, TwinStateStore& store);
+  SnapshotReceiver(Options options, StagingStateStore& store);
 
   Result<void> put(Bytes chunk) override;
   Result<port::SnapshotMeta> finish() override;
@@ -38,7 +38,7 @@ class StagedState final : public port::StateReceiver {
   Result<void> take(Bytes chunk);
 
   Options options_;
-  TwinStateStore* store_;
+  StagingStateStore* store_;
   ReceivedRows rows_;
   SnapshotDecoder decoder_;
   /// Set when there is nothing to go on with.

@@ -92,7 +92,7 @@ class SnapshotStream final : public port::StateStream {
     if (snapshot_->empty(header_.shard, table)) return std::nullopt;
     const auto value = snapshot_->get(header_.shard, table, as_bytes(key));
     if (!value) return std::nullopt;
-    const auto row = open_row(header_.shard, table, as_bytes(key), *value);
+    const auto row = verify_row(header_.shard, table, as_bytes(key), *value);
     if (!row) fail(table);
     return row;
   }

@@ -19,26 +19,28 @@ namespace peerq::storage {
 class LmdbSnapshot final : public Snapshot {
  public:
   static Result<std::shared_ptr<LmdbSnapshot>> open(std::shared_ptr<const LmdbEnvironment> environment,
-                                                    TablesInUse tables, std::shared_ptr<KnownBuckets> known);
+                                                    TablesInUse tables,
+                                                    std::shared_ptr<VerifiedBuckets> known);
 
   bool empty(ShardId shard, engine::TableId table) const noexcept override;
   std::optional<Bytes> get(ShardId shard, engine::TableId table, Bytes key) override;
   std::optional<Bytes> next(ShardId shard, engine::TableId table, Bytes from, bool after) override;
   Result<SharedBytes> payload(ShardId shard, MessageId id) override;
   std::uint64_t pages(ShardId shard, engine::TableId table) const noexcept override {
-    return facts(shard, table).pages;
+    return stats(shard, table).pages;
   }
   std::uint64_t pages_per_row(ShardId shard, engine::TableId table) const noexcept override;
 
  private:
-  struct TableFacts {
+  struct TableStats {
     std::uint64_t rows = 0;
     std::uint64_t pages = 0;
   };
 
   LmdbSnapshot(std::shared_ptr<const LmdbEnvironment> environment, TablesInUse tables, LmdbTransaction core,
-               LmdbTransaction helper, std::vector<PageTree> trees, std::shared_ptr<KnownBuckets> known);
-  const TableFacts& facts(ShardId shard, engine::TableId table) const noexcept;
+               LmdbTransaction payload_reader, std::vector<PageTree> trees,
+               std::shared_ptr<VerifiedBuckets> known);
+  const TableStats& stats(ShardId shard, engine::TableId table) const noexcept;
   MDB_cursor* cursor(MDB_dbi handle);
   /// Before LMDB looks for the key.
   void check(ShardId shard, engine::TableId table, Bytes key);
@@ -51,16 +53,16 @@ class LmdbSnapshot final : public Snapshot {
   LmdbTransaction core_;
   /// By table handle.
   std::array<LmdbCursor, StateTables::tables_max> cursors_;
-  std::array<TableFacts, StateTables::tables_max> facts_{};
+  std::array<TableStats, StateTables::tables_max> stats_{};
   std::vector<PageTree> trees_;
   std::array<PageRange, StateTables::tables_max> seen_;
-  RowSumCheck sums_;
+  BucketVerifier verifier_;
 
-  std::mutex helper_mutex_;
-  LmdbTransaction helper_;
-  LmdbCursor helper_cursor_;
-  MDB_dbi helper_table_ = 0;
-  PageRange helper_seen_;
+  std::mutex payload_mutex_;
+  LmdbTransaction payload_reader_;
+  LmdbCursor payload_cursor_;
+  MDB_dbi payload_table_ = 0;
+  PageRange payload_seen_;
 };
 
 }  // namespace peerq::storage

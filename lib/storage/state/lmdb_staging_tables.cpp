@@ -13,14 +13,14 @@ namespace peerq::storage {
 namespace {
 
 /// Given back in one transaction: some milliseconds' worth.
-constexpr std::uint64_t stripped_pages = 1024;
+constexpr std::uint64_t collect_pages = 1024;
 /// About what such a transaction writes.
-constexpr std::uint64_t strip_commit_pages = 16;
+constexpr std::uint64_t collect_commit_pages = 16;
 
 }  // namespace
 
 /// What lies in the sets that are not in use, and that those in use are there.
-Result<void> LmdbState::find_spares() {
+Result<void> LmdbState::scan_staging_sets() {
   auto transaction = environment_->begin_read();
   if (!transaction) return std::move(transaction).error();
   for (std::uint32_t number = 0; number < durable_shards; ++number) {
@@ -30,53 +30,53 @@ Result<void> LmdbState::find_spares() {
       return Error(errc::corrupt,
                    environment_->folder() + "/data.mdb: the tables that the log refers to are missing");
     }
-    has_spare_[number] = tables_->has_rows(*transaction, shard, other_set(set));
+    has_staging_rows_[number] = tables_->has_rows(*transaction, shard, other_set(set));
   }
   return {};
 }
 
-Result<void> LmdbState::write_spare(ShardId shard, const RowSource& rows) {
+Result<void> LmdbState::write_staging(ShardId shard, const RowSource& rows) {
   const std::uint64_t size = rows.write_size();
-  if (space_->send_room(size) == 0) return no_space_error(environment_->folder());
+  if (space_->send_capacity(size) == 0) return no_space_error(environment_->folder());
   const TableSet set = other_set(set_in_use(shard));
   if (!tables_->exists(shard, set)) {
-    if (announce_second_) {
-      if (auto announced = announce_second_(); !announced) return announced;
+    if (before_second_set_) {
+      if (auto prepared = before_second_set_(); !prepared) return prepared;
     }
-    if (auto made = tables_->make(*environment_, shard, set, sum_of_sums_); !made) return made;
+    if (auto made = tables_->make(*environment_, shard, set, root_checksum_); !made) return made;
   }
   space_->prepare(DataFile::state, size);
-  auto written = change(shard, set, [&](LmdbStateWriter& writer) { return rows.give(writer); });
-  if (written) has_spare_[shard.value].store(true, std::memory_order_release);
+  auto written = change(shard, set, [&](LmdbStateWriter& writer) { return rows.write_to(writer); });
+  if (written) has_staging_rows_[shard.value].store(true, std::memory_order_release);
   return written;
 }
 
-Result<void> LmdbState::strip_spare(ShardId shard) {
+Result<void> LmdbState::collect_staging(ShardId shard) {
   const TableSet set = other_set(set_in_use(shard));
-  std::uint64_t stripped = 0;
-  const auto strip = [&](LmdbStateWriter& writer) -> Result<void> {
+  std::uint64_t collected = 0;
+  const auto collect = [&](LmdbStateWriter& writer) -> Result<void> {
     for (const StateTableName& table : state_table_names) {
       if (!table.is_of(shard) || tables_->handle(shard, set, table.id) == 0) continue;
-      auto pages = writer.strip(table.id, stripped_pages - stripped);
+      auto pages = writer.collect(table.id, collect_pages - collected);
       if (!pages) return std::move(pages).error();
-      stripped += *pages;
-      if (stripped >= stripped_pages) return {};
+      collected += *pages;
+      if (collected >= collect_pages) return {};
     }
     return {};
   };
-  space_->prepare(DataFile::state, strip_commit_pages * environment_->page_size());
-  if (auto done = change(shard, set, strip); !done) return done;
-  if (stripped < stripped_pages) has_spare_[shard.value].store(false, std::memory_order_release);
+  space_->prepare(DataFile::state, collect_commit_pages * environment_->page_size());
+  if (auto done = change(shard, set, collect); !done) return done;
+  if (collected < collect_pages) has_staging_rows_[shard.value].store(false, std::memory_order_release);
   return {};
 }
 
-bool LmdbState::has_spare(ShardId shard) const noexcept {
-  return has_spare_[shard.value].load(std::memory_order_acquire);
+bool LmdbState::has_staging_rows(ShardId shard) const noexcept {
+  return has_staging_rows_[shard.value].load(std::memory_order_acquire);
 }
 
 void LmdbState::swap_sets(ShardId shard) noexcept {
   in_use_[shard.value].store(other_set(set_in_use(shard)), std::memory_order_release);
-  has_spare_[shard.value].store(true, std::memory_order_release);
+  has_staging_rows_[shard.value].store(true, std::memory_order_release);
 }
 
 bool LmdbState::has_second_set() const noexcept {

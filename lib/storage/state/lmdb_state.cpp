@@ -19,9 +19,9 @@ Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Option
   std::unique_ptr<LmdbState> state(new LmdbState(std::move(*environment), space, std::move(sets)));
   auto opened = state->tables_->open(*state->environment_, format);
   if (!opened) return std::move(opened).error();
-  state->sum_of_sums_ = *opened;
+  state->root_checksum_ = *opened;
   attach_environment(space, DataFile::state, state->environment_);
-  if (auto found = state->find_spares(); !found) return std::move(found).error();
+  if (auto found = state->scan_staging_sets(); !found) return std::move(found).error();
   if (auto refreshed = state->refresh(); !refreshed) return std::move(refreshed).error();
   state->report_pages();
   return state;
@@ -30,8 +30,8 @@ Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Option
 LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets)
     : environment_(std::move(environment)),
       space_(&space),
-      known_(std::make_shared<KnownBuckets>()),
-      announce_second_(std::move(sets.announce_second)) {
+      known_(std::make_shared<VerifiedBuckets>()),
+      before_second_set_(std::move(sets.before_second_set)) {
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) in_use_[shard] = sets.in_use[shard];
 }
 
@@ -45,7 +45,7 @@ void LmdbState::report_pages() {
 
 Result<void> LmdbState::write(ShardId shard, const RowSource& rows) {
   space_->prepare(DataFile::state, rows.write_size());
-  return change(shard, set_in_use(shard), [&](LmdbStateWriter& writer) { return rows.give(writer); });
+  return change(shard, set_in_use(shard), [&](LmdbStateWriter& writer) { return rows.write_to(writer); });
 }
 
 Result<void> LmdbState::change(ShardId shard, TableSet set,
@@ -58,7 +58,7 @@ Result<void> LmdbState::change(ShardId shard, TableSet set,
   if (!transaction) return std::move(transaction).error();
   auto trees = environment_->trees(mdb_txn_id(transaction->get()) - 1);
   if (!trees) return std::move(trees).error();
-  std::uint64_t sums = sum_of_sums_;
+  std::uint64_t sums = root_checksum_;
   {
     LmdbStateWriter writer(shard, set, *tables_, *transaction, *environment_, std::move(*trees));
     if (auto filled = fill(writer); !filled) return filled;
@@ -70,12 +70,12 @@ Result<void> LmdbState::change(ShardId shard, TableSet set,
   if (PEERQ_PLANTED(trim_before_checkpoint)) mdb_env_set_flags(environment_->get(), MDB_NOSYNC, 1);
   Error error;
   switch (environment_->commit(std::move(*transaction), sums, error)) {
-    case CommitEnd::durable:
-      sum_of_sums_ = sums;
+    case CommitOutcome::durable:
+      root_checksum_ = sums;
       report_pages();
-      return space_->is_short() ? release_pages() : Result<void>();
-    case CommitEnd::full: return Error(errc::storage_full, error.detail);
-    case CommitEnd::failed: break;
+      return space_->is_low() ? release_pages() : Result<void>();
+    case CommitOutcome::full: return Error(errc::storage_full, error.detail);
+    case CommitOutcome::failed: break;
   }
   failed_ = true;
   return Error(errc::node_failed, error.detail);
@@ -86,14 +86,14 @@ Result<void> LmdbState::release_pages() {
   auto transaction = environment_->begin_write();
   if (!transaction) return std::move(transaction).error();
   Error error;
-  const CommitEnd end = environment_->commit(std::move(*transaction), sum_of_sums_, error);
-  failed_ = end == CommitEnd::failed;
+  const CommitOutcome end = environment_->commit(std::move(*transaction), root_checksum_, error);
+  failed_ = end == CommitOutcome::failed;
   if (failed_) return Error(errc::node_failed, error.detail);
   report_pages();
   return {};
 }
 
-Result<std::shared_ptr<Snapshot>> LmdbState::open_snapshot(std::shared_ptr<KnownBuckets> known) const {
+Result<std::shared_ptr<Snapshot>> LmdbState::open_snapshot(std::shared_ptr<VerifiedBuckets> known) const {
   SetsInUse sets{};
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) sets[shard] = set_in_use(ShardId(shard));
   auto snapshot = LmdbSnapshot::open(environment_, TablesInUse(tables_, sets), std::move(known));
@@ -109,6 +109,8 @@ Result<void> LmdbState::refresh() {
 }
 
 /// What the core knows to be as it was written is the core's alone: here it is compared anew.
-Result<std::shared_ptr<Snapshot>> LmdbState::pin() { return open_snapshot(std::make_shared<KnownBuckets>()); }
+Result<std::shared_ptr<Snapshot>> LmdbState::pin() {
+  return open_snapshot(std::make_shared<VerifiedBuckets>());
+}
 
 }  // namespace peerq::storage

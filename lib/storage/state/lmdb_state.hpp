@@ -15,17 +15,17 @@
 
 namespace peerq::storage {
 
-class KnownBuckets;
+class VerifiedBuckets;
 class LmdbStateWriter;
 
 /// Which sets are in use, and whom to tell before a directory gets a second one.
 struct StateSets {
   SetsInUse in_use{};
-  std::function<Result<void>()> announce_second = {};
+  std::function<Result<void>()> before_second_set = {};
 };
 
 /// Tables of all durable shards in LMDB. **Thread** as TwinStateStore.
-class LmdbState final : public TwinStateStore {
+class LmdbState final : public StagingStateStore {
  public:
   /// **Errors** corrupt, version_mismatch, storage_full, node_failed. `space` outlives it.
   /// `format`: the directory's; 0 = a new one.
@@ -37,9 +37,9 @@ class LmdbState final : public TwinStateStore {
   Result<void> refresh() override;
   Result<std::shared_ptr<Snapshot>> pin() override;
 
-  Result<void> write_spare(ShardId shard, const RowSource& rows) override;
-  Result<void> strip_spare(ShardId shard) override;
-  bool has_spare(ShardId shard) const noexcept override;
+  Result<void> write_staging(ShardId shard, const RowSource& rows) override;
+  Result<void> collect_staging(ShardId shard) override;
+  bool has_staging_rows(ShardId shard) const noexcept override;
   void swap_sets(ShardId shard) noexcept override;
 
   /// Some shard has a second set.
@@ -49,8 +49,8 @@ class LmdbState final : public TwinStateStore {
 
  private:
   LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets);
-  Result<std::shared_ptr<Snapshot>> open_snapshot(std::shared_ptr<KnownBuckets> known) const;
-  Result<void> find_spares();
+  Result<std::shared_ptr<Snapshot>> open_snapshot(std::shared_ptr<VerifiedBuckets> known) const;
+  Result<void> scan_staging_sets();
   /// One transaction on one set: what `fill` writes is durable on return.
   Result<void> change(ShardId shard, TableSet set, const std::function<Result<void>(LmdbStateWriter&)>& fill);
   TableSet set_in_use(ShardId shard) const noexcept {
@@ -62,13 +62,13 @@ class LmdbState final : public TwinStateStore {
   std::shared_ptr<LmdbEnvironment> environment_;
   DiskSpace* space_;
   std::shared_ptr<StateTables> tables_ = std::make_shared<StateTables>();
-  std::shared_ptr<KnownBuckets> known_;
+  std::shared_ptr<VerifiedBuckets> known_;
   std::shared_ptr<Snapshot> snapshot_;
   std::array<std::atomic<TableSet>, durable_shards> in_use_;
-  std::array<std::atomic<bool>, durable_shards> has_spare_{};
-  std::function<Result<void>()> announce_second_;
+  std::array<std::atomic<bool>, durable_shards> has_staging_rows_{};
+  std::function<Result<void>()> before_second_set_;
   /// Over all sums, as the last commit left them.
-  std::uint64_t sum_of_sums_ = 0;
+  std::uint64_t root_checksum_ = 0;
   bool failed_ = false;
 };
 

@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t node_overhead = 10;
 /// LMDB has none that is longer.
 constexpr std::size_t key_size_max = 511;
-constexpr std::uint64_t rows_between_looks = 16;
+constexpr std::uint64_t rows_between_checks = 16;
 
 /// Whether two values can lie on one page. Never wrong when they do.
 bool may_share_page(const MDB_val& a, const MDB_val& b, std::uint64_t page_size) noexcept {
@@ -67,12 +67,12 @@ Result<void> LmdbStateWriter::erase_here(const MDB_val& key, const MDB_val& valu
 }
 
 std::uint64_t LmdbStateWriter::pages_now() const noexcept {
-  MDB_stat facts{};
-  mdb_stat(transaction_, handle_, &facts);
-  return facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
+  MDB_stat stats{};
+  mdb_stat(transaction_, handle_, &stats);
+  return stats.ms_branch_pages + stats.ms_leaf_pages + stats.ms_overflow_pages;
 }
 
-Result<std::uint64_t> LmdbStateWriter::strip(engine::TableId table, std::uint64_t pages) {
+Result<std::uint64_t> LmdbStateWriter::collect(engine::TableId table, std::uint64_t pages) {
   const std::string greatest(key_size_max, '\xff');
   if (auto used = use(table); !used) return std::move(used).error();
   if (auto good = check(as_bytes(greatest)); !good) return std::move(good).error();
@@ -84,41 +84,41 @@ Result<std::uint64_t> LmdbStateWriter::strip(engine::TableId table, std::uint64_
     if (code == MDB_NOTFOUND) break;
     if (code != 0) return failure(code);
     if (auto good = check(bytes_of(key)); !good) return std::move(good).error();
-    if (table == sums_table) sum_of_sums_.remove(bytes_of(value));
+    if (table == bucket_table) root_checksum_.remove(bytes_of(value));
     if (auto erased = erase_here(key, value); !erased) return std::move(erased).error();
-    if (rows % rows_between_looks == 0 && before - pages_now() >= pages) break;
+    if (rows % rows_between_checks == 0 && before - pages_now() >= pages) break;
   }
   return before - pages_now();
 }
 
 Result<std::uint64_t> LmdbStateWriter::finish() {
-  for (const auto& [bucket, change] : sums_.all()) {
-    if (auto written = write_sum(as_bytes(bucket), change); !written) return std::move(written).error();
+  for (const auto& [bucket, change] : bucket_changes_.all()) {
+    if (auto written = write_bucket(as_bytes(bucket), change); !written) return std::move(written).error();
   }
   auto ended = end_run();
   cursor_.close();
   if (!ended) return std::move(ended).error();
-  return sum_of_sums_.seals;
+  return root_checksum_.checksum_sum;
 }
 
-Result<void> LmdbStateWriter::write_sum(Bytes bucket, const RowSum& change) {
+Result<void> LmdbStateWriter::write_bucket(Bytes bucket, const BucketChecksum& change) {
   if (change.empty()) return {};
-  if (auto used = use(sums_table); !used) return used;
-  bool there = false;
-  auto sum = find_sum(bucket, there);
+  if (auto used = use(bucket_table); !used) return used;
+  bool exists = false;
+  auto sum = find_bucket(bucket, exists);
   if (!sum) return std::move(sum).error();
   sum->add(change);
-  if (sum->empty()) return there ? erase(sums_table, bucket) : Result<void>();
+  if (sum->empty()) return exists ? erase(bucket_table, bucket) : Result<void>();
   value_.clear();
-  engine::encode_row<RowSum>(*sum, value_);
-  seal_row(shard_, sums_table, bucket, value_);
-  sum_of_sums_.add(as_bytes(value_));
-  return there ? store(bucket, as_bytes(value_), 0) : insert(bucket, as_bytes(value_));
+  engine::encode_row<BucketChecksum>(*sum, value_);
+  append_row_checksum(shard_, bucket_table, bucket, value_);
+  root_checksum_.add(as_bytes(value_));
+  return exists ? store(bucket, as_bytes(value_), 0) : insert(bucket, as_bytes(value_));
 }
 
 /// The sum before the checkpoint; `there`: the table has a row of it.
-Result<RowSum> LmdbStateWriter::find_sum(Bytes bucket, bool& there) {
-  RowSum sum;
+Result<BucketChecksum> LmdbStateWriter::find_bucket(Bytes bucket, bool& exists) {
+  BucketChecksum sum;
   if (in_run(bucket)) return sum;
   if (auto ended = end_run(); !ended) return std::move(ended).error();
   if (auto good = check(bucket); !good) return std::move(good).error();
@@ -127,10 +127,10 @@ Result<RowSum> LmdbStateWriter::find_sum(Bytes bucket, bool& there) {
   const int code = mdb_cursor_get(cursor_.get(), &key, &value, MDB_SET_KEY);
   if (code == MDB_NOTFOUND) return sum;
   if (code != 0) return failure(code);
-  const auto row = open_row(shard_, sums_table, bucket, bytes_of(value));
-  if (!row || !engine::decode_row<RowSum>(*row, sum)) return missing();
-  sum_of_sums_.remove(bytes_of(value));
-  there = true;
+  const auto row = verify_row(shard_, bucket_table, bucket, bytes_of(value));
+  if (!row || !engine::decode_row<BucketChecksum>(*row, sum)) return missing();
+  root_checksum_.remove(bytes_of(value));
+  exists = true;
   return sum;
 }
 
@@ -148,7 +148,7 @@ Result<void> LmdbStateWriter::store(Bytes key, Bytes value, unsigned flags) {
 
 Result<void> LmdbStateWriter::put(engine::TableId table, Bytes key, Bytes value, bool exists_below) {
   if (auto used = use(table); !used) return used;
-  sums_.add(table, key, value);
+  bucket_changes_.add(table, key, value);
   if (!exists_below) return insert(key, value);
   if (auto ended = end_run(); !ended) return ended;
   if (auto good = check(key); !good) return good;
@@ -158,7 +158,7 @@ Result<void> LmdbStateWriter::put(engine::TableId table, Bytes key, Bytes value,
   if (code == MDB_NOTFOUND) return missing();
   if (code != 0) return failure(code);
   if (auto good = check_large(lmdb_key, old); !good) return good;
-  sums_.remove(table, key, bytes_of(old));
+  bucket_changes_.remove(table, key, bytes_of(old));
   return store(key, value, 0);
 }
 
@@ -171,12 +171,12 @@ Result<void> LmdbStateWriter::erase(engine::TableId table, Bytes key) {
   const int code = mdb_cursor_get(cursor_.get(), &lmdb_key, &value, MDB_SET_KEY);
   if (code == MDB_NOTFOUND) return missing();
   if (code != 0) return failure(code);
-  sums_.remove(table, key, bytes_of(value));
+  bucket_changes_.remove(table, key, bytes_of(value));
   return erase_here(lmdb_key, value);
 }
 
 bool LmdbStateWriter::in_run(Bytes key) const {
-  return running_ && (!behind_ || key_order(key, as_bytes(*behind_)) < 0);
+  return running_ && (!following_key_ || key_order(key, as_bytes(*following_key_)) < 0);
 }
 
 Result<void> LmdbStateWriter::begin_run(Bytes key) {
@@ -189,8 +189,8 @@ Result<void> LmdbStateWriter::begin_run(Bytes key) {
   running_ = true;
   long_ = false;
   run_bytes_ = 0;
-  behind_.reset();
-  if (code == 0) behind_ = std::string(as_text(bytes_of(found)));
+  following_key_.reset();
+  if (code == 0) following_key_ = std::string(as_text(bytes_of(found)));
   return {};
 }
 
@@ -198,27 +198,27 @@ Result<void> LmdbStateWriter::insert(Bytes key, Bytes value) {
   if (!in_run(key)) {
     if (auto begun = begin_run(key); !begun) return begun;
   }
-  if (!behind_) return store(key, value, MDB_APPEND);
+  if (!following_key_) return store(key, value, MDB_APPEND);
   if (long_) return store(key, value, MDB_NOOVERWRITE);
-  waiting_.push_back({std::string(as_text(key)), std::string(as_text(value))});
+  buffered_.push_back({std::string(as_text(key)), std::string(as_text(value))});
   run_bytes_ += key.size() + std::min<std::size_t>(value.size(), page_size_ / 2) + node_overhead;
   if (run_bytes_ <= page_size_ / 4) return {};
   long_ = true;
-  if (auto taken = take_out(); !taken) return taken;
-  return store_waiting();
+  if (auto taken = displace_following(); !taken) return taken;
+  return store_buffered();
 }
 
-Result<void> LmdbStateWriter::store_waiting() {
-  for (const StoredRow& row : waiting_) {
+Result<void> LmdbStateWriter::store_buffered() {
+  for (const StoredRow& row : buffered_) {
     if (auto stored = store(as_bytes(row.key), as_bytes(row.value), MDB_NOOVERWRITE); !stored) return stored;
   }
-  waiting_.clear();
+  buffered_.clear();
   return {};
 }
 
-Result<void> LmdbStateWriter::take_out() {
-  if (auto good = check(as_bytes(*behind_)); !good) return good;
-  MDB_val key = lmdb_value(as_bytes(*behind_));
+Result<void> LmdbStateWriter::displace_following() {
+  if (auto good = check(as_bytes(*following_key_)); !good) return good;
+  MDB_val key = lmdb_value(as_bytes(*following_key_));
   MDB_val value{};
   MDB_val last{};
   MDB_val ignored{};
@@ -229,13 +229,13 @@ Result<void> LmdbStateWriter::take_out() {
   std::size_t bytes = 0;
   while (code == 0 && bytes < page_size_ && value.mv_size < page_size_ / 2 &&
          may_share_page(last, value, page_size_)) {
-    taken_.push_back({std::string(as_text(bytes_of(key))), std::string(as_text(bytes_of(value)))});
+    displaced_.push_back({std::string(as_text(bytes_of(key))), std::string(as_text(bytes_of(value)))});
     bytes += key.mv_size + value.mv_size + node_overhead;
     if (auto good = check(bytes_of(key)); !good) return good;
     code = mdb_cursor_get(cursor_.get(), &key, &value, MDB_NEXT);
   }
   if (code != 0 && code != MDB_NOTFOUND) return failure(code);
-  for (const StoredRow& row : taken_) {
+  for (const StoredRow& row : displaced_) {
     MDB_val at = lmdb_value(as_bytes(row.key));
     code = mdb_cursor_get(cursor_.get(), &at, &value, MDB_SET_KEY);
     if (code != 0) return failure(code);
@@ -246,11 +246,11 @@ Result<void> LmdbStateWriter::take_out() {
 
 Result<void> LmdbStateWriter::end_run() {
   running_ = false;
-  if (auto stored = store_waiting(); !stored) return stored;
-  for (const StoredRow& row : taken_) {
+  if (auto stored = store_buffered(); !stored) return stored;
+  for (const StoredRow& row : displaced_) {
     if (auto stored = store(as_bytes(row.key), as_bytes(row.value), MDB_NOOVERWRITE); !stored) return stored;
   }
-  taken_.clear();
+  displaced_.clear();
   return {};
 }
 
@@ -260,17 +260,18 @@ Result<void> LmdbStateWriter::put_payload(MessageId id, Bytes payload, bool exis
   }
   if (auto used = use(engine::TableId::payloads); !used) return used;
   payload_key(id, key_);
-  if (payload.size() + row_seal_size > part_size(page_size_)) return put_chain(payload);
+  if (payload.size() + row_checksum_size > part_size(page_size_)) return put_chain(payload);
   value_.assign(as_text(payload));
-  seal_row(shard_, engine::TableId::payloads, as_bytes(key_), value_);
+  append_row_checksum(shard_, engine::TableId::payloads, as_bytes(key_), value_);
   return insert(as_bytes(key_), as_bytes(value_));
 }
 
 Result<void> LmdbStateWriter::put_chain(Bytes payload) {
-  const std::uint32_t seal = row_seal(shard_, engine::TableId::payloads, as_bytes(key_), payload);
+  const std::uint32_t payload_checksum =
+      row_checksum(shard_, engine::TableId::payloads, as_bytes(key_), payload);
   value_.clear();
   engine::RowWriter writer(value_);
-  writer.field(seal);
+  writer.field(payload_checksum);
   writer.field(static_cast<std::uint32_t>(payload.size()));
   for (std::uint32_t part = 0; part == 0 || !payload.empty(); ++part) {
     const std::size_t size = std::min(part_size(page_size_) - value_.size(), payload.size());

@@ -42,7 +42,7 @@ class LmdbStateWriter final : public RowSink {
 
   /// Takes rows from the table's end until it has `pages` fewer, or none is left; how many fewer it has. Of a
   /// set that nobody reads any more: the sums of buckets do not follow.
-  Result<std::uint64_t> strip(engine::TableId table, std::uint64_t pages);
+  Result<std::uint64_t> collect(engine::TableId table, std::uint64_t pages);
 
   /// Ends the last run and writes the sums. To be called once, at the end. How the sum over all sums changed.
   Result<std::uint64_t> finish();
@@ -55,11 +55,11 @@ class LmdbStateWriter final : public RowSink {
 
   Result<void> use(engine::TableId table);
   Result<void> insert(Bytes key, Bytes value);
-  Result<void> store_waiting();
+  Result<void> store_buffered();
   Result<void> begin_run(Bytes key);
   Result<void> end_run();
   /// Takes out the rows behind the run that lie on its last page.
-  Result<void> take_out();
+  Result<void> displace_following();
   bool in_run(Bytes key) const;
   /// Before LMDB touches the pages around the key.
   Result<void> check(Bytes key);
@@ -69,8 +69,8 @@ class LmdbStateWriter final : public RowSink {
   std::uint64_t pages_now() const noexcept;
   Result<void> store(Bytes key, Bytes value, unsigned flags);
   Result<void> put_chain(Bytes payload);
-  Result<void> write_sum(Bytes bucket, const RowSum& change);
-  Result<RowSum> find_sum(Bytes bucket, bool& there);
+  Result<void> write_bucket(Bytes bucket, const BucketChecksum& change);
+  Result<BucketChecksum> find_bucket(Bytes bucket, bool& exists);
   Error failure(int code) const;
   Error missing() const;
 
@@ -91,12 +91,12 @@ class LmdbStateWriter final : public RowSink {
   bool running_ = false;
   bool long_ = false;
   std::size_t run_bytes_ = 0;
-  std::vector<StoredRow> waiting_;
+  std::vector<StoredRow> buffered_;
   /// The existing key behind the run; none at the table's end.
-  std::optional<std::string> behind_;
-  std::vector<StoredRow> taken_;
-  SumChanges sums_;
-  RowSum sum_of_sums_;
+  std::optional<std::string> following_key_;
+  std::vector<StoredRow> displaced_;
+  BucketChanges bucket_changes_;
+  BucketChecksum root_checksum_;
   std::string key_;
   std::string value_;
 };

@@ -53,7 +53,7 @@ class RowSource {
  public:
   virtual ~RowSource() = default;
   /// Gives everything to `sink`; stops at its first error.
-  virtual Result<void> give(RowSink& sink) const = 0;
+  virtual Result<void> write_to(RowSink& sink) const = 0;
   /// About how many bytes writing it takes.
   virtual std::uint64_t write_size() const = 0;
 };
@@ -81,18 +81,18 @@ class StateStore {
 };
 
 /// A state store with a spare set of tables for each shard (table_set.hpp).
-class TwinStateStore : public StateStore {
+class StagingStateStore : public StateStore {
  public:
   /// Adds rows to the spare set, as `write` does to the one in use. **Errors** storage_full: nothing
   /// happened; what room is left is for the sets in use; corrupt; node_failed. **Thread** checkpoint lane.
-  virtual Result<void> write_spare(ShardId shard, const RowSource& rows) = 0;
+  virtual Result<void> write_staging(ShardId shard, const RowSource& rows) = 0;
 
   /// Removes a part of what is in the spare set, in one transaction that holds up nobody for long.
   /// **Errors** as `write`. **Thread** checkpoint lane.
-  virtual Result<void> strip_spare(ShardId shard) = 0;
+  virtual Result<void> collect_staging(ShardId shard) = 0;
 
   /// Something is in the spare set. **Thread** any.
-  virtual bool has_spare(ShardId shard) const noexcept = 0;
+  virtual bool has_staging_rows(ShardId shard) const noexcept = 0;
 
   /// From the next `refresh` on, the spare set is the one in use, and the other way round. **Thread** core,
   /// while nothing of the shard is being written.

@@ -25,8 +25,8 @@ struct StateTableName {
 inline constexpr StateTableName state_table_names[] = {
     {engine::TableId::shard, "shard", true},
     {engine::TableId::shard, "shard", false},
-    {sums_table, "sums", true},
-    {sums_table, "sums", false},
+    {bucket_table, "sums", true},
+    {bucket_table, "sums", false},
     {engine::TableId::configs, "configs", false},
     {engine::TableId::queues, "queues", false},
     {engine::TableId::lanes, "lanes", false},

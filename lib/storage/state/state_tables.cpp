@@ -51,8 +51,8 @@ Result<void> StateTables::add_tables(LmdbEnvironment& environment, std::uint64_t
   bool lacking = false;
   if (auto opened = open_tables(environment, *transaction, 0, lacking); !opened) return opened;
   Error error;
-  const CommitEnd end = environment.commit(std::move(*transaction), sum, error);
-  return end == CommitEnd::durable ? Result<void>() : Result<void>(std::move(error));
+  const CommitOutcome end = environment.commit(std::move(*transaction), sum, error);
+  return end == CommitOutcome::durable ? Result<void>() : Result<void>(std::move(error));
 }
 
 Result<std::uint64_t> StateTables::open(LmdbEnvironment& environment, std::uint32_t format) {
@@ -64,7 +64,7 @@ Result<std::uint64_t> StateTables::open(LmdbEnvironment& environment, std::uint3
   }
   std::uint64_t sum = 0;
   auto ended = environment.commit_opening(std::move(*transaction), [&](const LmdbTransaction& reader) {
-    auto found = sum_of_sums(environment, reader);
+    auto found = root_checksum(environment, reader);
     if (found) sum = *found;
     return found;
   });
@@ -81,21 +81,21 @@ Result<void> StateTables::make(LmdbEnvironment& environment, ShardId shard, Tabl
   auto made = open_set(environment, *transaction, shard, set, every_format);
   if (!made) return std::move(made).error();
   Error error;
-  const CommitEnd end = environment.commit(std::move(*transaction), sum, error);
-  if (end == CommitEnd::full) return Error(errc::storage_full, error.detail);
-  if (end == CommitEnd::failed) return Error(errc::node_failed, error.detail);
+  const CommitOutcome end = environment.commit(std::move(*transaction), sum, error);
+  if (end == CommitOutcome::full) return Error(errc::storage_full, error.detail);
+  if (end == CommitOutcome::failed) return Error(errc::node_failed, error.detail);
   handles_[set][shard.value] = *made;
   return {};
 }
 
-Result<std::uint64_t> StateTables::sum_of_sums(const LmdbEnvironment& environment,
-                                               const LmdbTransaction& transaction) const {
+Result<std::uint64_t> StateTables::root_checksum(const LmdbEnvironment& environment,
+                                                 const LmdbTransaction& transaction) const {
   auto trees = environment.trees(mdb_txn_id(transaction.get()));
   if (!trees) return std::move(trees).error();
-  RowSum sum;
+  BucketChecksum sum;
   for (std::uint32_t number = 0; number < 2 * durable_shards; ++number) {
     const ShardId shard(number / 2);
-    const MDB_dbi table = handle(shard, number % 2, sums_table);
+    const MDB_dbi table = handle(shard, number % 2, bucket_table);
     if (table == 0) continue;
     LmdbCursor cursor;
     PageRange seen;
@@ -110,9 +110,9 @@ Result<std::uint64_t> StateTables::sum_of_sums(const LmdbEnvironment& environmen
       code = mdb_cursor_get(cursor.get(), &key, &value, how);
       if (code == 0) sum.add(bytes_of(value));
     }
-    if (code != MDB_NOTFOUND) return lmdb_error(code, table_text(shard, sums_table));
+    if (code != MDB_NOTFOUND) return lmdb_error(code, table_text(shard, bucket_table));
   }
-  return sum.seals;
+  return sum.checksum_sum;
 }
 
 MDB_dbi StateTables::handle(ShardId shard, TableSet set, engine::TableId table) const noexcept {

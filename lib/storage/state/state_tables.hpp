@@ -53,8 +53,8 @@ class StateTables {
                            std::uint32_t format, bool& lacking);
   /// After a crash in here the directory has its old format and all tables.
   Result<void> add_tables(LmdbEnvironment& environment, std::uint64_t sum);
-  Result<std::uint64_t> sum_of_sums(const LmdbEnvironment& environment,
-                                    const LmdbTransaction& transaction) const;
+  Result<std::uint64_t> root_checksum(const LmdbEnvironment& environment,
+                                      const LmdbTransaction& transaction) const;
 
   std::array<std::array<Handles, durable_shards>, 2> handles_{};
 };

@@ -7,10 +7,10 @@ namespace peerq::storage {
 
 namespace {
 
-constexpr std::size_t freeze_pages_least = 32;
-constexpr std::size_t dirty_pages_least = 16;
+constexpr std::size_t freeze_pages_min = 32;
+constexpr std::size_t dirty_pages_min = 16;
 /// A small checkpoint is this part of a usual one.
-constexpr std::size_t small_part = 16;
+constexpr std::size_t small_divisor = 16;
 
 }  // namespace
 
@@ -20,32 +20,32 @@ DeltaLimits DeltaLimits::of(std::size_t memory_budget, std::uint64_t capacity,
   out.page_size = page_size;
   // A quarter each: the active delta, the frozen one, LMDB's dirty pages; the rest is slack and the log.
   out.freeze_bytes = std::min(out.freeze_bytes, memory_budget / 4);
-  out.dirty_pages_most = std::min(out.dirty_pages_most, out.freeze_bytes / page_size);
+  out.dirty_pages_max = std::min(out.dirty_pages_max, out.freeze_bytes / page_size);
   if (capacity != 0) {
     out.freeze_bytes = std::min<std::size_t>(out.freeze_bytes, capacity / 12);
     out.log_bytes = std::min(out.log_bytes, capacity / 8);
   }
-  out.freeze_bytes = std::max(out.freeze_bytes, freeze_pages_least * page_size);
+  out.freeze_bytes = std::max(out.freeze_bytes, freeze_pages_min * page_size);
   out.total_bytes = out.freeze_bytes * 2;
   out.dirty_pages = std::min(out.dirty_pages, out.freeze_bytes / page_size);
   return out;
 }
 
-DeltaBudget::DeltaBudget(DeltaLimits limits, Room room)
-    : limits_(limits), room_(std::move(room)), dirty_pages_now_(limits.dirty_pages) {}
+DeltaBudget::DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes)
+    : limits_(limits), available_bytes_(std::move(available_bytes)), dirty_pages_now_(limits.dirty_pages) {}
 
 void DeltaBudget::set_active(ShardId shard, std::size_t bytes, std::size_t dirty_pages) noexcept {
   active_[shard.value] = bytes;
   dirty_[shard.value] = dirty_pages;
-  add_up();
+  update_total();
 }
 
 void DeltaBudget::set_frozen(ShardId shard, std::size_t bytes) noexcept {
   frozen_[shard.value] = bytes;
-  add_up();
+  update_total();
 }
 
-void DeltaBudget::add_up() noexcept {
+void DeltaBudget::update_total() noexcept {
   total_.store(active_sum() + std::accumulate(frozen_.begin(), frozen_.end(), std::size_t{0}),
                std::memory_order_relaxed);
 }
@@ -61,19 +61,20 @@ bool DeltaBudget::freeze_due(ShardId shard, std::size_t dirty_pages, std::uint64
 }
 
 bool DeltaBudget::small_freeze_due(ShardId shard, std::size_t dirty_pages) const noexcept {
-  return dirty_pages >= std::min(dirty_pages_now_, limits_.dirty_pages / small_part) ||
-         active_[shard.value] >= limits_.freeze_bytes / small_part;
+  return dirty_pages >= std::min(dirty_pages_now_, limits_.dirty_pages / small_divisor) ||
+         active_[shard.value] >= limits_.freeze_bytes / small_divisor;
 }
 
 bool DeltaBudget::exceeded() const noexcept {
   if (total() <= active_sum()) return false;
   return total() >= limits_.total_bytes ||
-         *std::max_element(dirty_.begin(), dirty_.end()) >= limits_.dirty_pages_most;
+         *std::max_element(dirty_.begin(), dirty_.end()) >= limits_.dirty_pages_max;
 }
 
-void DeltaBudget::look_at_disk() {
-  const std::uint64_t pages = room_ ? room_() / limits_.page_size : limits_.dirty_pages * 4;
-  dirty_pages_now_ = std::clamp<std::size_t>(pages / 4, dirty_pages_least, limits_.dirty_pages);
+void DeltaBudget::poll_disk_space() {
+  const std::uint64_t pages =
+      available_bytes_ ? available_bytes_() / limits_.page_size : limits_.dirty_pages * 4;
+  dirty_pages_now_ = std::clamp<std::size_t>(pages / 4, dirty_pages_min, limits_.dirty_pages);
 }
 
 }  // namespace peerq::storage

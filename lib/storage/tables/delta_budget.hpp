@@ -20,7 +20,7 @@ struct DeltaLimits {
   std::size_t dirty_pages = 4096;
   /// The same for what is not frozen while a checkpoint is written: entries wait from here on. A full disk
   /// does not make it smaller, or nothing could be deleted there.
-  std::size_t dirty_pages_most = 4096;
+  std::size_t dirty_pages_max = 4096;
   /// Log since the last checkpoint; bounds the time of a restart.
   std::uint64_t log_bytes = std::uint64_t{64} << 20;
   /// The page size of the state file.
@@ -35,9 +35,9 @@ struct DeltaLimits {
 class DeltaBudget {
  public:
   /// Bytes that the state file can still take.
-  using Room = UniqueFunction<std::uint64_t()>;
+  using AvailableBytes = UniqueFunction<std::uint64_t()>;
 
-  DeltaBudget(DeltaLimits limits, Room room);
+  DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes);
 
   const DeltaLimits& limits() const noexcept { return limits_; }
 
@@ -57,16 +57,16 @@ class DeltaBudget {
 
   /// Asks for the room on disk again: when it is short, checkpoints become smaller, so that their new pages
   /// fit before the old ones are free.
-  void look_at_disk();
+  void poll_disk_space();
 
  private:
   static constexpr std::size_t shards = 3;
 
-  void add_up() noexcept;
+  void update_total() noexcept;
   std::size_t active_sum() const noexcept;
 
   DeltaLimits limits_;
-  Room room_;
+  AvailableBytes available_bytes_;
   std::size_t dirty_pages_now_;
   std::array<std::size_t, shards> active_{};
   std::array<std::size_t, shards> dirty_{};

@@ -34,7 +34,7 @@ struct Entry {
 template <class Row>
 struct KeyedEntry {
   /// False: no entry, the rest means nothing.
-  bool there = false;
+  bool exists = false;
   typename Row::Key key{};
   /// Null: erased.
   const Row* row = nullptr;
@@ -81,49 +81,50 @@ class DeltaLevel {
   template <class Row>
   void insert(const typename Row::Key& key, const Row& row) {
     if constexpr (Row::dense) {
-      const auto place = messages_.need(dense(key));
+      const auto place = messages_.find_or_insert(dense(key));
       mark_inserted(place);
       place.value() = row;
     } else {
-      const auto [cell, made] = table<Row>().need(key);
+      const auto [cell, made] = table<Row>().find_or_insert(key);
       table<Row>().written.note(key);
       PEERQ_ASSERT(made || cell->erased);
       cell->row = row;
       cell->erased = false;
-      held_ += held_outside(row) + held_outside(key);
+      heap_bytes_ += heap_bytes(row) + heap_bytes(key);
     }
   }
 
   template <class Row>
   void update(const typename Row::Key& key, const Row& row) {
     if constexpr (Row::dense) {
-      const auto place = messages_.need(dense(key));
+      const auto place = messages_.find_or_insert(dense(key));
       mark_updated(place);
       place.value() = row;
     } else {
-      const auto [cell, made] = table<Row>().need(key);
+      const auto [cell, made] = table<Row>().find_or_insert(key);
       table<Row>().written.note(key);
       PEERQ_ASSERT(!cell->erased);
       if (made) cell->below = true;
       if constexpr (!std::is_trivially_copyable_v<Row>) {
-        if (!made) held_ -= std::min(held_, held_outside(cell->row));
+        if (!made) heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row));
       }
       cell->row = row;
-      held_ += held_outside(row);
+      heap_bytes_ += heap_bytes(row);
     }
   }
 
   template <class Row>
   void erase(const typename Row::Key& key) {
     if constexpr (Row::dense) {
-      mark_erased(messages_, messages_.need(dense(key)));
+      mark_erased(messages_, messages_.find_or_insert(dense(key)));
     } else {
       auto& rows = table<Row>();
-      const auto [cell, made] = rows.need(key);
-      rows.taken_out.note(key);
+      const auto [cell, made] = rows.find_or_insert(key);
+      rows.removed.note(key);
       PEERQ_ASSERT(!cell->erased);
       if (made) cell->below = true;
-      if constexpr (!std::is_trivially_copyable_v<Row>) held_ -= std::min(held_, held_outside(cell->row));
+      if constexpr (!std::is_trivially_copyable_v<Row>)
+        heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row));
       if (!cell->below || PEERQ_PLANTED(lost_tombstone)) return rows.erase(key);
       cell->erased = true;
       cell->row = Row{};
@@ -131,14 +132,14 @@ class DeltaLevel {
   }
 
   void insert_payload(MessageId id, SharedBytes bytes) {
-    const auto place = payloads_.need(dense(id));
+    const auto place = payloads_.find_or_insert(dense(id));
     mark_inserted(place);
     payload_bytes_ += bytes.size() + payload_overhead;
     place.value() = std::move(bytes);
   }
 
   void erase_payload(MessageId id) {
-    const auto place = payloads_.need(dense(id));
+    const auto place = payloads_.find_or_insert(dense(id));
     if ((place.segment->present & place.bit) != 0) payload_bytes_ -= place.value().size() + payload_overhead;
     if (mark_erased(payloads_, place)) ++payloads_erased_;
   }
@@ -157,7 +158,7 @@ class DeltaLevel {
 
   /// Estimated bytes of memory.
   std::size_t memory() const {
-    std::size_t sum = messages_.memory() + payloads_.memory() + payload_bytes_ + held_;
+    std::size_t sum = messages_.memory() + payloads_.memory() + payload_bytes_ + heap_bytes_;
     OrderedRows::for_each([&]<class Row>() {
       sum += table<Row>().memory();
       return true;
@@ -184,11 +185,11 @@ class DeltaLevel {
       all_scattered += scattered;
       return true;
     });
-    return sum + std::min<std::size_t>(all_scattered, pages_of(sums_table));
+    return sum + std::min<std::size_t>(all_scattered, pages_of(bucket_table));
   }
 
   /// Gives every entry to the sink, sealed for `shard`.
-  Result<void> give(ShardId shard, RowSink& sink) const;
+  Result<void> write_to(ShardId shard, RowSink& sink) const;
 
  private:
   template <class Row>
@@ -200,7 +201,7 @@ class DeltaLevel {
 
   /// How often a key came that was smaller than the one before: of keys in no order every second.
   template <class Key>
-  struct Trail {
+  struct OrderTracker {
     Key last{};
     std::size_t jumps = 0;
 
@@ -210,20 +211,20 @@ class DeltaLevel {
     }
   };
   /// Of keys that are texts that would cost a copy each; they come in no order.
-  struct NoTrail {
+  struct NoOrderTracker {
     void note(const auto&) noexcept {}
   };
 
   template <class Row>
   struct Holder : OrderedTable<typename Row::Key, Cell<Row>> {
-    static constexpr bool has_trail = std::is_trivially_copyable_v<typename Row::Key>;
-    std::conditional_t<has_trail, Trail<typename Row::Key>, NoTrail> written;
+    static constexpr bool tracks_order = std::is_trivially_copyable_v<typename Row::Key>;
+    std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> written;
     /// By itself: a queue grows at one end and shrinks at the other.
-    std::conditional_t<has_trail, Trail<typename Row::Key>, NoTrail> taken_out;
+    std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> removed;
 
     std::size_t scattered() const noexcept {
-      if constexpr (has_trail) {
-        return 2 * (written.jumps + taken_out.jumps);
+      if constexpr (tracks_order) {
+        return 2 * (written.jumps + removed.jumps);
       } else {
         return this->size();
       }
@@ -242,15 +243,15 @@ class DeltaLevel {
     return ordered_;
   }
 
-  template <class Place>
-  static void mark_inserted(const Place& place) {
+  template <class Position>
+  static void mark_inserted(const Position& place) {
     PEERQ_ASSERT((place.segment->present & ~place.segment->erased & place.bit) == 0);
     place.segment->present |= place.bit;
     place.segment->erased &= ~place.bit;
   }
 
-  template <class Place>
-  static void mark_updated(const Place& place) {
+  template <class Position>
+  static void mark_updated(const Position& place) {
     auto& segment = *place.segment;
     PEERQ_ASSERT((segment.erased & place.bit) == 0);
     if ((segment.present & place.bit) == 0) segment.below |= place.bit;
@@ -258,8 +259,8 @@ class DeltaLevel {
   }
 
   /// Whether an entry that says so was left.
-  template <class Table, class Place>
-  static bool mark_erased(Table& table, const Place& place) {
+  template <class Table, class Position>
+  static bool mark_erased(Table& table, const Position& place) {
     mark_updated(place);
     auto& segment = *place.segment;
     if ((segment.below & place.bit) == 0 || PEERQ_PLANTED(lost_tombstone)) {
@@ -273,17 +274,17 @@ class DeltaLevel {
   }
 
   class Output;
-  void give_messages(Output& output) const;
-  Result<void> give_payloads(RowSink& sink) const;
+  void write_messages(Output& output) const;
+  Result<void> write_payloads(RowSink& sink) const;
   template <class Row>
-  bool give_table(Output& output) const;
+  bool write_table(Output& output) const;
 
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;
   OrderedRows::Each<Holder> ordered_;
   /// Bytes of payloads, of texts in rows, and entries that say a payload is erased.
   std::size_t payload_bytes_ = 0;
-  std::size_t held_ = 0;
+  std::size_t heap_bytes_ = 0;
   std::size_t payloads_erased_ = 0;
 };
 

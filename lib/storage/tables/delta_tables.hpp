@@ -47,7 +47,7 @@ class DeltaTables {
       if (lowest == nullptr) return std::nullopt;
       const typename Row::Key key = *lowest;
       if (auto row = merge.row(key)) return engine::Found<Row>{key, std::move(*row)};
-      merge.pass(key);
+      merge.skip(key);
     }
   }
 
@@ -95,7 +95,7 @@ class DeltaTables {
 
   /// Of every change so far.
   const StateDigest& digest() const noexcept { return digest_.value(); }
-  void set_digest(const StateDigest& found) noexcept { digest_.go_on_from(found); }
+  void set_digest(const StateDigest& found) noexcept { digest_.resume_from(found); }
 
   const DeltaLevel& active() const noexcept { return *active_; }
   /// Null when no checkpoint is under way.
@@ -111,7 +111,7 @@ class DeltaTables {
     const Key& to;
     KeyedEntry<Row> active{};
     KeyedEntry<Row> frozen{};
-    bool base_there = false;
+    bool base_exists = false;
     Key base{};
 
     void seek(const Key& from) {
@@ -122,28 +122,28 @@ class DeltaTables {
 
     void seek_base(const Key& from, bool after) {
       const Key* found = tables.base_.template next<Row>(from, after);
-      base_there = found != nullptr && *found < to;
-      if (base_there) base = *found;
+      base_exists = found != nullptr && *found < to;
+      if (base_exists) base = *found;
     }
 
     const Key* lowest() const {
-      const Key* low = active.there ? &active.key : nullptr;
-      if (frozen.there && (low == nullptr || frozen.key < *low)) low = &frozen.key;
-      if (base_there && (low == nullptr || base < *low)) low = &base;
+      const Key* low = active.exists ? &active.key : nullptr;
+      if (frozen.exists && (low == nullptr || frozen.key < *low)) low = &frozen.key;
+      if (base_exists && (low == nullptr || base < *low)) low = &base;
       return low;
     }
 
     /// The row that the topmost level has for `key`, the lowest; none if erased.
     std::optional<Row> row(const Key& key) const {
-      if (active.there && active.key == key) return copy(active.row);
-      if (frozen.there && frozen.key == key) return copy(frozen.row);
+      if (active.exists && active.key == key) return copy(active.row);
+      if (frozen.exists && frozen.key == key) return copy(frozen.row);
       return tables.base_.template find<Row>(key);
     }
 
-    void pass(const Key& key) {
-      if (active.there && active.key == key) active = tables.active_->template next<Row>(key, true, to);
-      if (frozen.there && frozen.key == key) frozen = tables.frozen_->template next<Row>(key, true, to);
-      if (base_there && base == key) seek_base(key, true);
+    void skip(const Key& key) {
+      if (active.exists && active.key == key) active = tables.active_->template next<Row>(key, true, to);
+      if (frozen.exists && frozen.key == key) frozen = tables.frozen_->template next<Row>(key, true, to);
+      if (base_exists && base == key) seek_base(key, true);
     }
 
     static std::optional<Row> copy(const Row* row) {

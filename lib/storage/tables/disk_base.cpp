@@ -24,7 +24,7 @@ std::shared_ptr<engine::PayloadSource> DiskBase::payload(MessageId id) const {
   return std::make_shared<DiskPayload>(store_->snapshot(), shard_, id);
 }
 
-void DiskBase::forget(const std::shared_ptr<Snapshot>& now) const {
+void DiskBase::reset_cache(const std::shared_ptr<Snapshot>& now) const {
   seen_ = now;
   last_message_.known = false;
   OrderedRows::for_each([&]<class Row>() {

@@ -29,7 +29,7 @@ class DiskBase {
     disk_key<Row>(key, key_);
     const auto value = snapshot.get(shard_, Row::table, as_bytes(key_));
     if (!value) return std::nullopt;
-    const auto bytes = open_row(shard_, Row::table, as_bytes(key_), *value);
+    const auto bytes = verify_row(shard_, Row::table, as_bytes(key_), *value);
     Row row;
     if (!bytes || !engine::decode_row<Row>(*bytes, row)) damaged(Row::table);
     return row;
@@ -46,7 +46,7 @@ class DiskBase {
     disk_key<Row>(from, key_);
     const auto found = snapshot.next(shard_, Row::table, as_bytes(key_), after);
     last.known = false;
-    last.there = found.has_value();
+    last.exists = found.has_value();
     if (found && !read_disk_key<Row>(*found, last.found)) damaged(Row::table);
     last.from = from;
     last.after = after;
@@ -70,15 +70,15 @@ class DiskBase {
   struct Search {
     bool known = false;
     bool after = false;
-    bool there = false;
+    bool exists = false;
     typename Row::Key from{};
     typename Row::Key found{};
 
-    const typename Row::Key* key() const noexcept { return there ? &found : nullptr; }
+    const typename Row::Key* key() const noexcept { return exists ? &found : nullptr; }
 
     bool answers(const typename Row::Key& asked, bool asked_after) const {
       if (!known || asked < from || (after && !asked_after && asked == from)) return false;
-      return !there || asked < found || (asked == found && !asked_after);
+      return !exists || asked < found || (asked == found && !asked_after);
     }
   };
 
@@ -93,10 +93,10 @@ class DiskBase {
   Snapshot& current() const {
     const auto& now = store_->snapshot();
     // By owner: a later snapshot may lie at the address of one that is gone.
-    if (now.owner_before(seen_) || seen_.owner_before(now)) forget(now);
+    if (now.owner_before(seen_) || seen_.owner_before(now)) reset_cache(now);
     return *now;
   }
-  void forget(const std::shared_ptr<Snapshot>& now) const;
+  void reset_cache(const std::shared_ptr<Snapshot>& now) const;
   [[noreturn]] void damaged(engine::TableId table) const;
 
   ShardId shard_;

@@ -17,7 +17,7 @@ class LevelRows final : public RowSource {
   /// As `pages_per_row` of DeltaLevel::dirty_pages: a page for each payload, to be sure of the room.
   static constexpr std::uint64_t whole_pages = 1024;
 
-  Result<void> give(RowSink& sink) const override { return level_->give(shard_, sink); }
+  Result<void> write_to(RowSink& sink) const override { return level_->write_to(shard_, sink); }
   std::uint64_t write_size() const override { return write_size_; }
 
  private:

@@ -45,12 +45,12 @@ class MemoryTables {
   template <class Row>
   void insert(const typename Row::Key& key, const Row& row) {
     if constexpr (Row::dense) {
-      const auto place = messages_.need(dense(key));
+      const auto place = messages_.find_or_insert(dense(key));
       PEERQ_ASSERT((place.segment->present & place.bit) == 0);
       place.segment->present |= place.bit;
       place.value() = row;
     } else {
-      const auto [value, made] = table<Row>().need(key);
+      const auto [value, made] = table<Row>().find_or_insert(key);
       PEERQ_ASSERT(made);
       *value = row;
     }
@@ -81,7 +81,7 @@ class MemoryTables {
   }
 
   void insert_payload(MessageId id, const SharedBytes& bytes) {
-    const auto place = payloads_.need(dense(id));
+    const auto place = payloads_.find_or_insert(dense(id));
     PEERQ_ASSERT((place.segment->present & place.bit) == 0);
     place.segment->present |= place.bit;
     place.value() = own_payload(bytes, entry_size_);

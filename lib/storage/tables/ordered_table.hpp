@@ -31,7 +31,7 @@ class OrderedTable {
 
  public:
   /// A row, or the end of the table.
-  struct Place {
+  struct Position {
     const OrderedTable* table = nullptr;
     std::size_t run = 0;
     std::size_t at = 0;
@@ -63,7 +63,7 @@ class OrderedTable {
   const Value* find(const Key& key) const { return const_cast<OrderedTable*>(this)->find(key); }
 
   /// The value of `key`, made by default if it was not there, and whether it was made.
-  std::pair<Value*, bool> need(const Key& key) {
+  std::pair<Value*, bool> find_or_insert(const Key& key) {
     if (runs_.empty()) add_run(0, key);
     std::size_t index = runs_.size() - 1;
     Run* run = &run_at(index);
@@ -72,7 +72,7 @@ class OrderedTable {
         add_run(++index, key);
         run = &run_at(index);
       }
-      return {place_row(*run, run->end, key), true};
+      return {insert_row(*run, run->end, key), true};
     }
     index = run_of(key);
     run = &run_at(index);
@@ -84,7 +84,7 @@ class OrderedTable {
       run = &run_at(index);
       at = lower(*run, key);
     }
-    return {place_row(*run, at, key), true};
+    return {insert_row(*run, at, key), true};
   }
 
   void erase(const Key& key) {
@@ -93,13 +93,13 @@ class OrderedTable {
     Run& run = run_at(index);
     const std::size_t at = lower(run, key);
     PEERQ_ASSERT(at < run.end && run.keys[at] == key);
-    take_row(run, at);
+    remove_row(run, at);
     --size_;
     if (run.begin == run.end) remove_run(index);
   }
 
   /// The first row whose key is at least `from`, or greater when `after`.
-  Place next(const Key& from, bool after) const {
+  Position next(const Key& from, bool after) const {
     if (runs_.empty()) return {this, 0, 0};
     const std::size_t index = run_of(from);
     const Run& run = run_at(index);
@@ -109,7 +109,7 @@ class OrderedTable {
     return {this, index + 1, index + 1 < runs_.size() ? run_at(index + 1).begin : 0};
   }
 
-  Place begin() const { return {this, 0, runs_.empty() ? 0 : run_at(0).begin}; }
+  Position begin() const { return {this, 0, runs_.empty() ? 0 : run_at(0).begin}; }
   std::size_t size() const noexcept { return size_; }
   bool empty() const noexcept { return size_ == 0; }
   /// Without what keys and values hold elsewhere.
@@ -163,7 +163,7 @@ class OrderedTable {
   }
 
   /// Makes room at `at` by moving the shorter side that has room.
-  Value* place_row(Run& run, std::size_t at, const Key& key) {
+  Value* insert_row(Run& run, std::size_t at, const Key& key) {
     const bool to_front = run.end == run_size || (run.begin > 0 && at - run.begin < run.end - at);
     if (to_front) {
       move_rows(run, run.begin, at - run.begin, run, run.begin - 1);
@@ -179,7 +179,7 @@ class OrderedTable {
     return &run.values[at];
   }
 
-  void take_row(Run& run, std::size_t at) {
+  void remove_row(Run& run, std::size_t at) {
     if (at - run.begin < run.end - at) {
       move_rows(run, run.begin, at - run.begin, run, run.begin + 1);
       clear(run, run.begin++);

@@ -78,7 +78,7 @@ class SizeCounter {
 
 /// Bytes that a row or key holds outside itself; rows without texts hold none.
 template <class Part>
-std::size_t held_outside(const Part& part) {
+std::size_t heap_bytes(const Part& part) {
   if constexpr (std::is_trivially_copyable_v<Part>) {
     return 0;
   } else {

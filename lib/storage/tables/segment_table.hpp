@@ -46,7 +46,7 @@ class SegmentTable {
   };
 
   /// One entry, or none when `segment` is null.
-  struct Place {
+  struct Position {
     Segment* segment = nullptr;
     std::uint64_t bit = 0;
     unsigned at = 0;
@@ -61,21 +61,21 @@ class SegmentTable {
   SegmentTable& operator=(const SegmentTable&) = delete;
 
   /// The entry of `key`, if there is one.
-  Place find(DenseKey key) const noexcept {
+  Position find(DenseKey key) const noexcept {
     Segment* segment = look_up({key.queue, key.number / segment_size});
-    const Place place = place_in(segment, key.number);
-    return segment != nullptr && (segment->present & place.bit) != 0 ? place : Place{};
+    const Position place = position_in(segment, key.number);
+    return segment != nullptr && (segment->present & place.bit) != 0 ? place : Position{};
   }
 
   /// The place of `key`, whether or not there is an entry; the caller sets the bits.
-  Place need(DenseKey key) {
+  Position find_or_insert(DenseKey key) {
     const DenseKey of{key.queue, key.number / segment_size};
     Segment* segment = look_up(of);
-    return place_in(segment != nullptr ? segment : make(of), key.number);
+    return position_in(segment != nullptr ? segment : make(of), key.number);
   }
 
   /// Removes the entry and what its value holds.
-  void remove(Place place) {
+  void remove(Position place) {
     Segment& segment = *place.segment;
     segment.present &= ~place.bit;
     segment.erased &= ~place.bit;
@@ -85,13 +85,13 @@ class SegmentTable {
   }
 
   /// The first entry whose key is at least `from`.
-  Place next(DenseKey from) const noexcept {
+  Position next(DenseKey from) const noexcept {
     const DenseKey of{from.queue, from.number / segment_size};
     if (Segment* segment = look_up(of)) {
-      if (Place place = first_in(segment, from.number % segment_size)) return place;
+      if (Position place = first_in(segment, from.number % segment_size)) return place;
     }
     auto at = index_.upper_bound(of);
-    return at == index_.end() ? Place{} : first_in(at->second.get(), 0);
+    return at == index_.end() ? Position{} : first_in(at->second.get(), 0);
   }
 
   /// Calls `visit(key, segment, at)` for every entry in order until it returns false.
@@ -114,12 +114,12 @@ class SegmentTable {
   static constexpr std::size_t recent_count = 16;
   static constexpr std::size_t spare_count = 32;
 
-  static Place place_in(Segment* segment, std::uint64_t number) noexcept {
+  static Position position_in(Segment* segment, std::uint64_t number) noexcept {
     const auto at = static_cast<unsigned>(number % segment_size);
     return {segment, std::uint64_t{1} << at, at};
   }
 
-  static Place first_in(Segment* segment, std::uint64_t from) noexcept {
+  static Position first_in(Segment* segment, std::uint64_t from) noexcept {
     const std::uint64_t left = segment->present & (~std::uint64_t{0} << from);
     if (left == 0) return {};
     const auto at = static_cast<unsigned>(std::countr_zero(left));
