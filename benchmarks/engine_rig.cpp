@@ -3,7 +3,7 @@
 #include <span>
 
 #include "session.hpp"
-#include "storage/machines.hpp"
+#include "storage/machines/machines.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::bench {
@@ -36,7 +36,7 @@ DurableShard::DurableShard(const std::filesystem::path& folder)
     : space_({.max_bytes = 0, .log_reserve = 0, .state_reserve = state_reserve}, file_system_),
       state_(open_state(folder, space_)),
       budget_(storage::DeltaLimits::of(limits::memory_budget_default, 0),
-              [this] { return space_.room(storage::DataFile::state); }),
+              [this] { return space_.available_bytes(storage::DataFile::state); }),
       machine_(storage::make_queue_machine(data_shard, *state_, budget_).value()),
       checkpointer_([this] { write_checkpoints(); }) {}
 

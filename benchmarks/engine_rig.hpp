@@ -15,10 +15,10 @@
 #include "peerq/base/result.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/delta_budget.hpp"
-#include "storage/disk_space.hpp"
-#include "storage/lmdb_state.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/state/lmdb_state.hpp"
+#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::bench {
 

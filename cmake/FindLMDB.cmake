@@ -11,7 +11,7 @@ if(LMDB_INCLUDE_DIR)
   list(JOIN LMDB_VERSION "." LMDB_VERSION)
 endif()
 # peerq reads LMDB's pages itself. Version 1.0 has another page format, and so has its development branch,
-# which calls itself 0.9.90. The same check at run time: lib/storage/lmdb_version.cpp.
+# which calls itself 0.9.90. The same check at run time: lib/storage/lmdb/lmdb_version.cpp.
 set(LMDB_SUPPORTED TRUE)
 set(_lmdb_reason "peerq needs LMDB 0.9.24 or a later 0.9 release.")
 if(LMDB_INCLUDE_DIR AND (LMDB_VERSION VERSION_LESS 0.9.24 OR LMDB_VERSION VERSION_GREATER_EQUAL 0.9.90))

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "node/log_writer.hpp"
-#include "storage/lmdb_log.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/log/lmdb_log.hpp"
 
 namespace {
 

@@ -7,11 +7,11 @@
 #include <memory>
 #include <string>
 
-#include "storage/delta_tables.hpp"
-#include "storage/disk_base.hpp"
-#include "storage/lmdb_state.hpp"
-#include "storage/memory_tables.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/state/lmdb_state.hpp"
+#include "storage/tables/delta_tables.hpp"
+#include "storage/tables/disk_base.hpp"
+#include "storage/tables/memory_tables.hpp"
 
 namespace {
 

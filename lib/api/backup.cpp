@@ -5,7 +5,7 @@
 #include "api/node_state.hpp"
 #include "api/progress.hpp"
 #include "peerq/node.hpp"
-#include "storage/directory_copier.hpp"
+#include "storage/backup/directory_copier.hpp"
 
 namespace peerq {
 
@@ -22,7 +22,7 @@ Result<BackupSummary> copy(port::StoreCopier& copier, const std::string& to, con
 }  // namespace
 
 Result<BackupSummary> backup(const std::string& from, const std::string& to, const BackupOptions& options) {
-  auto copier = storage::make_outside_copier(from);
+  auto copier = storage::make_external_copier(from);
   if (!copier) return std::move(copier).error();
   return copy(**copier, to, options, detail::looker(options.progress, options.stop));
 }

@@ -8,9 +8,9 @@
 #include "peerq/backup.hpp"
 #include "peerq/cluster.hpp"
 #include "security/system_entropy.hpp"
-#include "storage/backup_directory.hpp"
-#include "storage/founder.hpp"
-#include "storage/inspected_store.hpp"
+#include "storage/backup/backup_directory.hpp"
+#include "storage/bootstrap_id.hpp"
+#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq {
 
@@ -50,7 +50,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
                  .log_bytes = found->log_bytes,
                  .state_bytes = found->state_bytes,
                  .damage_count = found->damages.count()};
-  if (const auto backup = storage::BackupFacts::read(directory)) {
+  if (const auto backup = storage::BackupManifest::read(directory)) {
     out.is_backup = true;
     out.format = backup->format;
   }
@@ -68,7 +68,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
 
 Result<std::uint64_t> peer_id_of(const std::string& directory) {
   if (!storage::is_data_directory(directory)) {
-    const auto drawn = storage::founder_id(directory, *security::make_system_entropy());
+    const auto drawn = storage::bootstrap_id(directory, *security::make_system_entropy());
     if (!drawn) return drawn.error();
     return drawn->value;
   }

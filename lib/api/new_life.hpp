@@ -14,7 +14,7 @@
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/membership.hpp"
-#include "storage/inspected_store.hpp"
+#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::detail {
 

@@ -22,10 +22,10 @@
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
 #include "security/system_entropy.hpp"
-#include "storage/founder.hpp"
-#include "storage/lmdb_version.hpp"
+#include "storage/bootstrap_id.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/lmdb/lmdb_version.hpp"
 #include "storage/open_store.hpp"
-#include "storage/system_file_system.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq {
@@ -98,7 +98,7 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
   if (!peer) return std::move(peer).error();
   if (auto found = peer->found(parts, store_options); !found) return found.error();
   if (auto opened = open_directory(store_options, parts, surroundings); !opened) return opened.error();
-  storage::forget_founder_id(store_options.directory);
+  storage::remove_bootstrap_id(store_options.directory);
   if (auto prepared = peer->prepare(*parts.store); !prepared) return prepared.error();
   if (auto joined = peer->join(parts); !joined) return joined.error();
   auto node = detail::assemble(std::move(parts));

@@ -21,7 +21,7 @@
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
 #include "security/receipt_sealer.hpp"
-#include "storage/founder.hpp"
+#include "storage/bootstrap_id.hpp"
 #include "wire/codec.hpp"
 #include "wire/protocol.hpp"
 
@@ -258,7 +258,7 @@ Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) c
 
 Result<void> PeerOpening::found(const OpenParts& parts, port::StoreOptions& store) {
   if (storage::is_data_directory(store.directory)) return {};
-  const auto id = storage::founder_id(store.directory, *parts.entropy);
+  const auto id = storage::bootstrap_id(store.directory, *parts.entropy);
   if (!id) return id.error();
   if (auto certified = check_certificate(*id); !certified) return certified;
   auto founding = joins() ? knock(parts, *id) : find_others(parts, *id);

@@ -13,7 +13,7 @@
 #include "security/system_entropy.hpp"
 #include "storage/closed_store.hpp"
 #include "storage/data_directory.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/system_file_system.hpp"
 
 namespace peerq {
 

@@ -9,8 +9,8 @@
 #include "api/progress.hpp"
 #include "peerq/backup.hpp"
 #include "security/system_entropy.hpp"
-#include "storage/restored_directory.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/backup/restored_directory.hpp"
+#include "storage/disk/system_file_system.hpp"
 
 namespace peerq {
 

@@ -7,8 +7,8 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/testkit/executor.hpp"
-#include "storage/delta_budget.hpp"
-#include "storage/store_machines.hpp"
+#include "storage/machines/store_machines.hpp"
+#include "storage/tables/delta_budget.hpp"
 #include "testkit/sim_log.hpp"
 #include "testkit/sim_state.hpp"
 

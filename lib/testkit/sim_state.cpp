@@ -1,6 +1,6 @@
 #include "testkit/sim_state.hpp"
 
-#include "storage/row_seal.hpp"
+#include "storage/integrity/row_checksum.hpp"
 
 namespace peerq::testkit {
 
@@ -133,7 +133,7 @@ Result<void> SimState::write(ShardId shard, const storage::RowSource& rows) {
 
 Result<void> SimState::write_set(ShardId shard, storage::TableSet set, const storage::RowSource& rows) {
   SimSink sink(shard, set, durable_);
-  if (auto given = rows.give(sink); !given) return given;
+  if (auto given = rows.write_to(sink); !given) return given;
   if (auto synced = sync_(); !synced) return synced;
   sink.install(durable_);  // durable: the whole checkpoint in one step
   return {};
@@ -148,19 +148,19 @@ Result<std::shared_ptr<storage::Snapshot>> SimState::pin() {
   return std::shared_ptr<storage::Snapshot>(std::make_shared<SimSnapshot>(durable_, in_use_));
 }
 
-Result<void> SimState::write_spare(ShardId shard, const storage::RowSource& rows) {
+Result<void> SimState::write_staging(ShardId shard, const storage::RowSource& rows) {
   return write_set(shard, storage::other_set(in_use_[shard.value]), rows);
 }
 
 /// One table at a time.
-Result<void> SimState::strip_spare(ShardId shard) {
+Result<void> SimState::collect_staging(ShardId shard) {
   if (auto synced = sync_(); !synced) return synced;
   const auto first = durable_.lower_bound({shard, storage::other_set(in_use_[shard.value]), {}});
-  if (has_spare(shard)) durable_.erase(first);
+  if (has_staging_rows(shard)) durable_.erase(first);
   return {};
 }
 
-bool SimState::has_spare(ShardId shard) const noexcept {
+bool SimState::has_staging_rows(ShardId shard) const noexcept {
   const storage::TableSet set = storage::other_set(in_use_[shard.value]);
   const auto first = durable_.lower_bound({shard, set, {}});
   return first != durable_.end() && std::get<0>(first->first) == shard && std::get<1>(first->first) == set;

@@ -8,8 +8,8 @@
 #include <memory>
 #include <tuple>
 
-#include "storage/state_store.hpp"
-#include "storage/table_set.hpp"
+#include "storage/state/state_store.hpp"
+#include "storage/state/table_set.hpp"
 #include "testkit/sim_table.hpp"
 
 namespace peerq::testkit {
@@ -19,7 +19,7 @@ using SimTables =
     std::map<std::tuple<ShardId, storage::TableSet, engine::TableId>, std::shared_ptr<const SimTable>>;
 
 /// Tables as a checkpoint finds and leaves them. **Thread** the simulation's one.
-class SimState final : public storage::TwinStateStore {
+class SimState final : public storage::StagingStateStore {
  public:
   /// Stands still for as long as a checkpoint takes; an error means that the power went meanwhile, or the
   /// like.
@@ -33,9 +33,9 @@ class SimState final : public storage::TwinStateStore {
   Result<void> refresh() override;
   Result<std::shared_ptr<storage::Snapshot>> pin() override;
 
-  Result<void> write_spare(ShardId shard, const storage::RowSource& rows) override;
-  Result<void> strip_spare(ShardId shard) override;
-  bool has_spare(ShardId shard) const noexcept override;
+  Result<void> write_staging(ShardId shard, const storage::RowSource& rows) override;
+  Result<void> collect_staging(ShardId shard) override;
+  bool has_staging_rows(ShardId shard) const noexcept override;
   void swap_sets(ShardId shard) noexcept override;
 
   static std::uint64_t bytes(const SimTables& tables) noexcept;

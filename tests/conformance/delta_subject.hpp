@@ -6,9 +6,9 @@
 #include <optional>
 
 #include "conformance/tables_conformance.hpp"
-#include "storage/delta_budget.hpp"
-#include "storage/shard_delta.hpp"
-#include "storage/state_store.hpp"
+#include "storage/machines/shard_delta.hpp"
+#include "storage/state/state_store.hpp"
+#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::conformance {
 

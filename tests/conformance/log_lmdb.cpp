@@ -3,9 +3,9 @@
 
 #include "conformance/log_conformance.hpp"
 #include "conformance/seed.hpp"
-#include "storage/disk_space.hpp"
-#include "storage/lmdb_log.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/log/lmdb_log.hpp"
 #include "support/storage/scratch_directory.hpp"
 
 namespace peerq::conformance {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "peerq/engine/tables.hpp"
-#include "storage/row_list.hpp"
+#include "storage/tables/row_list.hpp"
 #include "support/model/dice.hpp"
 
 namespace peerq::conformance {

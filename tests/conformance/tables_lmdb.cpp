@@ -4,9 +4,9 @@
 
 #include "conformance/delta_subject.hpp"
 #include "conformance/seed.hpp"
-#include "storage/disk_space.hpp"
-#include "storage/lmdb_state.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/state/lmdb_state.hpp"
 #include "support/storage/scratch_directory.hpp"
 
 namespace peerq::conformance {

@@ -4,7 +4,7 @@
 
 #include "conformance/seed.hpp"
 #include "conformance/tables_conformance.hpp"
-#include "storage/memory_tables.hpp"
+#include "storage/tables/memory_tables.hpp"
 #include "support/storage/memory_state.hpp"
 
 namespace peerq::conformance {

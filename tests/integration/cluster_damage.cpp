@@ -16,7 +16,7 @@
 #include "clustered.hpp"
 #include "eventually.hpp"
 #include "peerq/backup.hpp"
-#include "storage/table_reader.hpp"
+#include "storage/inspect/table_reader.hpp"
 #include "support/storage/store_driver.hpp"
 #include "temporary_directory.hpp"
 

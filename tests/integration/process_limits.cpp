@@ -28,7 +28,7 @@
 #include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
-#include "storage/files.hpp"
+#include "storage/disk/files.hpp"
 #include "support/net/process_facts.hpp"
 #include "temporary_directory.hpp"
 #include "warning_log.hpp"

@@ -6,8 +6,8 @@
 #include "peerq/peerq.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
-#include "storage/system_file_system.hpp"
 #include "temporary_directory.hpp"
 #include "wire/codec.hpp"
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "peerq/engine/queue_engine.hpp"
-#include "storage/memory_tables.hpp"
+#include "storage/tables/memory_tables.hpp"
 
 namespace peerq::engine {
 namespace {

@@ -3,8 +3,8 @@
 // meanwhile was not found.
 #include <catch2/catch_test_macros.hpp>
 
-#include "storage/delta_budget.hpp"
-#include "storage/shard_delta.hpp"
+#include "storage/machines/shard_delta.hpp"
+#include "storage/tables/delta_budget.hpp"
 #include "support/storage/memory_state.hpp"
 
 using namespace peerq;

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "peerq/engine/tables.hpp"
-#include "storage/row_list.hpp"
+#include "storage/tables/row_list.hpp"
 
 namespace peerq::test {
 

@@ -10,8 +10,8 @@
 #include "checksum/checksum.hpp"
 #include "peerq/port/codec.hpp"
 #include "security/system_entropy.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
-#include "storage/system_file_system.hpp"
 #include "testkit/machine_of.hpp"
 #include "wire/codec.hpp"
 

@@ -4,10 +4,10 @@
 #include <stdexcept>
 #include <utility>
 
-#include "storage/disk_space.hpp"
-#include "storage/lmdb_state.hpp"
-#include "storage/machines.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/machines/machines.hpp"
+#include "storage/state/lmdb_state.hpp"
 #include "support/storage/memory_state.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/streamed_state.hpp"
@@ -24,7 +24,7 @@ T need(Result<T> result, const char* what) {
 
 class MemoryHome final : public StateHome {
  public:
-  storage::TwinStateStore& store() override { return state_.store(); }
+  storage::StagingStateStore& store() override { return state_.store(); }
   void reopen() override { need(state_.store().refresh(), "refresh"); }
   void swap_sets() override {
     state_.store().swap_sets(data_shard);
@@ -38,7 +38,7 @@ class MemoryHome final : public StateHome {
 class LmdbHome final : public StateHome {
  public:
   LmdbHome() { open(); }
-  storage::TwinStateStore& store() override { return *state_; }
+  storage::StagingStateStore& store() override { return *state_; }
   void reopen() override {
     state_.reset();
     open();
@@ -76,7 +76,8 @@ class LmdbHome final : public StateHome {
 };
 
 std::unique_ptr<storage::DeltaBudget> make_budget() {
-  return std::make_unique<storage::DeltaBudget>(storage::DeltaLimits{}, storage::DeltaBudget::Room());
+  return std::make_unique<storage::DeltaBudget>(storage::DeltaLimits{},
+                                                storage::DeltaBudget::AvailableBytes());
 }
 
 }  // namespace
@@ -155,8 +156,8 @@ bool MachineSystem::restart() {
 bool MachineSystem::restore(std::size_t chunk_bytes) {
   if (home_ == nullptr) return false;
   auto stream = machine_->stream(chunk_bytes);
-  storage::TwinStateStore& store = home_->store();
-  while (store.has_spare(data_shard)) need(store.strip_spare(data_shard), "strip");
+  storage::StagingStateStore& store = home_->store();
+  while (store.has_staging_rows(data_shard)) need(store.collect_staging(data_shard), "strip");
   need(test::receive_state(*stream, data_shard, store), "receive");
   stream.reset();
   machine_.reset();

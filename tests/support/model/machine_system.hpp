@@ -11,8 +11,8 @@
 
 #include "peerq/port/codec.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/delta_budget.hpp"
-#include "storage/state_store.hpp"
+#include "storage/state/state_store.hpp"
+#include "storage/tables/delta_budget.hpp"
 #include "support/model/system.hpp"
 
 namespace peerq::model {
@@ -21,7 +21,7 @@ namespace peerq::model {
 class StateHome {
  public:
   virtual ~StateHome() = default;
-  virtual storage::TwinStateStore& store() = 0;
+  virtual storage::StagingStateStore& store() = 0;
   virtual void reopen() = 0;
   /// The data shard's spare tables become those in use, also after it is opened again.
   virtual void swap_sets() = 0;

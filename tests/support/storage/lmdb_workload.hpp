@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "storage/lmdb_environment.hpp"
+#include "storage/lmdb/lmdb_environment.hpp"
 #include "support/storage/page_size.hpp"
 
 namespace peerq::test {

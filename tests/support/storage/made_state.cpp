@@ -1,6 +1,6 @@
 #include "support/storage/made_state.hpp"
 
-#include "storage/row_seal.hpp"
+#include "storage/integrity/row_checksum.hpp"
 
 namespace peerq::test {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "peerq/port/state_machine.hpp"
-#include "storage/state_chunk.hpp"
+#include "storage/snapshot/snapshot_chunk.hpp"
 
 namespace peerq::test {
 

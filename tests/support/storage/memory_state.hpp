@@ -10,7 +10,7 @@ namespace peerq::test {
 
 class MemoryState {
  public:
-  storage::TwinStateStore& store() noexcept { return state_; }
+  storage::StagingStateStore& store() noexcept { return state_; }
   const testkit::SimTables& tables() const noexcept { return tables_; }
 
   /// The next write does nothing and answers this.

@@ -11,7 +11,7 @@
 namespace peerq::test {
 
 /// Creates `folder` with the empty data file that LMDB creates on a machine with this page size. LMDB takes
-/// the page size of an existing file from its meta pages (layout: storage/page_guard.hpp).
+/// the page size of an existing file from its meta pages (layout: storage/integrity/page_guard.hpp).
 inline void create_lmdb_file(const std::string& folder, std::uint32_t page_size) {
   std::string bytes(std::size_t{2} * page_size, '\0');
   for (std::uint64_t number = 0; number < 2; ++number) {

@@ -3,8 +3,8 @@
 #include "peerq/base/assert.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
-#include "storage/system_file_system.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {

@@ -2,7 +2,7 @@
 
 #include <stdexcept>
 
-#include "storage/staged_state.hpp"
+#include "storage/snapshot/snapshot_receiver.hpp"
 
 namespace peerq::test {
 
@@ -25,8 +25,8 @@ std::string text_of(const Chunks& chunks) {
 std::string text_of(port::StateMachine& machine) { return text_of(rest_of(*machine.stream(1 << 20))); }
 
 Result<port::SnapshotMeta> receive_state(port::StateStream& from, ShardId shard,
-                                         storage::TwinStateStore& store, std::size_t write_bytes) {
-  storage::StagedState staged({.shard = shard, .write_bytes = write_bytes}, store);
+                                         storage::StagingStateStore& store, std::size_t write_bytes) {
+  storage::SnapshotReceiver staged({.shard = shard, .write_bytes = write_bytes}, store);
   while (true) {
     auto chunk = from.next();
     if (!chunk) return std::move(chunk).error();

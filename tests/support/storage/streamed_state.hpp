@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "peerq/port/store.hpp"
-#include "storage/state_store.hpp"
+#include "storage/state/state_store.hpp"
 
 namespace peerq::test {
 
@@ -32,7 +32,7 @@ class KeptStream final : public port::StateStream {
 
 /// Puts a whole stream into the shard's spare tables, which are empty. **Errors** those of StateReceiver.
 Result<port::SnapshotMeta> receive_state(port::StateStream& from, ShardId shard,
-                                         storage::TwinStateStore& store,
+                                         storage::StagingStateStore& store,
                                          std::size_t write_bytes = std::size_t{4} << 20);
 
 /// The log records this state as the shard's, and nothing else from then on.

@@ -9,8 +9,8 @@
 #include "peerq/port/observer.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
-#include "storage/system_file_system.hpp"
 #include "support/storage/scratch_directory.hpp"
 
 namespace peerq::test {

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <utility>
 
-#include "storage/log_record.hpp"
-#include "storage/page_view.hpp"
-#include "storage/row_seal.hpp"
+#include "storage/integrity/row_checksum.hpp"
+#include "storage/lmdb/page_view.hpp"
+#include "storage/log/log_record.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
 #include "support/storage/whole_file.hpp"
@@ -133,14 +133,15 @@ TEST_CASE("a changed row poisons its shard: every member answers, nothing more i
 TEST_CASE("a row in another row's place does not pass") {
   using namespace storage;
   std::string value = "row";
-  seal_row(data_shard, engine::TableId::messages, as_bytes("key"), value);
-  CHECK(open_row(data_shard, engine::TableId::messages, as_bytes("key"), as_bytes(value)).has_value());
-  CHECK_FALSE(open_row(data_shard, engine::TableId::messages, as_bytes("kez"), as_bytes(value)).has_value());
-  CHECK_FALSE(open_row(data_shard, engine::TableId::ready, as_bytes("key"), as_bytes(value)).has_value());
+  append_row_checksum(data_shard, engine::TableId::messages, as_bytes("key"), value);
+  CHECK(verify_row(data_shard, engine::TableId::messages, as_bytes("key"), as_bytes(value)).has_value());
   CHECK_FALSE(
-      open_row(interval_shard, engine::TableId::messages, as_bytes("key"), as_bytes(value)).has_value());
+      verify_row(data_shard, engine::TableId::messages, as_bytes("kez"), as_bytes(value)).has_value());
+  CHECK_FALSE(verify_row(data_shard, engine::TableId::ready, as_bytes("key"), as_bytes(value)).has_value());
   CHECK_FALSE(
-      open_row(data_shard, engine::TableId::messages, as_bytes("key"), as_bytes(value).first(3)).has_value());
+      verify_row(interval_shard, engine::TableId::messages, as_bytes("key"), as_bytes(value)).has_value());
+  CHECK_FALSE(verify_row(data_shard, engine::TableId::messages, as_bytes("key"), as_bytes(value).first(3))
+                  .has_value());
 }
 
 TEST_CASE("every single flipped bit of a record, hard state, snapshot or identity is found") {

@@ -5,11 +5,11 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <string>
 
-#include "storage/change_digest.hpp"
-#include "storage/delta_budget.hpp"
-#include "storage/memory_tables.hpp"
-#include "storage/payload_copy.hpp"
-#include "storage/shard_delta.hpp"
+#include "storage/integrity/change_digest.hpp"
+#include "storage/machines/shard_delta.hpp"
+#include "storage/tables/delta_budget.hpp"
+#include "storage/tables/memory_tables.hpp"
+#include "storage/tables/payload_copy.hpp"
 #include "support/storage/memory_state.hpp"
 
 using namespace peerq;
@@ -65,7 +65,7 @@ storage::DeltaLimits limits_of(std::size_t bytes, std::size_t pages) {
   return {.freeze_bytes = bytes,
           .total_bytes = 2 * bytes,
           .dirty_pages = pages,
-          .dirty_pages_most = pages,
+          .dirty_pages_max = pages,
           .log_bytes = 300};
 }
 
@@ -315,10 +315,10 @@ TEST_CASE("a little room on disk makes checkpoints small") {
   DeltaBudget budget(
       {.freeze_bytes = 1 << 24, .total_bytes = 1 << 25, .dirty_pages = 4096, .log_bytes = 1 << 26},
       [&] { return room; });
-  budget.look_at_disk();
+  budget.poll_disk_space();
   CHECK_FALSE(budget.freeze_due(data_shard, 4095, 0));
   room = 800 * 4096;
-  budget.look_at_disk();
+  budget.poll_disk_space();
   CHECK(budget.freeze_due(data_shard, 200, 0));
   CHECK_FALSE(budget.freeze_due(data_shard, 199, 0));
 }

@@ -1,6 +1,6 @@
 // The id of a peer that has no directory yet.
 
-#include "storage/founder.hpp"
+#include "storage/bootstrap_id.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
@@ -15,13 +15,13 @@ TEST_CASE("a founder keeps its id until its directory is lost, and never has it 
   const test::ScratchDirectory place;
   const auto entropy = security::make_system_entropy();
   const std::string directory = place / "deep/peer";
-  const PeerId first = storage::founder_id(directory, *entropy).value();
+  const PeerId first = storage::bootstrap_id(directory, *entropy).value();
   CHECK(first != PeerId());
-  CHECK(storage::founder_id(directory, *entropy).value() == first);
+  CHECK(storage::bootstrap_id(directory, *entropy).value() == first);
   CHECK_FALSE(storage::is_data_directory(directory));
   std::filesystem::remove_all(directory);
-  CHECK(storage::founder_id(directory, *entropy).value() != first);
+  CHECK(storage::bootstrap_id(directory, *entropy).value() != first);
   // Cut short while it was written: nobody had heard of it.
   std::ofstream(directory + "/FOUNDER") << "peerq founder 1 77";
-  CHECK(storage::founder_id(directory, *entropy).value() != PeerId(77));
+  CHECK(storage::bootstrap_id(directory, *entropy).value() != PeerId(77));
 }

@@ -1,5 +1,5 @@
 // Punching free pages returns their blocks, and never touches a page that somebody may still read.
-#include "storage/free_pages.hpp"
+#include "storage/lmdb/free_pages.hpp"
 
 #include <sys/stat.h>
 
@@ -24,8 +24,8 @@ TEST_CASE("free pages are punched only when no reader and neither meta page refe
     MDB_val value = lmdb_value(as_bytes(row));
     REQUIRE(mdb_put(writer.get(), table, &key, &value, 0) == 0);
     Error error;
-    const CommitEnd end = environment->commit(std::move(writer), 0, error);
-    REQUIRE(end == CommitEnd::durable);
+    const CommitOutcome end = environment->commit(std::move(writer), 0, error);
+    REQUIRE(end == CommitOutcome::durable);
   };
   const auto row_of = [&](const LmdbTransaction& reader) {
     MDB_val value{};

@@ -2,11 +2,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "storage/log_record.hpp"
-#include "storage/payload_parts.hpp"
-#include "storage/row_seal.hpp"
-#include "storage/row_sums.hpp"
-#include "storage/state_table_names.hpp"
+#include "storage/integrity/bucket_checksum.hpp"
+#include "storage/integrity/row_checksum.hpp"
+#include "storage/log/log_record.hpp"
+#include "storage/state/payload_parts.hpp"
+#include "storage/state/state_table_names.hpp"
 
 using namespace peerq;
 
@@ -72,7 +72,7 @@ TEST_CASE("keys and rows are byte for byte what format 1 says") {
   storage::disk_key<engine::LaneRow>({QueueId(1), 4}, key);
   std::string value;
   engine::encode_row<engine::LaneRow>({.next = 2, .cursor = 1, .horizon = 1, .reclaimed = 1}, value);
-  storage::seal_row(data_shard, engine::TableId::lanes, as_bytes(key), value);
+  storage::append_row_checksum(data_shard, engine::TableId::lanes, as_bytes(key), value);
   CHECK(hex(value) ==
         "0200000000000000"
         "0100000000000000"
@@ -122,8 +122,8 @@ TEST_CASE("a sum is byte for byte what format 1 says") {
         "0000000000000001"
         "40000000000003");
   std::string value;
-  engine::encode_row<storage::RowSum>({.rows = 2, .seals = 0x1'0000'0001}, value);
-  storage::seal_row(data_shard, storage::sums_table, as_bytes(bucket), value);
+  engine::encode_row<storage::BucketChecksum>({.rows = 2, .checksum_sum = 0x1'0000'0001}, value);
+  storage::append_row_checksum(data_shard, storage::bucket_table, as_bytes(bucket), value);
   CHECK(hex(value) ==
         "0200000000000000"
         "0100000001000000"

@@ -4,10 +4,10 @@
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 
-#include "storage/disk_space.hpp"
-#include "storage/inspected_store.hpp"
-#include "storage/lmdb_log.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/inspect/inspected_store.hpp"
+#include "storage/log/lmdb_log.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
 

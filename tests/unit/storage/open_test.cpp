@@ -10,7 +10,7 @@
 #include <map>
 
 #include "replication/configuration.hpp"
-#include "storage/system_file_system.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
 #include "support/storage/whole_file.hpp"

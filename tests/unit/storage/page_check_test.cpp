@@ -5,9 +5,9 @@
 #include <string>
 
 #include "conformance/seed.hpp"
-#include "storage/copy_file.hpp"
-#include "storage/page_guard.hpp"
-#include "storage/table_reader.hpp"
+#include "storage/backup/copy_file.hpp"
+#include "storage/inspect/table_reader.hpp"
+#include "storage/integrity/page_guard.hpp"
 #include "support/storage/lmdb_workload.hpp"
 #include "support/storage/scratch_directory.hpp"
 

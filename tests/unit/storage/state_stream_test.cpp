@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "storage/machines.hpp"
-#include "storage/state_chunk.hpp"
+#include "storage/machines/machines.hpp"
+#include "storage/snapshot/snapshot_chunk.hpp"
 #include "support/storage/memory_state.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
@@ -171,7 +171,7 @@ TEST_CASE("chunks of a state with rows that no table can have are refused, check
 
 TEST_CASE("a chunk of a state in a newer format is refused with what to do") {
   storage::ChunkHeader header;
-  header.format = storage::ChunkHeader::format_now + 1;
+  header.format = storage::ChunkHeader::current_format + 1;
   const auto opened = storage::ChunkReader::open(storage::ChunkWriter(1).finish(header).bytes());
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error() == errc::version_mismatch);
