@@ -26,10 +26,10 @@ Result<PeerId> bootstrap_id(const std::string& directory, port::Entropy& entropy
   if (auto made = DataDirectory(directory).make(); !made) return std::move(made).error();
   const auto text = read_short_file(file_in(directory));
   if (!text) return text.error();
-  // An id that was cut short counts for none: nobody had heard of it.
+  // A truncated id can be replaced: it was never returned, so no peer knows it.
   auto id = number_after<std::uint64_t>(*text, bootstrap_prefix);
   if (id != 0) return PeerId(id);
-  // Short enough to be read out, and nobody draws it twice.
+  // 48 random bits are short enough to read out, and make a collision improbable.
   id = (entropy.number() >> 16) + 1;
   if (auto written = write_short_file(file_in(directory), fmt::format("{}{}\n", bootstrap_prefix, id));
       !written)

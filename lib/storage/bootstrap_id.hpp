@@ -1,6 +1,6 @@
 #pragma once
-// The id that a founder of a cluster has before its directory is made: the others may know it already, so it
-// is kept over a crash, in `<directory>/FOUNDER`.
+// The id of an initial cluster member whose data directory is not yet created. Other peers may know the id
+// already, so it is stored in `<directory>/FOUNDER` to survive a crash.
 
 #include <string>
 
@@ -13,11 +13,12 @@ namespace peerq::storage {
 /// Whether there is a data directory at the path. An unreadable FORMAT counts as one: opening it reports why.
 bool is_data_directory(const std::string& path);
 
-/// A new one, or the one that was drawn before. Makes the directory. **Durable** on return.
+/// Returns the stored id, or generates and stores one. Creates the directory if it is missing.
+/// **Durable** on return.
 /// **Errors** data_dir_unsupported, storage_full.
 Result<PeerId> bootstrap_id(const std::string& directory, port::Entropy& entropy);
 
-/// The directory has its identity now.
+/// Removes the stored id. Call it once the directory has its identity.
 void remove_bootstrap_id(const std::string& directory);
 
 }  // namespace peerq::storage

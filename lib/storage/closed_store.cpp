@@ -8,7 +8,7 @@ namespace peerq::storage {
 
 namespace {
 
-/// For the log alone, and a few entries more.
+/// How far the memory map extends beyond the log file: enough for a few more entries.
 constexpr std::uint64_t map_headroom = std::uint64_t{64} << 20;
 
 }  // namespace

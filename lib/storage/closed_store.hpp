@@ -1,5 +1,5 @@
 #pragma once
-// The files of a directory that no node has open: all of them looked at, and the log open to go on.
+// Opens a directory on which no node is running: verifies both data files and opens the log for writing.
 
 #include <memory>
 #include <string>
@@ -11,22 +11,25 @@
 namespace peerq::storage {
 
 struct ClosedStore {
+  /// The result of the inspection; it has an identity and no corruption.
   InspectedStore found;
-  /// Has room for a few entries more.
+  /// Its memory map has space for a few more entries.
   std::unique_ptr<LmdbLog> log;
 };
 
 struct ClosedStoreOptions {
   std::string directory;
-  /// What errors call it.
+  /// The name of the directory in error messages.
   std::string name;
+  /// Reports progress; an error from it cancels the verification.
   port::Look look = {};
-  /// Held until the log is closed: the directory's lock.
+  /// Kept alive until the log is closed; used for the directory lock.
   std::shared_ptr<void> keep_alive = {};
 };
 
-/// **Errors** corrupt: something in it is damaged, or it does not know whose it is; storage_full,
-/// node_failed; as `inspect_store`. `space` outlives the log.
+/// `space` must outlive the log.
+/// **Errors** corrupt: a file is corrupt or the identity is missing; storage_full; node_failed; those of
+/// `inspect_store`.
 Result<ClosedStore> open_closed_store(ClosedStoreOptions options, DiskSpace& space);
 
 }  // namespace peerq::storage

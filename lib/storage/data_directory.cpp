@@ -30,7 +30,7 @@ Error unsupported(const std::string& path, std::string_view what) {
   return {errc::data_dir_unsupported, fmt::format("{}: {}", path, what)};
 }
 
-/// Makes what is missing above `path`, durably.
+/// Durably creates the missing ancestors of `path`.
 Result<void> make_ancestors(const std::string& path) {
   const std::string parent = parent_of(path);
   if (path_exists(parent)) return {};

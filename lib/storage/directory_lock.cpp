@@ -60,7 +60,7 @@ Result<std::shared_ptr<DirectoryLock>> DirectoryLock::take(const std::string& di
       return locked_error(directory, holder);
     std::this_thread::sleep_for(orphaned_lock_poll);
   }
-  // Only informative: on a full disk it may fail.
+  // The process id is only informative, so a write that fails on a full disk is ignored.
   const std::string holder = fmt::format("{}\n", getpid());
   if (ftruncate(descriptor, 0) == 0) {
     [[maybe_unused]] const ssize_t written = pwrite(descriptor, holder.data(), holder.size(), 0);

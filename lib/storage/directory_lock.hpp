@@ -29,6 +29,7 @@ class DirectoryLock {
 
   Descriptor file_;
   os::CloseOnFork close_on_fork_;
+  /// The process that took the lock. Only it may unlock.
   int process_;
 };
 

@@ -23,12 +23,12 @@ namespace peerq::storage {
 
 namespace {
 
-/// In pages, because a commit writes whole pages however little it changes.
+/// The log reserve is measured in pages, because a commit writes whole pages however little it changes.
 constexpr std::uint64_t log_reserve_pages_max = 1024;
 constexpr std::uint64_t log_reserve_pages_min = 64;
 /// The smallest limit that holds both reserves and some messages: 1 MiB with pages of 4 KiB.
 constexpr std::uint64_t limit_pages_min = 256;
-/// Whoever finds so many should look at the disk first.
+/// The most quarantined copies in a directory. This many suggest that the disk is faulty.
 constexpr int damaged_copies_max = 3;
 
 std::uint64_t bytes_without_holes(const std::string& path) {
@@ -37,7 +37,7 @@ std::uint64_t bytes_without_holes(const std::string& path) {
   return static_cast<std::uint64_t>(std::min<std::int64_t>(facts.st_size, facts.st_blocks * 512));
 }
 
-/// The open store.
+/// The port::Store over an open data directory.
 class DirectoryStore final : public port::Store {
  public:
   DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps)
@@ -81,7 +81,7 @@ class DirectoryStore final : public port::Store {
 
   DataDirectory directory_;
   MapPlan maps_;
-  /// Shared with copiers, which may outlive this.
+  /// Shared with copiers, which may outlive the store.
   std::shared_ptr<DiskSpace> space_;
   /// Created once the page size is known.
   std::unique_ptr<DeltaBudget> budget_;
@@ -153,7 +153,7 @@ void DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t
       std::make_unique<DeltaBudget>(limits, [this] { return space_->available_bytes(DataFile::state); });
 }
 
-/// The log is the authority: a state that it names is the shard's.
+/// The generation in the log's snapshot metadata determines which table set each shard uses.
 Result<SetsInUse> DirectoryStore::sets_in_use() {
   SetsInUse sets{};
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
@@ -229,13 +229,14 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
   return directory_.complete();
 }
 
-/// The copy needs room, and so does what comes in place of what is damaged.
+/// Quarantines a copy of the corrupt files. Needs twice their size: once for the copy, and once for the state
+/// that replaces them.
 Result<std::string> DirectoryStore::set_aside(port::Look look) {
   std::string place;
   for (int number = 1; number <= damaged_copies_max && place.empty(); ++number) {
     const std::string name = fmt::format("{}/damaged-{}", directory_.path(), number);
     std::error_code ignored;
-    if (path_exists(name + "/" + copying_file)) std::filesystem::remove_all(name, ignored);  // a part of one
+    if (path_exists(name + "/" + copying_file)) std::filesystem::remove_all(name, ignored);  // incomplete
     if (!path_exists(name)) place = name;
   }
   if (place.empty())
@@ -268,7 +269,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const DataFileSizes sizes{file_size(directory.log_folder() + "/data.mdb"),
                             file_size(directory.state_folder() + "/data.mdb")};
   auto maps = plan_maps(sizes, options.max_disk_bytes);
-  // Where address space is short, stores open one at a time, so that each sees what the others have taken.
+  // When address space is scarce, stores open one at a time, so that each sees what the others have mapped.
   static std::mutex limited_open;
   std::unique_lock open_lock(limited_open, std::defer_lock);
   if (maps && maps->is_limited()) {

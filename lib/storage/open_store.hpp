@@ -1,5 +1,5 @@
 #pragma once
-// Opens a data directory: the composition of log, state and state machines.
+// Opens a data directory and assembles a store from its log, state and state machines.
 
 #include <memory>
 
@@ -11,11 +11,13 @@
 
 namespace peerq::storage {
 
-/// Opens the directory, creating it if there is none. `file_system` and `observer` must outlive the store.
+/// Opens the directory, creating it if it does not exist. `file_system` and `observer` must outlive the
+/// store.
 ///
-/// **Errors** data_dir_locked, data_dir_unsupported, storage_full, corrupt: nothing was written, the detail
-/// says what to do; node_failed. **Durable** the directory itself, when it was created. **Thread** blocks on
-/// the disk.
+/// **Errors** data_dir_locked, data_dir_unsupported, storage_full, corrupt: nothing was written, and the
+/// detail says what to do; node_failed.
+/// **Durable** a newly created directory, on return.
+/// **Thread** blocks on the disk.
 Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer);

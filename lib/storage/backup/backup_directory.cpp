@@ -62,7 +62,7 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   in >> word >> manifest.made_ms;
   in >> word >> manifest.log.bytes >> std::hex >> manifest.log.checksum >> std::dec;
   in >> word >> manifest.state.bytes >> std::hex >> manifest.state.checksum;
-  // Everything is compared at once, the sum too.
+  // Comparing the regenerated text validates the syntax and the checksum in one step.
   if (!in || manifest.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
   if (manifest.format <= directory_format_newest) return manifest;
   return not_a_backup(directory,
@@ -80,7 +80,7 @@ Result<CopyTarget> CopyTarget::make(const std::string& path) {
   const DataDirectory directory(path);
   if (auto made = directory.make(); !made) return std::move(made).error();
   const std::string marker = path + "/" + copying_file;
-  // Whoever makes the marker has the directory.
+  // The exclusive creation of the marker decides which of several concurrent copies owns the directory.
   const Descriptor file(os::open_file(marker, O_WRONLY | O_CREAT | O_EXCL));
   if (file.number() < 0) return file_error(errno, marker, "cannot be created");
   CopyTarget target(path, !exists);
@@ -97,7 +97,7 @@ CopyTarget::~CopyTarget() {
   if (!path_.empty()) remove();
 }
 
-/// The marker goes last: what is left by a crash in here is not taken for anything.
+/// Removes the marker last, so that what a crash leaves behind is never mistaken for a usable directory.
 void CopyTarget::remove() const noexcept {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(path_, ignored)) {
@@ -123,7 +123,7 @@ Result<void> CopyTarget::finish_backup(const BackupManifest& manifest) {
 Result<void> CopyTarget::finish_restore() {
   const std::string marker = path_ + "/" + copying_file;
   if (unlink(marker.c_str()) != 0) return file_error(errno, marker, "cannot be removed");
-  auto synced = sync_path(path_);  // durable: it is a data directory
+  auto synced = sync_path(path_);  // durable: the restore is complete
   if (synced) path_.clear();
   return synced;
 }

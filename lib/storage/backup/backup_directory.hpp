@@ -1,11 +1,11 @@
 #pragma once
-// A directory that is being filled with a copy, and what a finished backup says of itself.
+// The target directory of a backup or restore, and the manifest of a finished backup.
 // **Source** docs/formats.md, backup.
 //
-//   <directory>/COPYING         made first; whatever has it is no backup and no data directory
+//   <directory>/COPYING         created first; while it exists, the directory cannot be opened or restored
 //   <directory>/log/data.mdb    as in a data directory
 //   <directory>/state/data.mdb
-//   <directory>/BACKUP          was COPYING: the backup is complete
+//   <directory>/BACKUP          the manifest; renamed from COPYING once the backup is complete
 
 #include <array>
 #include <cstdint>
@@ -27,25 +27,29 @@ struct CopiedFile {
   friend bool operator==(const CopiedFile&, const CopiedFile&) = default;
 };
 
-/// What BACKUP says.
+/// The contents of the BACKUP file.
 struct BackupManifest {
-  /// Of the files, as FORMAT has it in a data directory.
+  /// The format of the data files, as in the FORMAT file of a data directory.
   std::uint32_t format = 0;
-  /// When it was begun.
+  /// When the backup started, in milliseconds since the Unix epoch.
   std::int64_t made_ms = 0;
   CopiedFile log;
   CopiedFile state;
 
+  /// The text of the BACKUP file, which ends with a checksum of the other lines.
   std::string text() const;
-  /// **Errors** data_dir_unsupported: it is no backup, not a finished one, or of a newer version; corrupt.
+  /// Reads and verifies the manifest in `directory`.
+  /// **Errors** data_dir_unsupported: not a backup, incomplete, or written by a newer version; corrupt.
   static Result<BackupManifest> read(const std::string& directory);
 };
 
-/// A directory that is being filled. What was made goes when it is not finished. **Thread** one at a time.
+/// A directory that receives a copy. Unless the copy was finished, the destructor removes what was created.
+/// **Thread** one at a time.
 class CopyTarget {
  public:
-  /// Makes the directory, its folders and COPYING, durably.
-  /// **Errors** invalid_argument: there is something in it; data_dir_unsupported; storage_full.
+  /// Durably creates the directory, its folders and the COPYING marker.
+  /// **Errors** invalid_argument: the path exists and is not an empty directory; data_dir_unsupported;
+  /// storage_full.
   static Result<CopyTarget> make(const std::string& path);
 
   CopyTarget(CopyTarget&& other) noexcept;
@@ -54,17 +58,18 @@ class CopyTarget {
 
   const std::string& path() const noexcept { return path_; }
 
-  /// The files are synced: from now on it is a backup. **Durable** on return.
+  /// Turns the directory into a backup. The data files must be synced already. **Durable** on return.
   Result<void> finish_backup(const BackupManifest& manifest);
-  /// The directory is complete: from now on it may be opened. **Durable** on return.
+  /// Removes the marker from a complete directory, so that it can be opened. **Durable** on return.
   Result<void> finish_restore();
 
  private:
   CopyTarget(std::string path, bool made) : path_(std::move(path)), made_(made) {}
   void remove() const noexcept;
 
+  /// Empty once the copy is finished or this object was moved from.
   std::string path_;
-  /// The directory itself was not there.
+  /// Whether `make` created the directory itself, so that `remove` must delete it too.
   bool made_;
 };
 

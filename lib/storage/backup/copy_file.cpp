@@ -17,24 +17,24 @@ namespace peerq::storage {
 
 namespace {
 
-/// How much is written before the disk is waited for.
+/// How many bytes are written before waiting for the disk.
 constexpr std::uint64_t flush_step = std::uint64_t{4} << 20;
 constexpr auto progress_interval_max = std::chrono::milliseconds(20);
-/// Smallest page of LMDB that is left out when it is zero.
+/// The granularity of holes: an aligned range of this many zeros is not written.
 constexpr std::size_t hole_size = 4096;
 
 bool is_zero(std::span<const std::byte> bytes) noexcept {
   return bytes[0] == std::byte{0} && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;
 }
 
-/// Pages that nobody uses, by their numbers.
+/// A bitmap of the free pages, indexed by page number.
 Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
   std::vector<bool> out(frozen.meta.last_page + 1, false);
   bool damaged = false;
   TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](auto, auto) { damaged = true; });
   lists.keys_are_numbers();
   while (const auto row = lists.next()) {
-    // How many, then their numbers.
+    // A free list is a count followed by the page numbers.
     const std::size_t extent = row->value.size() / 8;
     const auto count = extent == 0 ? 0 : page_number_at<std::uint64_t>(row->value.data());
     damaged = damaged || count >= extent;
@@ -91,7 +91,7 @@ Result<void> BlockWriter::write(std::span<const std::byte> bytes, std::uint64_t 
 
 Result<void> BlockWriter::put(std::span<const std::byte> block) {
   copied_.checksum = checksum(copied_.checksum, block);
-  std::size_t begin = 0;  // of what is no hole
+  std::size_t begin = 0;  // the start of the current range of data
   for (std::size_t at = 0; at < block.size(); at += hole_size) {
     const std::size_t size = std::min(hole_size, block.size() - at);
     if (!is_zero(block.subspan(at, size))) continue;
@@ -109,7 +109,7 @@ Result<void> BlockWriter::flush(RateLimiter& limiter) {
     const unsigned how = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     const int done =
         ::sync_file_range(file_.number(), static_cast<off_t>(flushed_), static_cast<off_t>(flush_step), how);
-    // Some file systems cannot: then `finish` does it all.
+    // Some file systems do not support this call; `finish` then syncs everything.
     if (done != 0 && errno != ENOSYS && errno != EINVAL && errno != ESPIPE)
       return file_error(errno, path_, "cannot be synced");
     flushed_ += flush_step;

@@ -1,7 +1,6 @@
 #pragma once
-// Copying a data file block by block: at a pace, without the pages that nobody uses, and with a checksum over
-// all of it. What is written is synced a little at a time, so that the disk's queue stays short for those who
-// commit meanwhile.
+// Copies a data file block by block, at a limited rate, skipping free pages and computing a checksum of the
+// whole. Data is flushed in small steps, which keeps the disk's queue short for concurrent commits.
 
 #include <chrono>
 #include <cstddef>
@@ -21,38 +20,42 @@ namespace peerq::storage {
 
 inline constexpr std::size_t copy_block_size = std::size_t{1} << 20;
 
-/// Waits as long as the rate asks, and looks whether to go on. **Thread** one at a time.
+/// Limits the write rate of a copy and reports its progress. **Thread** one at a time.
 class RateLimiter {
  public:
-  /// `all`: how many bytes there are to do.
+  /// A rate of 0 means no limit. `all` is the total number of bytes to process.
   RateLimiter(std::uint64_t bytes_per_second, port::Look progress, std::uint64_t all);
 
-  /// `bytes` more are done, of which so many were written. **Errors** the looker's own.
+  /// Records that `bytes` more were processed and `written` of them written, then sleeps as the rate
+  /// requires.
+  /// **Errors** those of the progress callback.
   Result<void> done(std::uint64_t bytes, std::uint64_t written);
-  /// Nothing more was done.
+  /// Calls the progress callback, if there is one, with the current totals.
   Result<void> report_progress();
 
  private:
   std::uint64_t bytes_per_second_;
   port::Look progress_;
   std::uint64_t all_;
+  /// Bytes processed, and bytes written. Only the latter count against the rate.
   std::uint64_t done_ = 0;
   std::uint64_t written_ = 0;
   std::chrono::steady_clock::time_point start_ = std::chrono::steady_clock::now();
 };
 
-/// Writes a new file from its beginning to its end; pages of zeros become holes. **Thread** one at a time.
+/// Writes a new file sequentially. Pages of zeros become holes. **Thread** one at a time.
 class BlockWriter {
  public:
-  /// **Errors** data_dir_unsupported, storage_full.
+  /// The file must not exist. **Errors** data_dir_unsupported, storage_full.
   static Result<BlockWriter> create(const std::string& path);
 
-  /// The next block: of `copy_block_size`, only the last is shorter. **Errors** storage_full,
-  /// data_dir_unsupported.
+  /// Appends a block. Every block but the last has `copy_block_size` bytes.
+  /// **Errors** storage_full, data_dir_unsupported.
   Result<void> put(std::span<const std::byte> block);
-  /// Has what was put written out, step by step. **Errors** as `put`, and the looker's.
+  /// Flushes the appended blocks in steps of a fixed size; a remainder stays for the next call.
+  /// **Errors** those of `put` and of the progress callback.
   Result<void> flush(RateLimiter& limiter);
-  /// **Durable** on return. **Errors** as `write_out`.
+  /// Syncs the file and returns its size and checksum. **Durable** on return. **Errors** those of `flush`.
   Result<CopiedFile> finish(RateLimiter& limiter);
 
  private:
@@ -61,29 +64,31 @@ class BlockWriter {
 
   std::string path_;
   Descriptor file_;
+  /// The size and checksum of the blocks appended so far.
   CopiedFile copied_;
-  /// Written out up to here; and of what lies behind, so much is no hole.
+  /// The offset up to which the file is flushed.
   std::uint64_t flushed_ = 0;
+  /// Bytes written but not yet counted as flushed, excluding holes.
   std::uint64_t unflushed_ = 0;
 };
 
-/// A data file as one commit left it.
+/// A data file as of one commit.
 struct FrozenFile {
   PageFile file;
   PageMeta meta;
-  /// Both meta pages, as they are to be.
+  /// The two meta pages that the copy must have.
   std::string meta_pages;
-  /// Keeps LMDB from writing to its pages; null: nobody writes.
+  /// A read transaction that keeps LMDB from overwriting the commit's pages; null if there is no writer.
   std::shared_ptr<void> hold;
 };
 
-/// Calls `put` with every block. What is free is given as zeros.
+/// Calls `put` with every block in order. Free pages are passed as zeros.
 /// **Errors** corrupt, node_failed, and those of `put`.
 Result<void> read_blocks(const FrozenFile& frozen,
                          const std::function<Result<void>(std::span<const std::byte>)>& put);
 
-/// Copies a file of a backup. **Errors** corrupt: it is not what the backup wrote; node_failed: it cannot be
-/// read; those of BlockWriter.
+/// Copies a file out of a backup and verifies it against `expected`.
+/// **Errors** corrupt: size or checksum differ; node_failed: the file cannot be read; those of BlockWriter.
 Result<void> restore_file(const std::string& from, const std::string& to, const CopiedFile& expected,
                           RateLimiter& limiter);
 

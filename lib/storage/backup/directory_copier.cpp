@@ -16,11 +16,11 @@ namespace peerq::storage {
 
 namespace {
 
-/// Commits of the log come fast, and one may end between two looks.
+/// The log commits often, and a commit that lands in the middle of an attempt forces another one.
 constexpr int freeze_tries = 100'000;
-/// After so many looks log and state of damaged files are taken as they are.
+/// When copying corrupt files, a log and a state that do not match are accepted after this many attempts.
 constexpr int damaged_tries = 10;
-/// The part of the room on disk that a backup may take by keeping old pages.
+/// The old pages that a backup pins may take the available space divided by this.
 constexpr std::uint64_t pinned_divisor = 2;
 
 std::int64_t wall_clock_ms() {
@@ -28,7 +28,7 @@ std::int64_t wall_clock_ms() {
   return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
 }
 
-/// The file as its last commit left it, and a reader that keeps it so.
+/// Pins the file at its last commit with a read transaction.
 Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
   auto file = PageFile::open(environment.folder() + "/data.mdb");
   if (!file) return std::move(file).error();
@@ -39,7 +39,7 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
     const std::uint64_t commit = mdb_txn_id(reader->get());
     if (auto got = file->read(0, start); !got) return std::move(got).error();
     const auto meta = read_newest_meta(file->path(), start);
-    // LMDB writes to this commit's meta page again two commits later: not while this is the last.
+    // LMDB overwrites this commit's meta page two commits later, so it is intact while this is the last.
     if (!meta || meta->transaction != commit || environment.last_commit() != commit) continue;
     const Bytes page = Bytes(start).subspan((commit % 2) * meta->page_size, meta->page_size);
     return FrozenFile{.file = std::move(*file),
@@ -62,7 +62,7 @@ class DirectoryCopier final : public port::StoreCopier {
     BackupManifest manifest{.format = directory_format, .made_ms = wall_clock_ms(), .log = {}, .state = {}};
     auto frozen = freeze_both(options.as_it_is);
     if (!frozen) return std::move(frozen).error();
-    // It is raised before there is anything that needs it.
+    // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
     if (!format) return format.error();
     manifest.format = std::max(manifest.format, *format);
@@ -89,8 +89,8 @@ class DirectoryCopier final : public port::StoreCopier {
     FrozenFile state;
   };
 
-  /// The state first: the log has all that the state has. Unless a checkpoint ends between the two, and the
-  /// log forgets what this state lacks: then both are taken anew.
+  /// Pins the state first, so that the log has every entry that the state has applied. If a checkpoint
+  /// finishes in between and the log is trimmed past this state, both are pinned again.
   Result<FrozenStore> freeze_both(bool as_it_is) const {
     for (int tries = 0; tries < freeze_tries; ++tries) {
       auto state = freeze(*state_);
@@ -105,6 +105,7 @@ class DirectoryCopier final : public port::StoreCopier {
     return Error(errc::corrupt, log_->folder() + ": log and state do not belong together");
   }
 
+  /// Whether the log of every shard continues from its state.
   static Result<bool> belong_together(const FrozenFile& log, const FrozenFile& state) {
     InspectedStore found;
     port::Look no_callback;
@@ -117,7 +118,8 @@ class DirectoryCopier final : public port::StoreCopier {
     return Error(errc::corrupt, found.damages.first().front().what);
   }
 
-  /// At once, and written out afterwards: each commit of the log leaves some ten pages that a reader keeps.
+  /// Copies at full speed and flushes afterwards, because the reader pins about ten more pages with each
+  /// commit of the log.
   static Result<CopiedFile> copy_log(FrozenFile log, const std::string& directory, RateLimiter& limiter) {
     auto writer = BlockWriter::create(directory + "/log/data.mdb");
     if (!writer) return std::move(writer).error();
@@ -139,7 +141,8 @@ class DirectoryCopier final : public port::StoreCopier {
     return writer->finish(limiter);
   }
 
-  /// Looks as the caller wants, and at the room that is left while the state of `commit` is held.
+  /// Wraps the caller's progress callback with a check that aborts the backup when pinning the state at
+  /// `commit` takes too much of the available space.
   port::Look with_space_check(std::uint64_t commit, port::Look& look) {
     const std::uint64_t available_bytes =
         space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->available_bytes(DataFile::state);
@@ -155,7 +158,7 @@ class DirectoryCopier final : public port::StoreCopier {
     };
   }
 
-  /// Reads the copy back.
+  /// Reads the copy back and verifies every checksum in it.
   static Result<void> check(const std::string& directory, std::uint64_t copied, port::Look& look) {
     auto found = inspect_store(directory, {.check = true, .damages_max = 1, .look = [&](auto done, auto) {
                                              return look ? look(copied + done, 2 * copied) : Result<void>();

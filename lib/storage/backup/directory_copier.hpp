@@ -1,6 +1,7 @@
 #pragma once
-// Backs up an open data directory: both files as they are at one moment, held by a reader of LMDB, which
-// nobody who writes waits for. **Source** docs/decisions.md, D48.
+// Backs up a data directory while it is in use. An LMDB read transaction pins each file at a consistent point
+// and does not block writers.
+// **Source** docs/decisions.md, D48.
 
 #include <memory>
 
@@ -10,15 +11,16 @@
 
 namespace peerq::storage {
 
-/// Of a node of this process. `space`: null when nobody here knows the directory's limits; the disk's count
-/// then.
+/// A copier for open environments. `space` is null if the directory's limits are unknown to this process; the
+/// free space of the disk is used instead.
 std::shared_ptr<port::StoreCopier> make_directory_copier(std::shared_ptr<LmdbEnvironment> log,
                                                          std::shared_ptr<LmdbEnvironment> state,
                                                          std::shared_ptr<DiskSpace> space);
 
-/// Of a directory that no node of this process has open: a closed one, which is locked meanwhile, or one that
-/// another process runs, beside which LMDB lets others read.
-/// **Errors** data_dir_unsupported: it is none; data_dir_locked: a node of this process has it; corrupt.
+/// A copier for a directory that no node of this process has open. A closed directory stays locked while the
+/// copier exists; one that another process has open is read as an additional LMDB reader.
+/// **Errors** data_dir_unsupported: not a data directory; data_dir_locked: a node of this process has it
+/// open; corrupt.
 Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::string& directory);
 
 }  // namespace peerq::storage

@@ -17,13 +17,13 @@ namespace peerq::storage {
 
 namespace {
 
-/// A node that starts has the directory's lock a little before it has LMDB's.
+/// A starting node takes the directory lock shortly before it takes LMDB's locks.
 constexpr auto start_time_max = std::chrono::seconds(5);
 constexpr auto start_poll = std::chrono::milliseconds(10);
 constexpr std::uint64_t joined_map_size = std::uint64_t{1} << 40;
 
-/// Whether somebody holds LMDB's lock on the environment. Whoever joins without that makes the lock file
-/// anew, under the feet of the one who runs it.
+/// Whether some process holds LMDB's lock on the environment. Joining before that would reinitialize the lock
+/// file while the node is starting to use it.
 bool is_locked(const std::string& folder) {
   const Descriptor file(os::open_file(folder + "/lock.mdb", O_RDONLY));
   struct flock lock {};
@@ -45,7 +45,8 @@ Result<void> await_node(const DataDirectory& directory) {
   return {};
 }
 
-/// LMDB believes what it finds: of a node that runs, the node has looked.
+/// Checks the files of a closed directory, because LMDB trusts their pages. A running node has checked its
+/// own.
 Result<void> check_closed(const DataDirectory& directory) {
   for (const std::string& folder : {directory.log_folder(), directory.state_folder()}) {
     auto guard = PageGuard::open(folder + "/data.mdb");
@@ -73,7 +74,7 @@ Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::strin
   if (!lock) {
     if (!(lock.error() == errc::data_dir_locked)) return std::move(lock).error();
     const int holder = DirectoryLock::last_holder(path);
-    // LMDB cannot be used twice in a process.
+    // LMDB cannot open the same environment twice in one process.
     if (holder == 0 || holder == getpid()) {
       return Error(errc::data_dir_locked, path + ": a node of this process has it open; use Node::backup");
     }
@@ -82,7 +83,7 @@ Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::strin
     return std::move(good).error();
   }
   std::shared_ptr<void> keep_alive = lock ? *lock : nullptr;
-  // The maps leave room for the files to grow while a node runs on them.
+  // The maps leave space for the files to grow while a node runs on them.
   const std::uint64_t map_size = address_share(2 * joined_map_size).bytes / 2;
   const auto join = [&](const std::string& folder) {
     return LmdbEnvironment::join({.folder = folder,

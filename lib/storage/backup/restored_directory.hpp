@@ -1,5 +1,5 @@
 #pragma once
-// A backup copied into a new directory, which opens when it has an identity of its own.
+// Restores a backup into a new directory, which can be opened once it has been given its own identity.
 
 #include <cstdint>
 #include <memory>
@@ -15,12 +15,13 @@
 
 namespace peerq::storage {
 
-/// What was made goes with the object, unless it was finished. **Thread** one at a time; blocks on the disk.
+/// Unless `finish` succeeded, the destructor removes what was created.
+/// **Thread** one at a time; blocks on the disk.
 class RestoredDirectory {
  public:
-  /// Copies and checks. `file_system` outlives the object.
-  /// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is no complete backup, or
-  /// `to` cannot hold a data directory; corrupt; storage_full; the looker's.
+  /// Copies and verifies the backup. `file_system` must outlive the object.
+  /// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is not a complete backup,
+  /// or `to` cannot hold a data directory; corrupt; storage_full; those of `options.look`.
   static Result<std::unique_ptr<RestoredDirectory>> copy(const std::string& from, const std::string& to,
                                                          port::CopyOptions options,
                                                          port::FileSystem& file_system);
@@ -28,8 +29,9 @@ class RestoredDirectory {
   const InspectedStore& found() const noexcept { return store_.found; }
   port::Log& log() noexcept { return *store_.log; }
 
-  /// Gives it an identity, together with the first entries under it; then it is a data directory.
-  /// **Errors** storage_full, node_failed. **Durable** on return.
+  /// Commits the new identity together with its first entries, and turns the copy into a data directory.
+  /// **Errors** storage_full, node_failed.
+  /// **Durable** on return.
   Result<void> finish(const port::Identity& identity, const std::vector<port::LogWrite>& writes);
 
  private:
@@ -38,6 +40,7 @@ class RestoredDirectory {
   Result<void> fill(const std::string& from, const BackupManifest& manifest, port::CopyOptions options);
 
   CopyTarget target_;
+  /// The format of the backup, which the restored directory keeps.
   std::uint32_t format_ = 0;
   DiskSpace space_;
   ClosedStore store_;

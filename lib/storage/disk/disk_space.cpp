@@ -12,13 +12,13 @@ namespace peerq::storage {
 
 namespace {
 
-/// With this much left, the disk is asked every so many times only.
+/// With at least this much space free, the disk is queried only after `cached_queries` calls.
 constexpr std::uint64_t ample_bytes = std::uint64_t{1} << 30;
 constexpr unsigned cached_queries = 32;
-/// Room for messages is told as a multiple of the least, both powers of 2.
+/// The capacity for messages is a multiple of the minimum. Both bounds are powers of 2.
 constexpr std::uint64_t capacity_min = std::uint64_t{16} << 10;
 constexpr std::uint64_t capacity_max = std::uint64_t{1} << 40;
-/// Holes are filled if they take at most this part of what the disk has left.
+/// Holes are filled if they take at most the free disk space divided by this.
 constexpr std::uint64_t holes_divisor = 4;
 
 /// Also true of blocks that are allocated but were never written.
@@ -59,7 +59,7 @@ void DiskSpace::allocate_reserve(Options options, const std::string& reserve_pat
   std::uint64_t outside = 0;
   for (File& file : files_) {
     top_up(file, 0);
-    // Twice for the state: it cannot allocate ahead for what is accepted and not yet written.
+    // Doubled for the state, which cannot preallocate for messages that are accepted but not yet written.
     if (!file.in_place) outside += &file == files_.data() ? file.reserve : 2 * file.reserve;
   }
   reserve_file_.open(reserve_path, outside);
@@ -98,16 +98,16 @@ void DiskSpace::free_blocks_for(std::uint64_t bytes) {
   if (files_[0].in_place && files_[1].in_place) return;
   unreported_ += bytes;
   if (unreported_ >= disk_left() / 4) sync_free_space(lock);
-  const std::uint64_t wanted = 2 * bytes;  // callers estimate
+  const std::uint64_t wanted = 2 * bytes;  // the callers' sizes are estimates
   for (File& file : files_) {
     if (file.returnable() <= file.reserve / 8 || disk_left() >= wanted + reserves()) continue;
-    lock.unlock();  // it waits for a commit in progress
+    lock.unlock();  // `punch` waits for a commit in progress
     file.punch();
     lock.lock();
     sync_free_space(lock);
     measure(file);
   }
-  // A part at a time, because other writers can take what is released.
+  // Release the reserve in parts, because other programs can take the released space.
   while (disk_left() < std::max(wanted, reserves() / 4) && reserve_file_.release(reserves() / 4))
     sync_free_space(lock);
 }
@@ -153,12 +153,13 @@ std::uint64_t DiskSpace::disk_left() {
     --cached_queries_left_;
     return disk_left_;
   }
-  // By the open file: the process may have left the directory that a relative name starts from.
+  // Query by descriptor: a relative path would be wrong after the process changes its working directory.
   cached_queries_left_ = cached_queries;
   return disk_left_ = file_system_->free_bytes(files_[0].descriptor).value_or(0);
 }
 
-/// Of a small rest the file takes no more blocks than it needs: they may be the last that the other one has.
+/// When little space is left, a file takes only the blocks it needs, because the other file may need the
+/// rest.
 bool DiskSpace::may_allocate_ahead(const File& file) { return 16 * file.reserve <= disk_left(); }
 
 void DiskSpace::top_up(File& file, std::uint64_t bytes) {
@@ -167,7 +168,7 @@ void DiskSpace::top_up(File& file, std::uint64_t bytes) {
   const std::uint64_t missing = need - std::min(need, file.free_inside());
   if (file.allocated_ahead() >= missing || missing > limit_left(file)) return;
   if (missing - file.allocated_ahead() > disk_left()) return;
-  // Some more: one call for many commits, since each costs the next sync a journal entry.
+  // Allocate extra so that one call serves many commits: each call adds a journal entry to the next sync.
   const std::uint64_t more = missing + file.reserve;
   if (more <= limit_left(file) && may_allocate_ahead(file) && allocate(file, file.end + more)) return;
   allocate(file, file.end + missing);
@@ -183,7 +184,7 @@ bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
   if (!file.in_place) return bytes <= file.reserve || bytes <= disk_left();
   if (fits_inside) return true;
   if (file.end + bytes <= file.allocated) return true;
-  // Ahead, so that the reserve stays whole.
+  // Allocate ahead, so that the reserve stays intact.
   const bool ahead = file.reserve <= limit_left(file) - bytes && may_allocate_ahead(file);
   if (ahead && allocate(file, file.end + bytes + file.reserve)) return true;
   return allocate(file, file.end + bytes);
@@ -208,8 +209,8 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
     const bool log = &file == files_.data();
     const std::uint64_t need = file.reserve + (log ? log_bytes : state_bytes);
     std::uint64_t missing = need - std::min(need, file.free_inside());
-    // Free pages lie scattered: what finds no place among them, as `prepare` has it, goes to the end, with
-    // the other pages of its commit.
+    // Free pages are scattered. A write that does not fit among them by the rule of `prepare` goes to the end
+    // of the file, together with the other pages of its commit.
     const bool extends_file = log && need + log_bytes > file.free_inside();
     if (extends_file) missing = std::max(missing, log_bytes + file.reserve / 2);
     if (missing > limit_left(file)) return false;
@@ -227,11 +228,11 @@ std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
   const std::uint64_t log_factor = options_.log_page_size > 4096 ? 2 : 1;
   std::uint64_t available_bytes = 0;
   for (std::uint64_t step = capacity_max; step >= capacity_min; step /= 2) {
-    // Rows do not fill their pages: what the state is still to take needs up to half as much again.
+    // Rows do not fill their pages, so they need up to 1.5 times their size in the state.
     const std::uint64_t rows = unwritten + available_bytes + step;
     if (leaves_reserve(log_factor * (available_bytes + step), rows + rows / 2, left)) available_bytes += step;
   }
-  // What was accepted has its blocks, whoever else fills the disk.
+  // Allocate blocks for accepted messages now, in case another program fills the disk.
   top_up(files_[index(DataFile::log)], 0);
   top_up(files_[index(DataFile::state)], unwritten + unwritten / 2);
   return available_bytes;

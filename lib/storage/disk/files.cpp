@@ -106,7 +106,8 @@ Result<std::string> read_short_file(const std::string& path, std::size_t most) {
 }
 
 Result<void> write_short_file(const std::string& path, std::string_view text) {
-  // Never empty in between: a crash leaves the old text or the new one, when both lie in one sector.
+  // Overwrite before truncating, so that a crash leaves the old text or the new one, provided that both fit
+  // in one sector.
   const Descriptor file(os::open_file(path, O_WRONLY | O_CREAT));
   if (file.number() < 0) return file_error(errno, path, "cannot be created");
   errno = 0;

@@ -1,5 +1,5 @@
 #pragma once
-// Steps with files and folders that several here take, and the system's errors in our words.
+// File and folder operations shared within this module, and the mapping of system errors to peerq's.
 
 #include <charconv>
 #include <cstdint>
@@ -12,7 +12,7 @@
 
 namespace peerq::storage {
 
-/// An open file that is closed at the end; below 0 = none.
+/// Owns a file descriptor and closes it on destruction. A negative number means none.
 class Descriptor {
  public:
   explicit Descriptor(int number = -1) noexcept : number_(number) {}
@@ -29,7 +29,8 @@ class Descriptor {
   int number_;
 };
 
-/// storage_full for a full disk, limit_exceeded for a resource limit, else data_dir_unsupported.
+/// Maps an errno value: storage_full for a full disk, limit_exceeded for a resource limit, else
+/// data_dir_unsupported.
 Error file_error(int code, const std::string& path, std::string_view what);
 
 /// For a data file that cannot be opened or mapped: limit_exceeded for a resource limit, else node_failed.
@@ -40,31 +41,32 @@ Error wrong_directory_error(const std::string& directory, std::string_view why);
 /// The error for a write that was not attempted because it would not fit.
 Error no_space_error(const std::string& folder);
 
-/// A file's or a folder's contents are on the disk on return.
+/// Syncs the contents of a file or folder to disk.
 Result<void> sync_path(const std::string& path);
 
-/// The entry for `path` in its parent folder is on the disk on return, even if the parent cannot be read.
+/// Syncs the entry for `path` in its parent folder, even if the parent is not readable.
 Result<void> sync_name(const std::string& path);
 
 std::string parent_of(const std::string& path);
 bool path_exists(const std::string& path);
+/// Both return 0 on an error.
 std::uint64_t file_size(int descriptor);
 std::uint64_t file_size(const std::string& path);
 
 /// Whether an open file has no name left, so that its contents vanish when it is closed.
 bool is_unlinked(int descriptor) noexcept;
 
-/// Bytes that may still be written to the file system of an open file; 0 when it does not say.
+/// The free space of the file system that holds an open file; 0 on an error.
 std::uint64_t free_bytes_of(int descriptor);
 
-/// One that is there already is a success.
+/// Succeeds if the path exists already.
 Result<void> make_directory(const std::string& path);
 
-/// Up to `most` bytes of the file's beginning; empty if the file does not exist. **Errors** those of
-/// `file_error`.
+/// Reads up to `most` bytes from the start of the file; empty if the file does not exist.
+/// **Errors** those of `file_error`.
 Result<std::string> read_short_file(const std::string& path, std::size_t most = 64);
 
-/// The number in a line that is `prefix` and digits; 0 when it is not, or was cut short.
+/// Parses a line that consists of `prefix`, digits and a newline; 0 if it is malformed or truncated.
 template <class Number>
 Number number_after(std::string_view line, std::string_view prefix) noexcept {
   if (!line.starts_with(prefix) || !line.ends_with('\n')) return 0;
@@ -74,7 +76,7 @@ Number number_after(std::string_view line, std::string_view prefix) noexcept {
   return code == std::errc() && end == digits.data() + digits.size() ? number : 0;
 }
 
-/// Replaces the file's contents. **Durable** on return, its name in the folder not.
+/// Replaces the file's contents. **Durable** the contents on return, but not the entry in the folder.
 Result<void> write_short_file(const std::string& path, std::string_view text);
 
 }  // namespace peerq::storage

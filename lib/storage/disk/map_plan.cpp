@@ -53,8 +53,8 @@ std::uint64_t address_space_used() {
 
 std::uint64_t slack_of(std::uint64_t map_size) noexcept { return std::min(map_slack_max, map_size / 8); }
 
-/// A map of `planned` bytes, or more if the file needs it. The file may reach `size` in any case, and the map
-/// has room for `pending` bytes beyond that.
+/// A map of `planned` bytes, or more if the file needs it. The file may always grow to `size`, and the map
+/// has space for `pending` bytes beyond that.
 FileMap limited_map(std::uint64_t planned, std::uint64_t size, std::uint64_t pending) {
   planned = std::max(planned, map_min);
   const std::uint64_t needed = size + pending + slack_of(size);
@@ -90,7 +90,7 @@ AddressShare address_share(std::uint64_t wanted) {
     const std::uint64_t half = (*limit - std::min(*limit, address_space_used())) / 2;
     if (half < wanted) share = {half, "the address space is limited: " + os::limit_text(RLIMIT_AS)};
   }
-  // Under a limit, a probe for all that is free would make other threads' allocations fail meanwhile.
+  // Under a limit, probing all the free address space would make other threads' allocations fail meanwhile.
   const std::uint64_t probe_factor = limit ? 1 : 2;
   while (share.bytes > map_min && !can_map(probe_factor * share.bytes)) {
     share = {share.bytes / 2, "the process has little free address space"};
@@ -105,7 +105,7 @@ Result<MapPlan> plan_maps(DataFileSizes files, std::uint64_t max_disk_bytes) {
     plan.log.map_size = std::min(log_map_max, most + map_slack_max);
     plan.state.map_size = std::min(state_map_max, most + map_slack_max);
   }
-  // PageGuard maps the state a second time, and the log as far as it goes at open.
+  // PageGuard maps the state a second time, and also the log at the size it has when it is opened.
   const std::uint64_t log_guard = files.log + files.log / 2;
   AddressShare share = address_share(plan.log.map_size + 2 * plan.state.map_size + log_guard);
   if (!share.limit.empty()) {

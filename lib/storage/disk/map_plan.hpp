@@ -25,14 +25,14 @@ AddressShare address_share(std::uint64_t wanted);
 struct FileMap {
   std::uint64_t map_size = 0;
   /// The size at which the file counts as full; 0 = no limit. It is below `map_size`, so that deletes and
-  /// checkpoints still find room.
+  /// checkpoints still have space.
   std::uint64_t max_bytes = 0;
 };
 
 struct MapPlan {
   FileMap log;
   FileMap state;
-  /// The limit of the process that reduces the capacity; empty if there is none.
+  /// Describes the process limit that reduces the capacity; empty if there is none.
   std::string limit;
 
   bool is_limited() const noexcept { return !limit.empty(); }
@@ -44,7 +44,7 @@ struct DataFileSizes {
   std::uint64_t state = 0;
 };
 
-/// Plans the maps under the current limits. Existing data is always mapped whole, even beyond the share.
+/// Plans the maps under the current limits. Existing data is always mapped in full, even beyond the share.
 /// **Errors** limit_exceeded: `ulimit -f` is too low for the files.
 Result<MapPlan> plan_maps(DataFileSizes files, std::uint64_t max_disk_bytes);
 

@@ -8,7 +8,8 @@
 
 namespace peerq::storage {
 
-/// The contents mean nothing. Failures are not errors: the file then holds less, and `missing` says so.
+/// The file's contents are meaningless. Failures are not reported as errors: the file then holds less, as
+/// `missing` shows.
 /// **Thread** one at a time.
 class ReserveFile {
  public:
@@ -18,9 +19,9 @@ class ReserveFile {
   std::uint64_t held() const noexcept { return held_; }
   std::uint64_t missing() const noexcept { return size_ > held_ ? size_ - held_ : 0; }
 
-  /// Takes what is missing from the file system.
+  /// Extends the file to its full size, as far as the disk allows.
   void fill();
-  /// Gives up to `bytes` back to the file system; false if it gave nothing.
+  /// Returns up to `bytes` to the file system. The result is false if nothing was released.
   bool release(std::uint64_t bytes);
 
  private:

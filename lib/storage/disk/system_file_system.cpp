@@ -100,7 +100,7 @@ Result<std::uint64_t> SystemFileSystem::free_bytes(int descriptor) {
 }
 
 Result<std::uint64_t> SystemFileSystem::allocated_bytes(int descriptor) {
-  constexpr std::uint64_t unit = 512;  // whatever the size of a block is: stat(2)
+  constexpr std::uint64_t unit = 512;  // regardless of the block size; see stat(2)
   struct stat facts {};
   if (fstat(descriptor, &facts) != 0) {
     return Error(errc::data_dir_unsupported,
@@ -125,7 +125,7 @@ void overwrite_lock_file_in_place(int descriptor) {
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
   lock.l_len = 1;
-  // Only an empty file takes the flag.
+  // The flag can only be set on an empty file.
   if (fcntl(descriptor, F_SETLK, &lock) != 0 || ftruncate(descriptor, 0) != 0) return;
   flags = (flags & ~(FS_COMPR_FL | FS_NOCOMP_FL)) | FS_NOCOW_FL;
   ioctl(descriptor, FS_IOC_SETFLAGS, &flags);

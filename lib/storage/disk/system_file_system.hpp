@@ -18,12 +18,13 @@ class SystemFileSystem final : public port::FileSystem {
 /// the file shares blocks with a copy of it.
 bool copies_on_write(int descriptor);
 
-/// Has btrfs overwrite LMDB's lock file in place. LMDB writes to it through a map, and a write that finds no
-/// new block ends the process with SIGBUS. Empties the file if that is necessary and no process uses it.
+/// Makes btrfs overwrite LMDB's lock file in place. LMDB writes to it through a map, and a write that finds
+/// no free block kills the process with SIGBUS. Truncates the file if that is necessary and no process uses
+/// it.
 void overwrite_lock_file_in_place(int descriptor);
 
-/// The name of a network file system by its `statfs` type number, or null. What is called local here keeps
-/// its own pages: LMDB's memory map and locks work on it.
+/// The name of the network file system with this `statfs` type, or null. Every other type counts as local:
+/// LMDB's memory map and locks are assumed to work on it.
 const char* network_file_system(std::uint64_t type) noexcept;
 
 }  // namespace peerq::storage

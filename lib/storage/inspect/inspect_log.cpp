@@ -1,4 +1,4 @@
-// The log's part of an inspection.
+// Inspects the log file.
 
 #include <fmt/format.h>
 
@@ -12,7 +12,7 @@ namespace peerq::storage {
 
 namespace {
 
-/// A key that is one number.
+/// Decodes a key that consists of one number.
 template <class Number>
 std::optional<Number> number_key(Bytes key) {
   Number number{};
@@ -40,7 +40,7 @@ class LogInspection {
  private:
   static std::string table_of(ShardId shard) { return fmt::format("{}.records", shard.value); }
 
-  /// Terms, snapshots, and who the directory is.
+  /// Reads the hard states, the snapshot metadata and the directory's identity.
   Result<void> read_states() {
     auto read = file_->each("hard_states", [&](const PageRow& row) {
       add_contents(row.value);
@@ -65,6 +65,7 @@ class LogInspection {
     });
   }
 
+  /// Finds the first and last index of the shard's log, and the last term.
   void read_end(ShardId shard, bool check) {
     InspectedShard& found = out_->shard[shard.value];
     port::ShardLogState& log = found.log;
@@ -72,11 +73,11 @@ class LogInspection {
     log.first = next(log.snapshot.index);
     log.last = log.snapshot.index;
     log.last_term = log.snapshot.term;
-    TableReader reader = file_->silent_reader(table_of(shard));  // the row's bytes are its own
+    TableReader reader = file_->silent_reader(table_of(shard));  // owns the row's bytes
     const auto row = reader.last();
     const PageTree tree = file_->tree(table_of(shard));
     const auto unreadable = [&] {
-      // Where all records are read, it is found once more.
+      // A full check finds this corruption again when it reads all records.
       if (!check) file_->damaged(tree.root, fmt::format("log of shard {}: its end is damaged", shard.value));
     };
     if (!row) return tree.rows == 0 ? void() : unreadable();
@@ -109,14 +110,14 @@ class LogInspection {
     return read;
   }
 
-  /// That records of a damaged page are missing is no news.
+  /// Reports a gap, unless a corrupt page that explains it was reported already.
   void missing(ShardId shard, std::uint64_t page, LogIndex first, LogIndex end) {
     if (file_->pages_damaged() != pages_damaged_) return;
     file_->damaged(page, fmt::format("log of shard {}: records {} to {} are missing", shard.value,
                                      first.value, end.value - 1));
   }
 
-  /// As LmdbLog sums them up.
+  /// Adds a value to the checksum that LmdbLog::contents computes.
   void add_contents(Bytes value) {
     std::uint64_t value_checksum = 0;
     engine::RowReader(value.first(std::min<std::size_t>(8, value.size()))).field(value_checksum);
@@ -139,6 +140,7 @@ class LogInspection {
   InspectedFile* file_;
   InspectedStore* out_;
   std::uint64_t contents_ = 0;
+  /// The file's count of corrupt pages before the current table was read.
   std::uint64_t pages_damaged_ = 0;
 };
 

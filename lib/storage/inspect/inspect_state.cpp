@@ -1,4 +1,4 @@
-// The state's part of an inspection.
+// Inspects the state file.
 
 #include <fmt/format.h>
 
@@ -19,7 +19,7 @@ namespace peerq::storage {
 
 namespace {
 
-/// A shard's tables of one set.
+/// One table set of a shard.
 struct ShardTables {
   ShardId shard;
   TableSet set = 0;
@@ -30,11 +30,11 @@ struct ShardTables {
     }
     return {};
   }
-  /// With which all names begin.
+  /// The prefix of the names of all its tables.
   std::string prefix() const { return state_table_name(shard, set, ""); }
 };
 
-/// Adds up the rows of each bucket as they come, and compares with the table of sums beside them.
+/// Computes the checksum of each bucket from the rows it is given, and compares it with the stored one.
 class BucketComparison {
  public:
   BucketComparison(InspectedFile& file, const ShardTables& tables)
@@ -42,7 +42,7 @@ class BucketComparison {
     advance();
   }
 
-  /// Before the first row of each table, in the order of their numbers.
+  /// Call it before the first row of each table. Tables must come in the order of their numbers.
   void begin_table() { pages_damaged_ = file_->pages_damaged(); }
 
   void add(engine::TableId table, const PageRow& row) {
@@ -55,7 +55,7 @@ class BucketComparison {
     found_.add(row.value);
   }
 
-  /// Behind the last row of each table that has sums.
+  /// Call it after the last row of each table that has bucket checksums.
   void end_table(engine::TableId table, std::uint64_t page) {
     end_bucket();
     while (sum_ && static_cast<engine::TableId>(name_[0]) <= table) {
@@ -85,11 +85,10 @@ class BucketComparison {
     name_ = as_text(row->key);
     sum_.emplace();
     const auto bytes = verify_row(shard_, bucket_table, row->key, row->value);
-    if (!bytes || !engine::decode_row<BucketChecksum>(*bytes, *sum_))
-      *sum_ = {};  // reported where rows are checked
+    if (!bytes || !engine::decode_row<BucketChecksum>(*bytes, *sum_)) *sum_ = {};  // the row check reports it
   }
 
-  /// That rows of a damaged page are missing is no news.
+  /// Reports a mismatch, unless a corrupt page that explains it was reported already.
   void report(std::uint64_t page) {
     if (file_->pages_damaged() != pages_damaged_) return;
     file_->damaged(page, fmt::format("shard {}: rows are missing or out of date", shard_.value));
@@ -99,17 +98,17 @@ class BucketComparison {
   ShardId shard_;
   std::uint64_t pages_damaged_ = 0;
   TableReader sums_;
-  /// The next sum, and the bucket it is of.
+  /// The next stored checksum, and the key of its bucket.
   std::optional<BucketChecksum> sum_;
   std::string name_;
-  /// The bucket being read.
+  /// The bucket being read: its key, the page of its latest row, and its checksum so far.
   std::string bucket_;
   std::uint64_t page_ = 0;
   BucketChecksum found_;
   std::string key_;
 };
 
-/// Checks payloads, whole and in parts. **Source** payload_parts.hpp.
+/// Verifies payloads, whether stored whole or in parts. **Source** payload_parts.hpp.
 class PayloadCheck {
  public:
   PayloadCheck(InspectedFile& file, ShardId shard) : file_(&file), shard_(shard) {}
@@ -128,7 +127,7 @@ class PayloadCheck {
     if (bytes_.size() > size_) end();
   }
 
-  /// The last payload has no more parts.
+  /// Verifies the multi-part payload collected so far, if there is one.
   void end() {
     if (key_.empty()) return;
     const bool whole = bytes_.size() == size_ &&
@@ -161,6 +160,7 @@ class PayloadCheck {
 
   InspectedFile* file_;
   ShardId shard_;
+  /// The multi-part payload being collected; `key_` is empty if there is none.
   std::string key_;
   std::uint64_t page_ = 0;
   std::uint32_t expected_checksum_ = 0;
@@ -168,7 +168,7 @@ class PayloadCheck {
   std::string bytes_;
 };
 
-/// Looks for the payloads of messages, which come nearly in the same order.
+/// Looks up the payloads of messages. Optimized for ids that arrive almost in key order.
 class PayloadSearch {
  public:
   explicit PayloadSearch(TableReader payloads) : payloads_(std::move(payloads)) {}
@@ -188,7 +188,7 @@ class PayloadSearch {
     return row ? std::string(as_text(row->key)) : std::string();
   }
 
-  /// From one payload to the next: a search costs as much as so many steps.
+  /// How many rows to step over before seeking, which costs about as much.
   static constexpr int steps_max = 8;
 
   TableReader payloads_;
@@ -202,7 +202,7 @@ class StateInspection {
 
   Result<void> run(bool check) {
     const std::uint64_t damages = out_->damages.count();
-    file_->set_quiet(check);  // what is damaged is found once more
+    file_->set_quiet(check);  // the full check finds the same corruption again
     for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
       if (auto read = read_shard(ShardId(shard)); !read) return read;
     }
@@ -221,7 +221,7 @@ class StateInspection {
   }
 
  private:
-  /// Calls `visit` with key and row of everything in a table that can be read.
+  /// Calls `visit` with the key and row of every readable row of a table.
   template <class Row, class Visit>
   Result<void> each(ShardId shard, Visit visit) {
     return file_->each(in_use(shard).name(Row::table), [&](const PageRow& found) {
@@ -295,13 +295,14 @@ class StateInspection {
     return check_messages(shard);
   }
 
-  /// Rows that no shard uses (table_set.hpp) need not fit together; the commit record counts their sums.
+  /// The staging set (table_set.hpp) need not be consistent, but the commit record covers its bucket
+  /// checksums.
   Result<void> add_staging_checksums(ShardId shard) {
     const ShardTables staging{shard, other_set(in_use(shard).set)};
     return file_->each(staging.name(bucket_table), [&](const PageRow& row) { contents_.add(row.value); });
   }
 
-  /// The log says which; it was looked at before.
+  /// The log determines the set in use, so it must have been inspected first.
   ShardTables in_use(ShardId shard) const {
     return {shard, set_of(out_->shard[shard.value].log.snapshot.generation)};
   }
@@ -316,7 +317,7 @@ class StateInspection {
     return out;
   }
 
-  /// A message without its payload is damage, which no sum would show.
+  /// Checks that every message has its payload. Bucket checksums do not cover payloads.
   Result<void> check_messages(ShardId shard) {
     const std::string name = in_use(shard).name(engine::TableId::payloads);
     PayloadSearch payloads(file_->silent_reader(name));

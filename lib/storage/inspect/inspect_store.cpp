@@ -17,11 +17,11 @@ namespace {
 constexpr const char* log_file = "log/data.mdb";
 constexpr const char* state_file = "state/data.mdb";
 
-/// For how long what a running node changed is read again.
+/// How long to keep retrying while a running node changes the files.
 constexpr auto retry_time_max = std::chrono::seconds(2);
 constexpr auto retry_interval = std::chrono::milliseconds(1);
 
-/// One reading of both files, which a running node may have changed under it.
+/// One attempt to read both files. A running node may change them meanwhile.
 class Attempt {
  public:
   Attempt(const std::string& directory, InspectStoreOptions& options)
@@ -40,11 +40,11 @@ class Attempt {
     InspectionProgress progress(options_->look, out_.log_bytes + out_.state_bytes);
     if (log) find_sets(*log);
     const auto generations = generations_now();
-    // The state first: the log has everything that the state has, and goes on.
+    // Read the state first, so that the log has every entry that the state has applied.
     if (auto read = read_file(state, state_file, inspect_state, progress); !read) return read;
     if (auto read = read_file(log, log_file, inspect_log, progress); !read) return read;
     if (generations_now() != generations) changed_ = true;
-    // Written before the directory is called complete.
+    // The identity is written before FORMAT, so a complete directory must have one.
     const bool is_lost = out_.format != 0 && !out_.identity && out_.damages.count() == 0;
     if (is_lost) out_.damages.add({log_file, 0, "the directory's identity is missing"});
     if (out_.damages.count() == 0) check_bounds(state ? state->newest_meta() : state.error());
@@ -52,7 +52,7 @@ class Attempt {
     return {};
   }
 
-  /// What was read may be of several moments.
+  /// Whether the files changed during the attempt, so that its result may be inconsistent.
   bool changed() const noexcept { return changed_; }
   InspectedStore take() { return std::move(out_); }
 
@@ -76,8 +76,8 @@ class Attempt {
     return checked;
   }
 
-  /// Which tables of the state are in use says the log. What is damaged there is found when it is read as a
-  /// whole.
+  /// Reads from the log which table sets are in use. Corruption is reported later, when the whole log is
+  /// read.
   void find_sets(const PageFile& file) {
     const auto meta = newest_meta(file);
     if (!meta) return;
@@ -93,7 +93,7 @@ class Attempt {
     return out;
   }
 
-  /// A node may be writing it at this moment.
+  /// Retries, because a running node may be in the middle of writing the meta page.
   static Result<PageMeta> newest_meta(const PageFile& file) {
     auto meta = file.newest_meta();
     for (int tries = 0; !meta && tries < 3; ++tries) {
@@ -103,7 +103,7 @@ class Attempt {
     return meta;
   }
 
-  /// Whether all pages are in use or free, and none is both.
+  /// Checks that every page is either in use or free, and not both.
   Result<void> check_pages(const char* name) {
     auto guard = PageGuard::open(*directory_ + "/" + name);
     if (!guard) return add_error(name, guard.error());
@@ -118,7 +118,8 @@ class Attempt {
     return {};
   }
 
-  /// The log forgets what a checkpoint has: one that ended since the state was read explains a gap.
+  /// Checks that the log continues from the state. A checkpoint that finished after the state was read
+  /// explains a gap, because it lets the log be trimmed.
   void check_bounds(const Result<PageMeta>& newest_state) {
     const auto gap_shard = find_log_gap(out_);
     if (!gap_shard) return;

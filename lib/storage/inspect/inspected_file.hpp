@@ -1,5 +1,5 @@
 #pragma once
-// One data file as one commit left it, while it is being inspected.
+// A data file under inspection, as of one commit.
 
 #include <algorithm>
 #include <cstdint>
@@ -14,12 +14,12 @@
 
 namespace peerq::storage {
 
-/// How far an inspection is. **Thread** one at a time.
+/// Tracks and reports the progress of an inspection. **Thread** one at a time.
 class InspectionProgress {
  public:
   InspectionProgress(port::Look& callback, std::uint64_t all) : callback_(&callback), all_(all) {}
 
-  /// So much more was read. **Errors** the looker's own.
+  /// Reports that `bytes` more were read. **Errors** those of the progress callback.
   Result<void> read(std::uint64_t bytes) {
     done_ += bytes;
     return *callback_ ? (*callback_)(std::min(done_, all_), all_) : Result<void>();
@@ -31,10 +31,10 @@ class InspectionProgress {
   std::uint64_t done_ = 0;
 };
 
-/// **Thread** one at a time. All arguments outlive it.
+/// The file, the corruption list and the progress must outlive it. **Thread** one at a time.
 class InspectedFile {
  public:
-  /// `name` is the file's inside the directory.
+  /// `name` is the file's path relative to the directory.
   InspectedFile(const PageFile& file, const PageMeta& meta, std::string name, Damages& damages,
                 InspectionProgress& progress)
       : file_(&file), meta_(meta), name_(std::move(name)), damages_(&damages), progress_(&progress) {
@@ -48,19 +48,20 @@ class InspectedFile {
   const PageTrees& trees() const noexcept { return tables_.trees; }
   const std::string& commit_record() const noexcept { return tables_.commit_record; }
 
-  /// Of an unknown table: one without rows.
+  /// Returns an empty tree if there is no such table.
   PageTree tree(std::string_view table) const {
     const auto found = tables_.trees.find(table);
     return found == tables_.trees.end() ? PageTree() : found->second;
   }
   std::uint64_t bytes(std::string_view table) const { return tree(table).pages() * meta_.page_size; }
 
-  /// For who looks beside `each`, which reports what is damaged.
+  /// A reader that reports no corruption, for tables that are also read with `each`.
   TableReader silent_reader(std::string_view table) const {
     return {*file_, meta_, tree(table), [](auto, auto) {}};
   }
 
-  /// Calls `visit` with every row of a table. **Errors** those of the progress.
+  /// Calls `visit` with every row of a table, and reports corrupt pages.
+  /// **Errors** those of the progress callback.
   template <class Visit>
   Result<void> each(std::string_view table, Visit visit) {
     constexpr std::uint64_t step = std::uint64_t{1} << 20;
@@ -75,11 +76,11 @@ class InspectedFile {
     return progress_->read(rows.bytes_read() - reported);
   }
 
-  /// Damaged pages are left out without a word: another reading reports them.
+  /// While quiet, corrupt pages are skipped without a report, because a later pass reports them.
   void set_quiet(bool quiet) noexcept { quiet_ = quiet; }
   bool is_quiet() const noexcept { return quiet_; }
 
-  /// How many pages were left out.
+  /// How many corrupt pages were skipped.
   std::uint64_t pages_damaged() const noexcept { return pages_damaged_; }
 
   void damaged(std::uint64_t page, std::string_view what) const {
@@ -104,14 +105,15 @@ class InspectedFile {
   std::uint64_t pages_damaged_ = 0;
 };
 
-/// `check`: every row, not only what is shown. **Errors** those of the progress.
+/// Reads the log's summary into `out`; with `check`, also verifies every row.
+/// **Errors** those of the progress callback.
 Result<void> inspect_log(InspectedFile& file, bool check, InspectedStore& out);
-/// `out` has what the log says: it names the tables that are in use.
+/// The same for the state. `out` must hold the log's summary, which determines the table sets in use.
 Result<void> inspect_state(InspectedFile& file, bool check, InspectedStore& out);
-/// Only how far the shards' states are; `out` as for the whole.
+/// Reads only the shard rows, which hold the applied indexes. `out` must be as for `inspect_state`.
 Result<void> inspect_applied(InspectedFile& file, InspectedStore& out);
 
-/// The first shard whose log cannot take its state on; none: the two belong together.
+/// The first shard whose log does not continue from its state; none if log and state match.
 std::optional<ShardId> find_log_gap(const InspectedStore& store);
 
 }  // namespace peerq::storage

@@ -1,5 +1,5 @@
 #pragma once
-// What a data directory or a backup holds, read without LMDB, without a lock and without writing anything.
+// Inspects a data directory or a backup without using LMDB, taking a lock or writing anything.
 
 #include <array>
 #include <cstdint>
@@ -15,16 +15,16 @@
 
 namespace peerq::storage {
 
-/// Something that is not as it was written.
+/// One finding of corruption.
 struct Damage {
-  /// Inside the directory.
+  /// The path relative to the directory.
   std::string file;
-  /// Byte in the file where the damaged page begins.
+  /// The offset in the file at which the corrupt page starts.
   std::uint64_t offset = 0;
   std::string what;
 };
 
-/// Counts all of them and keeps the first. **Thread** one at a time.
+/// Counts all findings and keeps the first `kept_max`. **Thread** one at a time.
 class Damages {
  public:
   explicit Damages(std::size_t kept_max = 100) : kept_max_(kept_max) {}
@@ -51,47 +51,50 @@ class Damages {
 
 struct InspectedShard {
   port::ShardLogState log;
-  /// Of its records' pages; and of its tables'.
+  /// The size of the shard's pages in each file.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
-  /// As of the last checkpoint.
+  /// The shard row as of the last checkpoint.
   engine::ShardRow state;
-  /// No message of the tables has a greater number (S58).
+  /// An upper bound of the message numbers in the tables (S58).
   std::uint64_t greatest_number = 0;
 };
 
 struct InspectedQueue {
   engine::QueueConfig config;
-  /// None: of a memory queue, or it was never in a checkpoint.
+  /// None for a memory queue, and for a queue that no checkpoint contains yet.
   std::optional<engine::QueueRow> counters;
 };
 
 struct InspectedStore {
   static constexpr std::uint32_t shards = 3;
 
-  /// 0 = no FORMAT: it was never finished, or is a backup.
+  /// The number in FORMAT; 0 for a backup or a directory whose creation never finished.
   std::uint32_t format = 0;
   std::optional<DirectoryIdentity> identity;
   std::array<InspectedShard, shards> shard;
-  /// As of the last checkpoint of the catalog, by name.
+  /// The queues as of the catalog's last checkpoint, sorted by name.
   std::vector<InspectedQueue> queues;
-  /// The id that the next new queue would get; 0 = none was ever made.
+  /// The id that the next new queue would get; 0 if no queue was ever created.
   QueueId next_queue;
+  /// The sizes of the two data files.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
   Damages damages;
 };
 
 struct InspectStoreOptions {
-  /// Every page, record and row; else only what is shown.
+  /// Verify every page, record and row. If false, only what the summary needs is read.
   bool check = false;
+  /// How many findings to keep; the rest are only counted.
   std::size_t damages_max = 100;
+  /// Reports progress; an error from it cancels the inspection.
   port::Look look = {};
 };
 
-/// Damage is a finding, not an error.
-/// **Errors** data_dir_unsupported: there is no data directory; data_dir_locked: a node writes so much that
-/// nothing can be read in peace; `look`'s own.
+/// Corruption is reported in the result, not as an error.
+/// **Errors** data_dir_unsupported: neither a data directory nor a backup; data_dir_locked: a running node
+/// changes the files too often for a consistent read; those of `options.look`.
 Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreOptions options);
 
 }  // namespace peerq::storage

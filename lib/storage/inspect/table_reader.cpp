@@ -11,7 +11,7 @@ TableReader::TableReader(const PageFile& file, const PageMeta& meta, const PageT
                          DamagedPage damaged)
     : file_(&file), meta_(meta), tree_(tree), damaged_(std::move(damaged)), levels_(tree.depth) {}
 
-/// Why the page cannot be the one that is expected; null when it is.
+/// Describes what is wrong with the page; null if it is valid.
 const char* TableReader::fault_of(const Level& level, std::uint64_t number) const {
   const PageView page = view(level);
   const bool leaf = depth_ == tree_.depth;
@@ -24,7 +24,7 @@ const char* TableReader::fault_of(const Level& level, std::uint64_t number) cons
   return fits ? nullptr : "holds keys that are out of order";
 }
 
-/// Reads the page as the next level; false when it is damaged.
+/// Reads the page as the next level. Returns false if it is corrupt.
 bool TableReader::descend(std::uint64_t number, std::optional<Bytes> low, std::optional<Bytes> high) {
   Level& next = level(++depth_);
   next.bytes.resize(meta_.page_size);
@@ -41,7 +41,7 @@ bool TableReader::descend(std::uint64_t number, std::optional<Bytes> low, std::o
   return false;
 }
 
-/// From a branch.
+/// The current level must be a branch.
 bool TableReader::descend_into_next_child() {
   Level& here = level(depth_);
   const PageView page = view(here);
@@ -72,7 +72,7 @@ std::optional<PageRow> TableReader::next() {
   return std::nullopt;
 }
 
-/// The row of a leaf that is next; none when its own pages are damaged.
+/// The next row of the current leaf; none if its overflow pages are corrupt.
 std::optional<PageRow> TableReader::take_row() {
   Level& here = level(depth_);
   const PageView page = view(here);
@@ -114,7 +114,7 @@ bool TableReader::read_large(const PageView& page, std::size_t at) {
   return true;
 }
 
-/// Rows of whole pages can be missing when an older branch is in its place.
+/// Checks the row count: a stale branch page can hide whole leaves.
 void TableReader::check_end() {
   if (rows_ && *rows_ != tree_.rows) damaged_(tree_.root, "rows are missing below it");
   rows_.reset();
@@ -127,7 +127,7 @@ void TableReader::seek(Bytes from) {
     Level& here = level(depth_);
     const PageView page = view(here);
     const bool leaf = depth_ == tree_.depth;
-    // Of a branch the last child whose first key is not greater; its own first key means nothing.
+    // In a branch, find the last child whose key is not greater than `from`. The first key is unused.
     std::size_t low = leaf ? 0 : 1;
     std::size_t high = page.count();
     while (low < high) {
@@ -136,7 +136,7 @@ void TableReader::seek(Bytes from) {
       (leaf ? order < 0 : order <= 0) ? low = middle + 1 : high = middle;
     }
     here.at = leaf ? low : low - 1;
-    // Behind a damaged child the next row is that of its neighbour.
+    // If the child is corrupt, reading continues with the next child.
     if (leaf || !descend_into_next_child()) return;
   }
 }

@@ -1,7 +1,7 @@
 #pragma once
-// The rows of one table out of a data file, in order, whatever has happened to the file: what is damaged is
-// reported and left out, and what is behind it is read all the same. For looking at directories; a node reads
-// through LMDB and stops at the first damage (page_guard.hpp).
+// Reads the rows of one table from a data file in key order, tolerating corruption: a corrupt page is
+// reported and skipped, and reading continues after it. This is for inspection; a node reads through LMDB and
+// stops at the first corruption (page_guard.hpp).
 
 #include <cstddef>
 #include <cstdint>
@@ -17,38 +17,38 @@
 
 namespace peerq::storage {
 
-/// A row as it lies on its page. The views live until the reader moves.
+/// A row as stored on its page. The views are valid until the reader moves.
 struct PageRow {
   Bytes key;
   Bytes value;
-  /// Where it was found.
+  /// The number of the leaf page that holds the row.
   std::uint64_t page = 0;
-  /// It names a table: its value is a tree.
+  /// Whether the key is a table name and the value that table's descriptor.
   bool is_table = false;
 };
 
-/// Told of a page, and what is wrong with it.
+/// Called with the number of a corrupt page and a description of the fault.
 using DamagedPage = std::function<void(std::uint64_t page, std::string_view what)>;
 
-/// **Thread** one at a time. The file outlives it.
+/// The file must outlive it. **Thread** one at a time.
 class TableReader {
  public:
   TableReader(const PageFile& file, const PageMeta& meta, const PageTree& tree, DamagedPage damaged);
 
   /// The next row; none at the end.
   std::optional<PageRow> next();
-  /// Goes to before the first row whose key is at least `from`.
+  /// Positions the reader so that `next` returns the first row whose key is at least `from`.
   void seek(Bytes from);
-  /// The last row, and behind it the end.
+  /// Returns the last row and leaves the reader at the end.
   std::optional<PageRow> last();
 
-  /// Of a table whose keys are numbers in the machine's order: the free lists.
+  /// Compares keys as native integers, which the free lists require.
   void keys_are_numbers() noexcept { numbers_ = true; }
 
   std::uint64_t bytes_read() const noexcept { return bytes_read_; }
 
  private:
-  /// A page on the way down, and the next of its rows or children.
+  /// A page on the path from the root, the index of its next row or child, and its key range.
   struct Level {
     std::vector<std::byte> bytes;
     std::size_t at = 0;
@@ -71,22 +71,24 @@ class TableReader {
   PageTree tree_;
   DamagedPage damaged_;
   bool numbers_ = false;
-  /// One for each level of the tree: pages are read into the same memory again.
+  /// One for each level of the tree, so that page buffers are reused.
   std::vector<Level> levels_;
-  /// How many of them are in use; 0 = at the end.
+  /// How many levels are in use; 0 at the end.
   std::size_t depth_ = 0;
   bool started_ = false;
+  /// The current row's value if it is on overflow pages, preceded by the page header.
   std::vector<std::byte> large_;
   std::uint64_t bytes_read_ = 0;
-  /// Since the beginning; none after a jump or damage.
+  /// The rows read since the start; none after a seek or a corrupt page, when the total cannot be checked.
   std::optional<std::uint64_t> rows_ = 0;
 };
 
-/// The tables of a commit, and the commit record among them. Damage is reported, and what is behind it read.
+/// The tables and the commit record of one commit.
 struct NamedTables {
   PageTrees trees;
   std::string commit_record;
 };
+/// Reads LMDB's main table. Corruption is reported and skipped.
 NamedTables read_tables(const PageFile& file, const PageMeta& meta, const DamagedPage& damaged);
 
 }  // namespace peerq::storage

@@ -31,8 +31,9 @@ void BucketChecksum::add(const BucketChecksum& change) noexcept {
   checksum_sum += change.checksum_sum;
 }
 
-/// So that a bucket has some hundreds of rows at most where rows are many, and the sums stay few: 256 numbers
-/// of a lane, 65 ms of leases, 256 ms of the calendar, 256 queues or groups.
+/// The prefixes keep the buckets of large tables to a few hundred rows, and the number of buckets small. A
+/// bucket spans 256 sequence numbers of a lane, 65 ms of lease deadlines, 256 ms of wall-clock time, or 256
+/// queues or groups.
 std::optional<std::size_t> bucket_size(engine::TableId table) noexcept {
   using engine::TableId;
   if (table == bucket_table) return std::nullopt;
@@ -52,7 +53,7 @@ std::optional<std::size_t> bucket_size(engine::TableId table) noexcept {
     case TableId::outcomes: return 15;
     case TableId::ranks:
     case TableId::droppable: return 16;
-    case TableId::far_due: return 22;  // 65,536 numbers of a queue, of which a bucket of time has a few
+    case TableId::far_due: return 22;  // 65,536 of a queue's numbers; a time bucket has few
     case TableId::foreign:
     case TableId::moving: return 23;
     case TableId::lease_due:
@@ -62,7 +63,7 @@ std::optional<std::size_t> bucket_size(engine::TableId table) noexcept {
     case TableId::outcome_due:
     case TableId::schedule_due: return 7;
     case TableId::group_names:
-    case TableId::deduplication: return 10;  // the queue, and how the name begins
+    case TableId::deduplication: return 10;  // the queue and the start of the name
     case TableId::attempt_ids:
     case TableId::session_replies:
     case TableId::session_leases:
@@ -80,8 +81,8 @@ std::optional<std::size_t> bucket_size(engine::TableId table) noexcept {
     case TableId::catalog_sources:
     case TableId::catalog_removed:
     case TableId::user_rights: return 7;
-    case TableId::group_marks: return 14;  // and how the name begins
-    default: return 0;                     // one row, or names: all of the table
+    case TableId::group_marks: return 14;  // includes the start of the name
+    default: return 0;                     // a single row, or keyed by name: one bucket
   }
 }
 

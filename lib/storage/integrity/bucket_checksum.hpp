@@ -1,12 +1,12 @@
 #pragma once
-// Sums over the rows on disk, bucket by bucket: what finds a lost write.
+// Bucket checksums, which detect lost writes.
 //
-// A write that the disk lost leaves an older page in its place. All rows on it have good seals, yet some are
-// of yesterday, and some are missing or back. So the rows whose keys begin alike are a *bucket*, and the
-// shard's table of sums says of every bucket how many rows it has and what their seals add up to. A bucket is
-// compared with its sum before anything in it is believed for the first time (row_sum_check.hpp); the sums
-// themselves are compared with the record of the last commit at open. Payloads have none: they never change
-// under their id.
+// A write that the disk lost leaves an older page in place. All rows on it have valid checksums, but some are
+// stale, missing or resurrected. So rows with a common key prefix form a *bucket*, and a table in each shard
+// stores every bucket's row count and the sum of its row checksums. A bucket is verified before any of its
+// rows is first used (bucket_verifier.hpp). The row checksums of that table add up to the *root checksum*,
+// which is compared with the last commit record at open. Payloads are not covered, because the payload under
+// an id never changes.
 // **Source** docs/formats.md, sums; docs/decisions.md, D16.
 
 #include <cstdint>
@@ -19,15 +19,15 @@
 
 namespace peerq::storage {
 
-/// The table of sums: not one of the engine's.
+/// The table of bucket checksums. It is not one of the engine's tables.
 inline constexpr auto bucket_table = static_cast<engine::TableId>(31);
 
-/// Of a bucket, or a change of one: then the numbers wrap around.
+/// The checksum of a bucket, or a change to one. The arithmetic wraps around, so a change can be negative.
 struct BucketChecksum {
   std::uint64_t rows = 0;
   std::uint64_t checksum_sum = 0;
 
-  /// A row with its seal comes in, or goes out.
+  /// Adds or removes a stored value, which ends with its row checksum.
   void add(Bytes value) noexcept;
   void remove(Bytes value) noexcept;
   void add(const BucketChecksum& change) noexcept;
@@ -40,14 +40,13 @@ struct BucketChecksum {
   }
 };
 
-/// How many bytes of the table's keys name a bucket; none when its rows have no sums.
+/// The length of the key prefix that defines a bucket in this table; none if the table has no buckets.
 std::optional<std::size_t> bucket_size(engine::TableId table) noexcept;
 
-/// Replaces `out` with the key of the sum of the bucket that `key` belongs to: the table's number, then the
-/// bucket.
+/// Replaces `out` with the key of the bucket that contains `key`: the table number, then the key prefix.
 void bucket_key(engine::TableId table, std::size_t size, Bytes key, std::string& out);
 
-/// What a checkpoint changes, by key of the sum. **Thread** one at a time.
+/// The changes that a checkpoint makes to bucket checksums, by bucket key. **Thread** one at a time.
 class BucketChanges {
  public:
   void add(engine::TableId table, Bytes key, Bytes value) {
@@ -70,7 +69,7 @@ class BucketChanges {
   }
 
   std::map<std::string, BucketChecksum> changes_;
-  /// Rows come in the order of their keys.
+  /// The bucket changed last. Rows arrive in key order, so the next row is likely to be in it too.
   std::map<std::string, BucketChecksum>::iterator latest_ = changes_.end();
   std::string key_;
 };

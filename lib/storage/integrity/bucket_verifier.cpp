@@ -13,7 +13,7 @@ bool begins_with(const MDB_val& key, Bytes prefix) noexcept {
   return as_text(bytes_of(key)).starts_with(as_text(prefix));
 }
 
-/// The least key that may stand in a bucket; LMDB has no empty keys.
+/// The lowest possible key in a bucket. LMDB has no empty keys.
 Bytes least_key(Bytes prefix) noexcept {
   static constexpr std::byte zero{0};
   return prefix.empty() ? Bytes(&zero, 1) : prefix;
@@ -52,8 +52,9 @@ void BucketVerifier::verify_search(ShardId shard, engine::TableId table, Bytes f
   verify_gap(shard, table, !found);
 }
 
-/// There are no rows from `first_` up to `last_` or the end, but for those of the first bucket that lie
-/// before: no sum may know of others.
+/// The search found no rows from bucket `first_` up to `last_` (or the end), apart from earlier rows of the
+/// first bucket. Verifies every bucket that has a checksum in that range, which detects rows that are
+/// missing.
 void BucketVerifier::verify_gap(ShardId shard, engine::TableId table, bool to_the_end) {
   Position place;
   MDB_val key = lmdb_value(as_bytes(first_));

@@ -1,6 +1,7 @@
 #pragma once
-// Compares the rows of a snapshot with their sums, each bucket once after the environment was opened: what
-// was written since then, this process wrote. **Source** row_sums.hpp.
+// Verifies the rows of a read snapshot against their bucket checksums. Once per bucket after opening the
+// environment is enough, because this process made all later writes.
+// **Source** bucket_checksum.hpp.
 
 #include <array>
 #include <memory>
@@ -16,11 +17,11 @@
 
 namespace peerq::storage {
 
-/// Buckets that were found to be as their sums say. **Thread** core.
+/// The buckets that have matched their checksums. **Thread** that of the snapshots that share it.
 class VerifiedBuckets {
  public:
   bool contains(const std::string& bucket) const { return known_.contains(bucket); }
-  /// Forgets all when they become many: to compare again costs little.
+  /// Clears the set when it is full; verifying a bucket again is cheap.
   void add(const std::string& bucket) {
     if (known_.size() >= buckets_max) known_.clear();
     known_.insert(bucket);
@@ -31,11 +32,12 @@ class VerifiedBuckets {
   std::unordered_set<std::string> known_;
 };
 
-/// Of one snapshot. **Thread** core. **Errors** all members throw engine::TablesFailure: corrupt,
-/// node_failed.
+/// Verifies the buckets of one snapshot.
+/// **Thread** that of the snapshot.
+/// **Errors** all methods throw engine::TablesFailure: corrupt, node_failed.
 class BucketVerifier {
  public:
-  /// All outlive it; `trees` are the transaction's.
+  /// The referenced arguments must outlive it. `trees` must be those that `transaction` sees.
   BucketVerifier(const LmdbEnvironment& environment, const TablesInUse& tables,
                  const LmdbTransaction& transaction, const std::vector<PageTree>& trees,
                  std::shared_ptr<VerifiedBuckets> known)
@@ -45,21 +47,23 @@ class BucketVerifier {
         trees_(&trees),
         known_(std::move(known)) {}
 
-  /// Before it is believed that the first key from `from` on is `found`; none: that there is no more.
+  /// Verifies the buckets needed to trust a search result: that the first key at or after `from` is `found`,
+  /// or that there is none.
   void verify_search(ShardId shard, engine::TableId table, Bytes from, std::optional<Bytes> found);
 
  private:
-  /// A table being read, and the keys of it whose page was checked.
+  /// A cursor, and the key range whose pages were last checked for it.
   struct Position {
     LmdbCursor cursor;
     PageRange seen;
   };
 
   void verify_gap(ShardId shard, engine::TableId table, bool to_the_end);
+  /// Verifies the bucket unless it is verified already.
   void verify_bucket(ShardId shard, const std::string& bucket);
   BucketChecksum compute_checksum(ShardId shard, engine::TableId table, Bytes prefix);
   BucketChecksum read_checksum(ShardId shard, const std::string& bucket);
-  /// Moves to a key or beside it, after a look at the pages there; false when there is none.
+  /// Checks the pages around `key`, then moves the cursor. Returns false if there is no such row.
   bool move(ShardId shard, engine::TableId table, Position& place, MDB_val& key, MDB_val& value,
             MDB_cursor_op how);
 
@@ -68,10 +72,12 @@ class BucketVerifier {
   MDB_txn* transaction_;
   const std::vector<PageTree>* trees_;
   std::shared_ptr<VerifiedBuckets> known_;
-  /// Of each table, the bucket that was needed last.
+  /// By table handle: the bucket that was verified last.
   std::array<std::string, StateTables::tables_max> latest_;
+  /// The first and last bucket of the range being verified.
   std::string first_;
   std::string last_;
+  /// A reused buffer for keys of VerifiedBuckets: shard and table set, then the bucket key.
   std::string name_;
 };
 

@@ -1,13 +1,14 @@
 #pragma once
-// The digest of a shard's state (I12): a sum over every change that its entries made to the rows. Whoever
-// applied the same entries has the same sum, whatever it wrote to disk meanwhile, and whatever it was given
-// as a state. One change that differs is never made up for.
+// The digest of a shard's state (I12): the sum of the hashes of all row changes made by its entries. Peers
+// that applied the same entries have the same digest, regardless of their checkpoints and of the snapshots
+// they installed. Later changes do not cancel out a change that differed.
 //
-// Peers of two versions compare theirs too, and who differs from most stops: what a change adds is for ever.
-// Fields that are new stand behind `more`, as on disk, and count from when they are used.
+// Peers of different versions compare digests too, and a peer that disagrees with the majority stops, so the
+// hash of a change must never be altered. New fields follow `more`, as on disk, and count only once they are
+// used.
 //
-// Not in it: bodies, which have checksums of their own, and the shard's own row, which is written when the
-// peer likes.
+// The digest excludes message bodies, which have their own checksums, and the shard row, which each peer
+// writes at times of its own choosing.
 
 #include <cstdint>
 #include <string_view>
@@ -21,8 +22,8 @@
 
 namespace peerq::storage {
 
-/// Folds the fields of one change into 128 bits: an archive as those of engine/layout.hpp. It is on the way
-/// of every message, so no bytes are written for it.
+/// Hashes the fields of one change into 128 bits. It is an archive in the sense of engine/layout.hpp. It runs
+/// for every message, so it does not encode the row first.
 class ChangeHasher {
  public:
   static constexpr bool reading = false;
@@ -39,7 +40,7 @@ class ChangeHasher {
   void rest(std::string_view value) noexcept { add(checksum(0, as_bytes(value))); }
   bool more(bool needed) const noexcept { return needed; }
 
-  /// After the last field, once.
+  /// Returns the hash. Call it once, after the last field.
   StateDigest finish() noexcept {
     add(0);
     return hash_;
@@ -56,14 +57,14 @@ class ChangeHasher {
   StateDigest hash_;
 };
 
-/// **Thread** one at a time.
+/// The running digest of one shard. **Thread** one at a time.
 class ChangeDigest {
  public:
-  /// `counts`: false where nobody else has the state; then it stays as it is.
+  /// Pass false for a shard that has no replicas: `put` and `erase` then leave the digest unchanged.
   explicit ChangeDigest(bool enabled = true) noexcept : enabled_(enabled) {}
 
   const StateDigest& value() const noexcept { return sum_; }
-  /// Of a state that was found.
+  /// Continues from the digest stored with the state.
   void resume_from(const StateDigest& stored) noexcept { sum_ = stored; }
 
   template <class Row>
@@ -85,7 +86,7 @@ class ChangeDigest {
   }
 
  private:
-  /// Above the numbers of all tables.
+  /// Added to the table number to mark an erase. Greater than every table number.
   static constexpr std::uint64_t erased = 256;
 
   template <class Row>

@@ -1,6 +1,6 @@
 #pragma once
-// What a commit says of itself: LMDB has no checksum over its own facts. **Source** docs/formats.md, commit
-// record.
+// The record that each commit stores to protect LMDB's table statistics, which have no checksum of their own.
+// **Source** docs/formats.md, commit record.
 
 #include <cstdint>
 #include <string>
@@ -10,17 +10,18 @@
 
 namespace peerq::storage {
 
-/// The row of LMDB's main table that has the record.
+/// The key of the record in LMDB's main table.
 inline constexpr std::string_view commit_key = "commit";
 
-/// Gathers the facts of all tables. **Thread** one at a time.
+/// Builds the record from the statistics of all tables, added in any order. **Thread** one at a time.
 class CommitRecord {
  public:
   void add_table(std::string_view name, const PageTree& tree);
-  /// `contents`: a checksum over what is to be found again exactly.
+  /// Returns the encoded record. `contents` is the caller's checksum of the rows to verify at the next open.
   std::string finish(std::uint64_t transaction, std::uint64_t contents) const;
 
  private:
+  /// The XOR of the checksums of the tables added so far.
   std::uint64_t tables_ = 0;
 };
 

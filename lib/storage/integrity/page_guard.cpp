@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::size_t map_step = std::size_t{1} << 20;
 
-/// The child of a branch on the way to `key`, or to what is before it.
+/// The child of a branch that leads to `key` or, if `before`, to the keys just before it.
 std::size_t child_for(const PageView& page, Bytes key, bool before) noexcept {
   std::size_t low = 0;
   std::size_t high = page.count();
@@ -69,7 +69,7 @@ PageGuard::~PageGuard() {
   close(descriptor_);
 }
 
-/// Maps what the file has now; beyond its end nothing may be touched.
+/// Maps the file at its current size. The map may be longer, but must not be touched beyond the file's end.
 Result<void> PageGuard::map_file() {
   struct stat facts {};
   if (fstat(descriptor_, &facts) != 0) return read_error(errno, path_);
@@ -125,7 +125,8 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
     if (page.node_flags(at) != node_is_large) continue;
     const auto length = overflow_length(page, at);
     if (!length) return length.error();
-    // Spare pages or a damaged length: only the table's total of overflow pages can tell which.
+    // Either the row has surplus pages or its length is corrupt. Only the table's total of overflow pages can
+    // tell which.
     if (*length != page.large_count(at)) return check_tree(tree);
   }
   checked_[number] = true;
@@ -179,7 +180,7 @@ Result<void> PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& se
   return {};
 }
 
-/// Every page of a tree, counted.
+/// Checks every page of a tree and compares the counts with the tree's statistics.
 class PageGuard::Walk {
  public:
   Walk(PageGuard& guard, std::vector<bool>& used, bool numbers)
@@ -238,7 +239,7 @@ class PageGuard::Walk {
     return visit(view, at);
   }
 
-  /// Pages are used once, and lie in the file.
+  /// Marks `count` pages as used. They must lie in the file and must not be used already.
   Result<void> take(std::uint64_t number, std::uint64_t count) {
     const bool inside = number >= 2 && number <= guard_->last_page_ &&
                         count <= guard_->last_page_ - number + 1 &&
@@ -268,8 +269,9 @@ Result<void> PageGuard::check_tree(const PageTree& tree) {
   return {};
 }
 
-/// LMDB takes new pages from these lists: a page that is in use must not be among them. Of an older list that
-/// a lost write left in place the newest commit is missing, or the pages do not add up.
+/// Checks the free lists and marks their pages in `pages`. LMDB allocates from these lists, so they must not
+/// contain a page that is in use. A stale list left by a lost write shows as a missing newest commit, or as
+/// page counts that do not add up.
 Result<void> PageGuard::check_free(const PageMeta& meta, std::vector<bool>& used, std::vector<bool>& pages) {
   std::uint64_t newest = 0;
   auto walked =

@@ -1,15 +1,15 @@
 #pragma once
-// Looks at LMDB's pages before LMDB does. LMDB believes what is on its pages: a damaged one makes it read or
-// write anywhere, or lose rows without a word. So the pages on the way to a key, and their neighbours, are
-// checked here first, once each: number, kind, bounds, order of keys, range that the page above gives it.
-// Rows have their own seals. The format is that of LMDB 0.9 (data version 1). **Source** docs/decisions.md,
-// D15; docs/formats.md, pages.
+// Validates LMDB's pages before LMDB reads them. LMDB trusts its pages: a corrupt one makes it read or write
+// out of bounds, or silently lose rows. So each page on the path to a key, and each of their neighbours, is
+// checked once: its number, type, bounds, key order, and the key range that its parent assigns to it. Rows
+// have their own checksums. The format is that of LMDB 0.9 (data version 1).
+// **Source** docs/decisions.md, D15; docs/formats.md, pages.
 //
 //   page | number 8 | pad 2 | flags 2 | lower 2 | upper 2 | pointers 2 each ... | free | nodes |
 //   node | low 2 | high 2 | flags 2 | key size 2 | key | data |
-//          of a branch: low, high and flags are the number of the page below
+//        in a branch, low, high and flags together are the number of the child page
 //   meta | page header 16 | magic 4 | version 4 | address 8 | map 8 | free tree 48 | main tree 48 |
-//          last page 8 | id 8 |
+//        | last page 8 | id 8 |
 
 #include <cstddef>
 #include <cstdint>
@@ -27,7 +27,7 @@ namespace peerq::storage {
 
 class PageView;
 
-/// Keys whose leaf page was checked.
+/// The key range [low, high) of the leaf page that was checked last. Keys in it need no further check.
 class PageRange {
  public:
   bool holds(Bytes key) const noexcept;
@@ -42,11 +42,12 @@ class PageRange {
   std::string high_;
 };
 
-/// An environment's data file, read beside LMDB. **Thread** any. **Errors** of every member: corrupt,
-/// node_failed.
+/// Checks an environment's data file through a memory map of its own.
+/// **Thread** any.
+/// **Errors** corrupt, node_failed, from every method.
 class PageGuard {
  public:
-  /// Opens the file; null when there is none, or an empty one. `map_size` reserves address space for the file
+  /// Opens the file; returns null if it is missing or empty. `map_size` reserves address space for the file
   /// to grow into; without it the map grows with the file.
   static Result<std::unique_ptr<PageGuard>> open(const std::string& path, std::size_t map_size = 0);
 
@@ -54,24 +55,28 @@ class PageGuard {
   PageGuard& operator=(const PageGuard&) = delete;
   ~PageGuard();
 
-  /// Before LMDB opens the file: its meta pages, the list of tables, the list of free pages; all of every
-  /// table when `whole`, else what is needed later.
+  /// Call it before LMDB opens the file. Checks the meta pages, the list of tables and the free lists. With
+  /// `whole` it also checks every table; otherwise `check_key` does that on demand.
   Result<void> check_start(bool whole);
 
-  /// The tables as the transaction of this id left them.
+  /// The trees of all tables. `transaction` must be the id of the last commit.
   Result<PageTrees> trees(std::uint64_t transaction);
 
-  /// The pages that LMDB may touch to find, insert or erase this key, or to step from it to a neighbour.
+  /// Checks the pages that LMDB may touch to find, insert or erase `key`, or to step from it to a neighbour.
+  /// Skips the check if `seen` contains the key, and updates `seen` otherwise.
   Result<void> check_key(const PageTree& tree, Bytes key, PageRange& seen);
 
  private:
-  /// What is found on the way down to a leaf.
+  /// The result of descending to a leaf.
   struct Descent {
+    /// The leaf's key range, [low, high); an absent bound is unlimited.
     std::optional<Bytes> low;
     std::optional<Bytes> high;
+    /// Whether the leaf is the first or last child of its parent.
     bool first = false;
     bool last = false;
   };
+  /// Whether to descend to the key itself or to the keys just before it.
   enum class Side : std::uint8_t { at, before };
   class Walk;
 
@@ -90,13 +95,17 @@ class PageGuard {
 
   std::string path_;
   int descriptor_;
+  /// Guards the members below.
   std::mutex mutex_;
+  /// The current map and its size.
   const std::byte* base_ = nullptr;
   std::size_t mapped_ = 0;
+  /// The `map_size` passed to `open`.
   std::size_t planned_map_ = 0;
   std::uint64_t file_size_ = 0;
   std::uint64_t page_size_ = 4096;
   std::uint64_t last_page_ = 0;
+  /// By page number: whether the page has passed its check.
   std::vector<bool> checked_;
 };
 

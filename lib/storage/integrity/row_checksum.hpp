@@ -1,6 +1,6 @@
 #pragma once
-// Rows and keys as they lie on disk: the engine's bytes, and four bytes of checksum behind each row that bind
-// it to its shard, table and key, so that a row in the wrong place is as damaged as a changed one.
+// The stored form of rows and keys: the engine's encoding, with a four-byte checksum after each row. The
+// checksum also covers the shard, table and key, so a misplaced row is detected like a modified one.
 // **Source** docs/formats.md, state tables.
 
 #include <cstdint>
@@ -19,19 +19,19 @@ namespace peerq::storage {
 
 inline constexpr std::size_t row_checksum_size = 4;
 
-/// The checksum of a row's bytes under its shard, table and key.
+/// The checksum of an encoded row together with its shard, table and key.
 std::uint32_t row_checksum(ShardId shard, engine::TableId table, Bytes key, Bytes row) noexcept;
 
-/// Appends the seal to `value`, which holds the row's bytes.
+/// Appends the checksum to `value`, which holds the encoded row.
 void append_row_checksum(ShardId shard, engine::TableId table, Bytes key, std::string& value);
 
-/// The row's bytes inside a sealed value; none when the seal does not fit.
+/// Returns the encoded row within a stored value; none if the checksum does not match.
 std::optional<Bytes> verify_row(ShardId shard, engine::TableId table, Bytes key, Bytes value) noexcept;
 
 /// The stored key of a table with one row: LMDB has no empty keys.
 inline constexpr std::string_view single_row_key{"\0", 1};
 
-/// Replaces `out` with the key's bytes.
+/// Replaces `out` with the stored form of `key`.
 template <class Row>
 void disk_key(const typename Row::Key& key, std::string& out) {
   out.clear();
@@ -51,7 +51,7 @@ template <class Row>
 /// The key of a payload: (incarnation, sequence), 16 bytes, big-endian.
 void payload_key(MessageId id, std::string& out);
 
-/// `shard 1, table messages`, for error texts.
+/// Names a table in error messages, for example `shard 1, table 5`.
 std::string table_text(ShardId shard, engine::TableId table);
 
 /// The error for a stored row that does not match its checksum or layout.

@@ -8,12 +8,13 @@
 
 namespace peerq::storage {
 
-/// Punches holes where the pages are that LMDB's next transaction may overwrite: no reader, in any process,
-/// and neither meta page refers to them. Waits for a write transaction in progress, so the caller must not
-/// have one. **Errors** not_supported: the file system cannot punch holes; node_failed.
+/// Punches holes at the pages that LMDB's next transaction may overwrite: those that no reader in any process
+/// and neither meta page refers to. Waits for a write transaction in progress, so the caller must not have
+/// one.
+/// **Errors** not_supported: the file system cannot punch holes; node_failed.
 Result<void> punch_free_pages(LmdbEnvironment& environment);
 
-/// Tells `space` that `environment` is this file, and how to punch its free pages.
+/// Registers `environment` with `space` as `file`, with a callback that punches its free pages.
 void attach_environment(DiskSpace& space, DataFile file, const std::shared_ptr<LmdbEnvironment>& environment);
 
 }  // namespace peerq::storage

@@ -20,10 +20,10 @@ namespace peerq::storage {
 
 namespace {
 
-/// LMDB writes a full disk's short write as EIO: with less than this left it is taken for a full disk.
+/// LMDB reports a short write on a full disk as EIO. With less than this free, EIO is treated as a full disk.
 constexpr std::uint64_t full_below_bytes = 256 * 1024;
 constexpr MDB_dbi free_table = 0;
-/// LMDB's own table, which names the others; the commit record is there too.
+/// LMDB's own table, which lists the others. It also holds the commit record.
 constexpr MDB_dbi main_table = 1;
 
 errc code_of(int code) noexcept {
@@ -120,7 +120,7 @@ Result<void> LmdbEnvironment::made_by_this_process() const {
   return Error(errc::forked);
 }
 
-/// Writes to a removed file succeed, but nothing of them survives a restart.
+/// Writes to a removed file succeed, but are lost at the next restart.
 Result<void> LmdbEnvironment::check_not_removed() const {
   if (counts_links_ && is_unlinked(descriptor_)) {
     return Error(errc::node_failed, folder_ + "/data.mdb was removed or replaced while it was open");
@@ -175,7 +175,7 @@ std::string LmdbEnvironment::commit_record(const LmdbTransaction& transaction, s
 
 Result<void> LmdbEnvironment::commit_opening(LmdbTransaction transaction, const Contents& contents) {
   if (created_) {
-    // Only a new file lacks tables: in one that was committed to, a name is damaged.
+    // Only a new file lacks tables. If the file has a commit record, a table name is corrupt.
     MDB_val key = lmdb_value(as_bytes(commit_key));
     MDB_val value{};
     const int code = mdb_get(transaction.get(), main_table, &key, &value);
@@ -184,7 +184,7 @@ Result<void> LmdbEnvironment::commit_opening(LmdbTransaction transaction, const 
     return commit(std::move(transaction), 0, error) == CommitOutcome::durable ? Result<void>()
                                                                               : Result<void>(error);
   }
-  // It changed nothing; an abort would close the handles.
+  // The transaction changed nothing, but an abort would close the handles.
   if (const int code = mdb_txn_commit(transaction.release()); code != 0) return lmdb_error(code, folder_);
   names_end_.store(names_pending_end_, std::memory_order_release);
   auto reader = begin_read();
@@ -207,7 +207,7 @@ CommitOutcome LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t
   errno = 0;
   int code = mdb_put(transaction.get(), main_table, &key, &value, 0);
   if (code == 0) {
-    code = mdb_txn_commit(transaction.release());  // durable: data pages, then the page that names them
+    code = mdb_txn_commit(transaction.release());  // durable: the data pages, then the meta page
   } else {
     transaction = LmdbTransaction();
   }
@@ -219,10 +219,9 @@ CommitOutcome LmdbEnvironment::commit(LmdbTransaction transaction, std::uint64_t
     return CommitOutcome::failed;
   }
   // LMDB reports a short write as EIO, without an error from the system. The disk was full then, even if
-  // another thread has made room since.
+  // another thread has freed space since.
   if (code == EIO && errno != EIO) code = ENOSPC;
-  names_pending_end_ =
-      names_end_.load(std::memory_order_relaxed);  // LMDB took back the handles of new tables
+  names_pending_end_ = names_end_.load(std::memory_order_relaxed);  // LMDB closed the new tables' handles
   error = lmdb_error(code, folder_);
   // LMDB writes data pages, syncs them, then writes the meta page through a synchronous descriptor. A failure
   // at the last step poisons the environment (mdb_env_write_meta sets MDB_FATAL_ERROR); at an earlier one no
@@ -273,7 +272,7 @@ Result<std::uint64_t> LmdbEnvironment::freed_since(std::uint64_t commit) const {
   if (!reader) return std::move(reader).error();
   LmdbCursor cursor;
   int code = cursor.open(reader->get(), free_table);
-  // By the commit: how many pages, then their numbers.
+  // Free lists are keyed by commit id. Each is a count followed by the page numbers.
   auto number = static_cast<std::size_t>(commit);
   MDB_val key{sizeof(number), &number};
   MDB_val value{};

@@ -1,7 +1,7 @@
 #pragma once
-// LMDB behind types that clean up after themselves, and its error codes in our words.
-// Rules: the default sync mode only, plain tables, an environment is opened once in a process and never used
-// in a fork of it, write transactions begin and end on one thread.
+// RAII wrappers for LMDB, and the mapping of its error codes to peerq's. The rules: use only the default sync
+// mode and plain tables; open an environment once per process and never use it in a forked child; begin and
+// end a write transaction on the same thread.
 
 #include <lmdb.h>
 
@@ -21,18 +21,18 @@
 namespace peerq::storage {
 
 inline MDB_val lmdb_value(Bytes bytes) noexcept {
-  return {bytes.size(), const_cast<std::byte*>(bytes.data())};  // LMDB does not write to what it is given
+  return {bytes.size(), const_cast<std::byte*>(bytes.data())};  // LMDB does not modify its input
 }
 inline Bytes bytes_of(const MDB_val& value) noexcept {
   return {static_cast<const std::byte*>(value.mv_data), value.mv_size};
 }
 
-/// Two snapshots of all shards and the cold payloads that pin older ones.
+/// Enough for two read snapshots of all shards, and for the older ones pinned by pending payload reads.
 inline constexpr unsigned lmdb_readers_max = 254;
-/// Of `lock.mdb`: a line of 64 bytes for each reader but one, and three for all.
+/// The size of `lock.mdb`: a header of three 64-byte lines, and one line for each reader but the first.
 inline constexpr std::uint64_t lmdb_lock_file_size = (lmdb_readers_max - 1) * 64 + 3 * 64;
 
-/// Any failed call but a write transaction's commit. `what` says what was tried.
+/// The error for any failed call except the commit of a write transaction. `what` names the context.
 Error lmdb_error(int code, std::string_view what);
 
 /// A transaction that is aborted unless it was committed.
@@ -57,7 +57,7 @@ class LmdbTransaction {
   MDB_txn* transaction_ = nullptr;
 };
 
-/// A cursor that is closed before its transaction ends.
+/// Owns a cursor. It must be closed or destroyed before its transaction ends.
 class LmdbCursor {
  public:
   LmdbCursor() = default;
@@ -68,7 +68,7 @@ class LmdbCursor {
   }
   ~LmdbCursor() { close(); }
 
-  /// LMDB's code.
+  /// Returns LMDB's result code.
   int open(MDB_txn* transaction, MDB_dbi table) noexcept {
     close();
     return mdb_cursor_open(transaction, table, &cursor_);
@@ -82,35 +82,35 @@ class LmdbCursor {
   MDB_cursor* cursor_ = nullptr;
 };
 
-/// Pages of an environment.
+/// The page usage of an environment.
 struct LmdbPages {
   std::uint64_t size = 4096;
   /// Bytes up to the end of the last page that was ever used.
   std::uint64_t end_bytes = 0;
-  /// Of these, what is not free.
+  /// How many of `end_bytes` are not free.
   std::uint64_t live_bytes = 0;
 };
 
-/// How a commit ended.
+/// The outcome of a commit.
 enum class CommitOutcome : std::uint8_t {
   durable,
-  /// Nothing was changed, the environment is usable.
+  /// There was no space. Nothing changed, and the environment is still usable.
   full,
-  /// Unknown: it must not be used any more.
+  /// The outcome is unknown. The environment must not be used again.
   failed,
 };
 
 /// An open environment: a folder with `data.mdb` and `lock.mdb`.
-/// **Thread** transactions of different threads may run side by side, one of them writing.
+/// **Thread** transactions may run concurrently on different threads; at most one of them writes.
 class LmdbEnvironment {
  public:
   struct Options {
     std::string folder;
     std::uint64_t map_size = 0;
     unsigned tables_max = 0;
-    /// Check every page at open; else each before it is first used, by `guard`.
+    /// Check every page at open. If false, the caller has `guard` check each page before its first use.
     bool check_all = false;
-    /// Held until the environment is closed: the directory's lock.
+    /// Kept alive until the environment is closed; used for the directory lock.
     std::shared_ptr<void> keep_alive = {};
     /// Address space for `guard` to reserve at open, in case there is none left when the file grows.
     std::uint64_t guard_map_size = 0;
@@ -119,8 +119,8 @@ class LmdbEnvironment {
   /// **Errors** corrupt, version_mismatch, storage_full, limit_exceeded, node_failed.
   static Result<std::shared_ptr<LmdbEnvironment>> open(const Options& options);
 
-  /// Joins the process that has the environment open, for reading only: no table is opened, nothing is
-  /// checked. Never in that process itself.
+  /// Opens, read-only, an environment that another process may have open. Opens no tables and checks no
+  /// pages, so there is no `guard`. This process must not have the environment open.
   /// **Errors** those of `open`.
   static Result<std::shared_ptr<LmdbEnvironment>> join(const Options& options);
 
@@ -131,38 +131,40 @@ class LmdbEnvironment {
   Result<LmdbTransaction> begin_write();
   Result<LmdbTransaction> begin_read() const;
 
-  /// Opens a table, creating it in a write transaction, or gives 0. The handle lives as long as the
-  /// environment. **Thread** one at a time; others may use the tables that there were.
+  /// Opens a table. A missing table is created if `create`, which needs a write transaction; otherwise the
+  /// result is 0. The handle is valid as long as the environment.
+  /// **Thread** one at a time; other threads may use existing tables meanwhile.
   Result<MDB_dbi> table(const LmdbTransaction& transaction, const std::string& name, bool create);
 
-  /// Commits, with a record of what was committed. `contents` is a checksum over what the caller wants to
-  /// find again exactly; of empty tables, 0. `error` says why it did not end durable.
+  /// Adds the commit record and commits. `contents` is the caller's checksum of the rows to verify at the
+  /// next open; it is 0 for empty tables. Sets `error` unless the outcome is `durable`.
   CommitOutcome commit(LmdbTransaction transaction, std::uint64_t contents, Error& error);
 
-  /// `contents` as it is found.
+  /// Recomputes the `contents` checksum from the stored rows.
   using Contents = std::function<Result<std::uint64_t>(const LmdbTransaction&)>;
 
-  /// Ends the transaction in which the tables were opened: commits what was created, and checks that what was
-  /// found is what the last commit left. **Errors** corrupt, and those of a commit.
+  /// Ends the transaction in which the tables were opened. In a new file it commits the created tables;
+  /// otherwise it verifies the tables against the last commit record.
+  /// **Errors** corrupt, and those of a commit.
   Result<void> commit_opening(LmdbTransaction transaction, const Contents& contents);
 
-  /// Pages of the tables, by handle, as the last commit, which has this id, left them.
+  /// The trees of the tables, indexed by handle. `commit` must be the id of the last commit.
   Result<std::vector<PageTree>> trees(std::uint64_t commit) const;
   PageGuard& guard() const noexcept { return *guard_; }
 
-  /// Pages used by the tables that were opened, as the transaction sees them.
+  /// The page usage of the opened tables, as the transaction sees it.
   Result<LmdbPages> pages(const LmdbTransaction& transaction) const;
 
   /// The id of the last commit.
   std::uint64_t last_commit() const noexcept;
-  /// Bytes of the pages that were freed from this commit on: what a reader of it keeps from being used again.
+  /// The size of the pages freed by this commit and later ones, which a reader of it keeps from being reused.
   Result<std::uint64_t> freed_since(std::uint64_t commit) const;
 
   /// From now on, commits also fail if the data file of `other` was removed. Call before other threads
   /// commit.
   void depend_on(std::shared_ptr<const LmdbEnvironment> other) noexcept { dependency_ = std::move(other); }
 
-  /// Forgets readers of processes that died.
+  /// Releases the reader slots of dead processes.
   void check_readers() noexcept;
 
   int descriptor() const noexcept { return descriptor_; }
@@ -183,15 +185,18 @@ class LmdbEnvironment {
   int descriptor_ = -1;
   /// False on a file system that reports 0 links for every file, as a FUSE driver may.
   bool counts_links_ = false;
+  /// The process that opened the environment; used to detect a fork.
   int process_ = 0;
   std::uint64_t page_size_ = 4096;
   std::unique_ptr<PageGuard> guard_;
   std::shared_ptr<const LmdbEnvironment> dependency_;
-  /// By handle. The vector never grows, so that others can read it while tables are added: they know of those
-  /// below `names_end_`, whoever writes of those below `names_made_`.
+  /// Table names by handle. The vector is never resized, so other threads can read it while tables are added.
   std::vector<std::string> names_;
+  /// One past the highest committed handle. Other threads read only the names below it.
   std::atomic<MDB_dbi> names_end_{0};
+  /// The same, including the handles opened in the current write transaction. Used only by the writer.
   MDB_dbi names_pending_end_ = 0;
+  /// Whether `table` has created a table.
   bool created_ = false;
 };
 

@@ -1,7 +1,7 @@
 #pragma once
-// An environment's data file, read without LMDB and without its lock file. Everything is read into buffers of
-// our own before it is looked at: a running node may change the file meanwhile, and a map of a file that is
-// cut short ends the process.
+// Reads an environment's data file without LMDB and without its lock file. Pages are copied into buffers
+// before they are examined, because a running node may change the file, and touching the map of a truncated
+// file kills the process.
 
 #include <cstddef>
 #include <cstdint>
@@ -17,17 +17,17 @@ namespace peerq::storage {
 /// **Thread** any.
 class PageFile {
  public:
-  /// **Errors** corrupt: it is not there; node_failed.
+  /// **Errors** corrupt: the file is missing; node_failed.
   static Result<PageFile> open(const std::string& path);
 
-  /// Fills `out` from this place of the file. **Errors** corrupt: the file ends before; node_failed.
+  /// Fills `out` from `offset`. **Errors** corrupt: the file is too short; node_failed.
   Result<void> read(std::uint64_t offset, std::span<std::byte> out) const;
 
-  /// What the last commit left. **Errors** corrupt, version_mismatch, node_failed.
+  /// The meta page of the last commit. **Errors** corrupt, version_mismatch, node_failed.
   Result<PageMeta> newest_meta() const;
 
-  /// Whether the pages of this commit are still whole, so that what was read of them was true. LMDB writes to
-  /// a page two commits after the one that freed it.
+  /// Whether the pages of this commit are still intact, so that what was read from them is valid. LMDB may
+  /// overwrite a page two commits after the one that freed it.
   bool is_intact(const PageMeta& meta) const;
 
   std::uint64_t size() const;

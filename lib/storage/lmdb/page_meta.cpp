@@ -66,7 +66,8 @@ Error damaged_page(const std::string& path, std::uint64_t number, const char* wh
 
 std::optional<PageTree> read_page_tree(const std::byte* at) noexcept { return read_tree(at, 0); }
 
-/// Each commit writes the meta page of its own parity, so the two always hold neighbouring ids.
+/// Each commit writes the meta page that matches the parity of its id, so the two always hold consecutive
+/// ids.
 Result<PageMeta> read_newest_meta(const std::string& path, Bytes start) {
   if (start.size() < meta_size) return damaged_page(path, 0, "the file is too short");
   const std::uint64_t page_size = page_number_at<std::uint32_t>(start.data() + page_header_size + 24);

@@ -1,6 +1,7 @@
 #pragma once
-// The first two pages of LMDB's file: which commit was the last, and where its tables begin.
-// **Source** page_guard.hpp, the layouts.
+// The two meta pages at the start of an LMDB file, which identify the last commit and the roots of its
+// tables.
+// **Source** the layouts in page_guard.hpp.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,7 +14,7 @@
 
 namespace peerq::storage {
 
-/// Where a table's pages begin.
+/// The root page and the statistics of a table's B-tree.
 struct PageTree {
   std::uint64_t root = ~std::uint64_t{0};
   std::uint16_t depth = 0;
@@ -25,15 +26,15 @@ struct PageTree {
   std::uint64_t pages() const noexcept { return branch_pages + leaf_pages + overflow_pages; }
 };
 
-/// The tables of one moment, by name.
+/// The trees of all tables as of one commit, by name.
 using PageTrees = std::map<std::string, PageTree, std::less<>>;
 
-/// What a commit left.
+/// The contents of a meta page, which describes one commit.
 struct PageMeta {
   std::uint64_t page_size = 4096;
-  /// Lists of free pages by the commit that freed them, whose number is the key.
+  /// The free lists, keyed by the id of the commit that freed their pages.
   PageTree free;
-  /// The tables by name.
+  /// LMDB's main table, which maps table names to trees.
   PageTree main;
   std::uint64_t last_page = 0;
   std::uint64_t transaction = 0;
@@ -41,21 +42,21 @@ struct PageMeta {
   std::uint64_t bytes() const noexcept { return (last_page + 1) * page_size; }
 };
 
-/// Enough of the file's beginning for both meta pages, whatever the page size.
+/// How much of the start of the file covers both meta pages at any page size.
 inline constexpr std::size_t meta_pages_size = std::size_t{2} * 65536;
 
-/// A table's 48 bytes; none when they cannot be right.
+/// Decodes a table's 48-byte descriptor; none if it is inconsistent.
 std::optional<PageTree> read_page_tree(const std::byte* at) noexcept;
 
-/// The newest of the two meta pages. `start` is the beginning of the file, up to `meta_pages_size`.
+/// The newer of the two meta pages. `start` is the start of the file, up to `meta_pages_size` bytes.
 /// **Errors** corrupt, version_mismatch.
 Result<PageMeta> read_newest_meta(const std::string& path, Bytes start);
 
-/// Both meta pages of a copy that is to be what the commit of `meta` left: `page` is that commit's own. The
-/// other one, which LMDB looks at when this one is damaged, says the same under the number before.
+/// Builds both meta pages for a copy of the file as of the commit `meta`, whose own meta page is `page`. The
+/// other page, which is LMDB's fallback, gets the same contents under the preceding commit id.
 std::string write_meta_pages(const PageMeta& meta, Bytes page);
 
-/// `path: page 7: is damaged`.
+/// A corrupt error of the form `path: page 7: what`.
 Error damaged_page(const std::string& path, std::uint64_t number, const char* what);
 
 }  // namespace peerq::storage

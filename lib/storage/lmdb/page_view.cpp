@@ -29,10 +29,10 @@ bool PageView::is_valid(std::uint64_t last_page, bool numbers) const noexcept {
     std::size_t size = 0;
     if (!is_valid_node(at, last_page, size)) return false;
     taken += (size + 1) & ~std::size_t{1};
-    const bool compared = leaf() ? at > 0 : at > 1;  // a branch's first key means nothing
+    const bool compared = leaf() ? at > 0 : at > 1;  // a branch's first key is unused
     if (compared && key_order(key(at - 1), key(at), numbers) >= 0) return false;
   }
-  return taken == size_ - upper();  // nodes lie side by side
+  return taken == size_ - upper();  // nodes are contiguous
 }
 
 }  // namespace peerq::storage

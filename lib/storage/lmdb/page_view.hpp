@@ -1,5 +1,5 @@
 #pragma once
-// One page of LMDB's file, looked at with every bound checked. **Source** page_guard.hpp, the layouts.
+// Decodes and validates one page of an LMDB file. **Source** the layouts in page_guard.hpp.
 
 #include <cstdint>
 #include <cstring>
@@ -17,7 +17,7 @@ inline constexpr std::size_t node_header_size = 8;
 inline constexpr std::uint16_t node_is_large = 1;
 inline constexpr std::uint16_t node_is_table = 2;
 
-/// A number at a place of the file, which has the machine's byte order.
+/// Reads a possibly unaligned number. LMDB files use the machine's byte order.
 template <class Number>
 Number page_number_at(const std::byte* at) noexcept {
   Number out{};
@@ -25,7 +25,7 @@ Number page_number_at(const std::byte* at) noexcept {
   return out;
 }
 
-/// Order of LMDB's keys; of free lists, whose keys are numbers, with `numbers`.
+/// Compares keys as LMDB does. Pass `numbers` for the free lists, whose keys are integers.
 inline int key_order(Bytes a, Bytes b, bool numbers = false) noexcept {
   if (numbers && a.size() == 8 && b.size() == 8) {
     const auto left = page_number_at<std::uint64_t>(a.data());
@@ -38,7 +38,7 @@ inline int key_order(Bytes a, Bytes b, bool numbers = false) noexcept {
   return a.size() < b.size() ? -1 : a.size() > b.size() ? 1 : 0;
 }
 
-/// A branch or leaf page. Its nodes may be read once `sound` said so.
+/// A view of a page. The nodes of a branch or leaf may be read only after `is_valid` has returned true.
 class PageView {
  public:
   PageView(const std::byte* page, std::uint64_t size) noexcept : page_(page), size_(size) {}
@@ -54,11 +54,11 @@ class PageView {
     return page_number_at<std::uint16_t>(node(at) + 4);
   }
 
-  /// Of a branch.
+  /// For a branch: the page number of the child.
   std::uint64_t child(std::size_t at) const noexcept {
     return low_half(at) | (std::uint64_t{node_flags(at)} << 32);
   }
-  /// Of a leaf: size of the data, wherever it is.
+  /// For a leaf: the size of the value, whether it is inline or on overflow pages.
   std::uint64_t data_size(std::size_t at) const noexcept { return low_half(at); }
   const std::byte* data(std::size_t at) const noexcept { return node(at) + node_header_size + key_size(at); }
   /// For a leaf's large node: the first overflow page of its value.
@@ -76,8 +76,8 @@ class PageView {
            first + overflow_pages() - 1 <= last_page;
   }
 
-  /// Whether every bound and every node is where it may be, keys ascend, and numbers of pages are at most
-  /// `last_page`.
+  /// Whether the bounds and all nodes lie within the page, the keys ascend, and no page number exceeds
+  /// `last_page`. `numbers` is as for `key_order`.
   bool is_valid(std::uint64_t last_page, bool numbers) const noexcept;
 
  private:

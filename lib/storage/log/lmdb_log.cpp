@@ -15,13 +15,13 @@ namespace peerq::storage {
 
 namespace {
 
-/// Of a shard's trimmed records, removed in one commit: a commit must not wait for a long trim.
+/// How much of a shard's log one commit trims at most, so that no commit waits for a long trim.
 constexpr std::size_t trim_records_max = 512;
 constexpr std::size_t trim_bytes_max = std::size_t{8} << 20;
 constexpr int empty_commits_max = 16;
-/// Records read in one read transaction: a long one would keep the writer from using freed pages again.
+/// Records read per transaction. A long read transaction would keep the writer from reusing freed pages.
 constexpr std::size_t read_records_max = 256;
-/// Pages that a commit touches besides the records' own: roots, branches, the free list.
+/// Pages that a commit writes in addition to those of the records: roots, branches and the free list.
 constexpr std::uint64_t commit_pages = 12;
 constexpr std::uint64_t commit_pages_per_shard = 6;
 
@@ -51,7 +51,7 @@ Error damaged(ShardId shard, LogIndex index) {
           fmt::format("{}: record {} is missing or does not match its checksum", named(shard), index.value)};
 }
 
-/// The value of a key, or none. **Errors** what LMDB says.
+/// The value of a key, or none. **Errors** those of `lmdb_error`.
 Result<std::optional<Bytes>> get(const LmdbTransaction& transaction, MDB_dbi table, Bytes key) {
   MDB_val lmdb_key = lmdb_value(key);
   MDB_val value{};
@@ -99,8 +99,9 @@ Result<void> LmdbLog::open_tables() {
                                       [this](const LmdbTransaction& reader) { return contents(reader); });
 }
 
-/// Over the rows that are changed in place, which an older page would bring back: terms and votes above all.
-/// Records never change, but an older page may end with an older one: the last of each shard counts too.
+/// The checksum for the commit record. It covers the rows that are updated in place, above all terms and
+/// votes, because a stale page would revert them. Records never change, but a stale page may end with an
+/// older one, so the last record of each shard is covered too.
 Result<std::uint64_t> LmdbLog::contents(const LmdbTransaction& transaction) const {
   std::uint64_t sum = 0;
   // Each value begins with its checksum.
@@ -198,8 +199,8 @@ Result<void> LmdbLog::commit(const std::vector<port::LogWrite>& writes) {
   };
   std::uint64_t before = trimmed();
   auto done = commit_with(writes, nullptr);
-  // The pages that a commit frees can be used by the next but one, and one trims only so much: some empty
-  // ones behind it bring the room nearer.
+  // Freed pages become reusable two commits later, and each commit trims only a part. When space is low, a
+  // few empty commits make it available sooner.
   for (int i = 0; i < empty_commits_max && done && trimmed() != before && space_->is_low(); ++i) {
     before = trimmed();
     done = commit_with({}, nullptr);
@@ -220,7 +221,7 @@ std::uint64_t LmdbLog::size_of(const std::vector<port::LogWrite>& writes) const 
     for (const port::LogRecord& record : write.records) {
       const std::uint64_t size = record_header_size + record.body.size() + 34;
       if (size * 2 <= page) {
-        small += size + size / 2;  // several share a page and do not fill it
+        small += size + size / 2;  // small records share pages, but do not fill them
       } else {
         pages += (size + page - 1) / page + 1;
       }
@@ -274,7 +275,8 @@ Result<void> LmdbLog::put(const LmdbTransaction& transaction, MDB_dbi table, Byt
 
 Result<void> LmdbLog::write(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail) {
   if (auto from = write.cut_from) {
-    // What a snapshot covers needs no cut: it is gone for every reader, and removed over the next commits.
+    // Records that the snapshot covers need no truncation: they become invisible, and later commits trim
+    // them.
     if (write.snapshot && write.records.empty()) from = std::max(*from, next(write.snapshot->index));
     if (auto done = truncate_from(transaction, write.shard, *from, tail); !done) return done;
   }
@@ -325,7 +327,7 @@ Result<void> LmdbLog::append(const LmdbTransaction& transaction, const port::Log
 Result<void> LmdbLog::record_snapshot(const LmdbTransaction& transaction, const port::LogWrite& write,
                                       Tail& tail) {
   PEERQ_ASSERT(next(write.snapshot->index) >= tail.first);
-  environment_->check_readers();  // of a backup that was killed: its old pages would be kept for ever
+  environment_->check_readers();  // a killed backup would otherwise pin old pages forever
   port::SnapshotMeta snapshot = *write.snapshot;
   snapshot.generation = tail.generation = std::max(tail.generation, snapshot.generation);
   const std::string value = write_snapshot_meta(write.shard, snapshot);
@@ -393,7 +395,7 @@ port::LogUsage LmdbLog::usage() const {
 
 void LmdbLog::report_pages() {
   auto transaction = environment_->begin_read();
-  if (!transaction) return;  // the figures stay a little old
+  if (!transaction) return;  // the previous figures stay in effect
   if (auto pages = environment_->pages(*transaction)) {
     space_->committed(DataFile::log, pages->end_bytes, pages->live_bytes);
   }

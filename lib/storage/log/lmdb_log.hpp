@@ -1,11 +1,11 @@
 #pragma once
-// The log environment: all shards' records, terms, votes and snapshot metadata, and who the directory is. One
-// commit is one LMDB transaction over all shards, in LMDB's synchronous mode. **Source** docs/formats.md, log
-// directory.
+// The log environment: the records, terms, votes and snapshot metadata of all shards, and the directory's
+// identity. A commit is one synchronous LMDB transaction over all shards.
+// **Source** docs/formats.md, log directory.
 //
-// Each shard has a table of its own, so that records are appended at a table's end and trimmed at its head,
-// which keeps free pages contiguous. Trimming is spread over later commits: a record below the snapshot is
-// gone for every reader at once, and its pages a little later.
+// Each shard has its own table, so records are appended at the end of a table and trimmed at its start, which
+// keeps free pages contiguous. Trimming is spread over later commits: a record that the snapshot covers
+// becomes invisible to readers at once, and its pages are freed a little later.
 
 #include <array>
 #include <atomic>
@@ -22,12 +22,12 @@
 
 namespace peerq::storage {
 
-/// **Thread** as Log.
+/// **Thread** see port::Log.
 class LmdbLog final : public port::Log {
  public:
   static constexpr std::uint32_t shards = 3;
 
-  /// **Errors** corrupt, version_mismatch, storage_full, node_failed. `space` outlives it.
+  /// `space` must outlive the log. **Errors** corrupt, version_mismatch, storage_full, node_failed.
   static Result<std::unique_ptr<LmdbLog>> open(const LmdbEnvironment::Options& options, DiskSpace& space);
 
   Result<port::ShardLogState> state(ShardId shard) override;
@@ -35,22 +35,23 @@ class LmdbLog final : public port::Log {
   Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) override;
   port::LogUsage usage() const override;
 
-  /// None when the directory was never finished. **Errors** corrupt.
+  /// None if the creation of the directory never finished. **Errors** corrupt.
   Result<std::optional<DirectoryIdentity>> identity();
 
-  /// Finishes a new directory: its identity and the first writes, together. **Durable** on return.
+  /// Commits the directory's identity and its first writes in one transaction. **Durable** on return.
   Result<void> create(const DirectoryIdentity& identity, const std::vector<port::LogWrite>& writes);
 
   const std::shared_ptr<LmdbEnvironment>& environment() const noexcept { return environment_; }
 
  private:
-  /// What a shard's table holds, as the committing thread knows it.
+  /// The index range of a shard's table. Used only by the committing thread.
   struct Tail {
-    /// Smallest index that a table may still hold; below `first` it waits to be removed.
+    /// The lowest index that the table may still hold. Records below `first` are waiting to be removed.
     LogIndex stored{1};
+    /// The first and last visible record. If there is none, `last` is one less than `first`.
     LogIndex first{1};
     LogIndex last{0};
-    /// Of the snapshot.
+    /// The generation in the shard's snapshot metadata. It never decreases.
     std::uint64_t generation = 0;
   };
   using Tails = std::array<Tail, shards>;
@@ -63,11 +64,14 @@ class LmdbLog final : public port::Log {
   Result<void> commit_with(const std::vector<port::LogWrite>& writes, const DirectoryIdentity* identity);
   Result<void> write(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
   Result<void> append(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
+  /// Removes the records from index `from` to the end.
   Result<void> truncate_from(const LmdbTransaction& transaction, ShardId shard, LogIndex from, Tail& tail);
   Result<void> record_snapshot(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
+  /// Removes a bounded number of the records below `tail.first`.
   Result<void> trim(const LmdbTransaction& transaction, ShardId shard, Tail& tail);
   Result<void> put(const LmdbTransaction& transaction, MDB_dbi table, Bytes key, Bytes value);
   Result<std::uint64_t> contents(const LmdbTransaction& transaction) const;
+  /// Estimates the bytes that committing `writes` takes.
   std::uint64_t size_of(const std::vector<port::LogWrite>& writes) const;
   void report_pages();
 
@@ -77,7 +81,9 @@ class LmdbLog final : public port::Log {
   MDB_dbi hard_states_ = 0;
   MDB_dbi snapshots_ = 0;
   MDB_dbi identity_ = 0;
+  /// As of the last successful commit.
   Tails tails_;
+  /// Set by a commit error that cannot be retried. All later commits fail.
   std::atomic<bool> failed_{false};
 };
 

@@ -16,7 +16,7 @@ using engine::RowWriter;
 
 constexpr std::uint8_t record_version = 1;
 
-/// Keeps the kinds of values apart.
+/// Part of the checksum seed, so that a value of one kind is never accepted as another.
 enum class Kind : std::uint64_t { record = 1, hard_state = 2, snapshot = 3, identity = 4 };
 
 std::uint64_t seed_of(Kind kind, ShardId shard) noexcept {
@@ -39,7 +39,7 @@ std::uint64_t get_number(const std::byte* in) noexcept {
   return swapped_if_big(number);
 }
 
-/// Over the shard, the index, and everything of the value behind the checksum.
+/// Covers the shard, the index, and all of the value after the checksum field.
 std::uint64_t record_checksum(ShardId shard, LogIndex index, Bytes value) noexcept {
   const std::uint64_t number = swapped_if_big(index.value);
   const std::uint64_t place = checksum(seed_of(Kind::record, shard), std::as_bytes(std::span(&number, 1)));
@@ -50,7 +50,7 @@ bool matches(std::uint64_t expected, std::uint64_t found) noexcept {
   return expected == found || PEERQ_PLANTED(checksum_skipped);
 }
 
-/// Puts the checksum of what `value` holds in front of it.
+/// Returns `value` prefixed with its checksum.
 std::string with_checksum(Kind kind, ShardId shard, const std::string& value) {
   std::string out;
   RowWriter(out).field(checksum(seed_of(kind, shard), as_bytes(value)));

@@ -1,15 +1,15 @@
 #pragma once
-// The bytes of the log environment's values. **Source** docs/formats.md, log directory.
+// The encoding of the values in the log environment. **Source** docs/formats.md, log directory.
 //
 //   record      checksum (8) | term (8) | type (1) | version (1) | 0 (2) | body size (4) | body
 //   hard state  checksum (8) | term (8) | vote (8)
 //   snapshot    checksum (8) | index (8) | term (8) | configuration index (8) | generation (8) |
-//   configuration identity    checksum (8) | format (4) | cluster (16) | peer (8) | receipt key (16) | first
-//   queue (8) |
+//               configuration
+//   identity    checksum (8) | format (4) | cluster (16) | peer (8) | receipt key (16) | first queue (8) |
 //               generation (8)
 //
-// All numbers little-endian; keys are the index (8) or the shard (4), big-endian. Every checksum covers the
-// key's meaning (shard, index) too, so that a value in the wrong place is a damaged one.
+// Numbers are little-endian. A key is the index (8) or the shard (4), big-endian. Every checksum also covers
+// what the key stands for (shard, index), so a misplaced value is detected as corrupt.
 
 #include <cstdint>
 #include <optional>
@@ -22,18 +22,18 @@
 namespace peerq::storage {
 
 inline constexpr std::size_t record_header_size = 24;
-/// Of a new directory.
+/// The format of a new directory.
 inline constexpr std::uint32_t directory_format = 3;
-/// Of one in which a shard took the state of another peer; the newest that this version knows.
+/// The format of a directory in which a shard has received a snapshot; the newest that this version reads.
 inline constexpr std::uint32_t directory_format_newest = 4;
 
-/// Fills `out`, of record_header_size + body bytes.
+/// Encodes the record into `out`, whose size must be `record_header_size` plus that of the body.
 void write_record(ShardId shard, const port::LogRecord& record, std::span<std::byte> out) noexcept;
 
-/// The record, its body copied into an aligned buffer; none when damaged.
+/// Decodes a record and copies its body into an aligned buffer; none if it is corrupt.
 std::optional<port::LogRecord> read_record(ShardId shard, LogIndex index, Bytes value);
 
-/// The term of a record, checked like the whole.
+/// The term of a record; none if the checksum of the record does not match.
 std::optional<Term> read_record_term(ShardId shard, LogIndex index, Bytes value) noexcept;
 
 std::string write_hard_state(ShardId shard, const port::HardState& hard);
@@ -42,11 +42,11 @@ std::optional<port::HardState> read_hard_state(ShardId shard, Bytes value);
 std::string write_snapshot_meta(ShardId shard, const port::SnapshotMeta& meta);
 std::optional<port::SnapshotMeta> read_snapshot_meta(ShardId shard, Bytes value);
 
-/// What the log environment says of the directory.
+/// The directory's identity, as stored in the log environment.
 struct DirectoryIdentity {
   std::uint32_t format = directory_format;
   port::Identity identity;
-  /// Not used: each shard's snapshot has its own.
+  /// Stored but unused: each shard's snapshot metadata has its own generation.
   std::uint64_t generation = 1;
 };
 

@@ -1,10 +1,11 @@
 #pragma once
-// The state machine ports over an engine and its tables. `State` is ShardDelta (durable shards) or
-// MemoryShard.
+// Implements the state machine ports with an engine and its tables. `State` is ShardDelta for a durable
+// shard, or MemoryShard.
 //
-// A table that cannot be read throws TablesFailure out of the engine. Nothing that the engine did since the
-// entry began can be trusted then: the machine is poisoned, answers that error for good, and its delta is
-// never written (S55). An entry of a newer format is refused before any change and poisons nothing (S53).
+// A table that cannot be read throws TablesFailure through the engine. Nothing that the engine did for the
+// current entry can be trusted then, so the machine is poisoned: it returns that error from then on, and its
+// delta is never written (S55). An entry in a newer format is rejected before any change and does not poison
+// the machine (S53).
 
 #include <cstddef>
 #include <memory>
@@ -20,7 +21,7 @@
 
 namespace peerq::storage {
 
-/// What both kinds of machine share.
+/// The part common to the queue machine and the catalog machine.
 template <class Port, class State, class Engine>
 class Machine : public Port {
  public:
@@ -44,7 +45,7 @@ class Machine : public Port {
   }
 
   const Error& damage() const noexcept override { return poison_; }
-  /// Its tables were found damaged before it was made.
+  /// Poisons a machine whose tables were found corrupt before it was constructed.
   void poison(Error damage) noexcept { poison_ = std::move(damage); }
 
   LogIndex applied() const noexcept override { return state_.applied(); }
@@ -77,7 +78,8 @@ class Machine : public Port {
   explicit Machine(State state, EngineArguments... arguments)
       : state_(std::move(state)), engine_(state_.tables(), arguments...) {}
 
-  /// Runs `call`, which gives a Result; a table that cannot be read becomes its error, now and from now on.
+  /// Runs `call`, which returns a Result. A TablesFailure is returned as the error and, unless it is a
+  /// version mismatch, poisons the machine.
   template <class Call>
   auto guarded(Call call) -> decltype(call()) {
     if (is_poisoned()) return poison_;
@@ -91,7 +93,7 @@ class Machine : public Port {
 
   bool is_poisoned() const noexcept { return poison_.code != errc::ok; }
 
-  /// For members that cannot answer an error.
+  /// Like `guarded`, for methods that cannot return an error: they return `otherwise` instead.
   template <class Value, class Call>
   Value guarded_or(Value otherwise, Call call) {
     return guarded([&]() -> Result<Value> { return call(); }).value_or(std::move(otherwise));
@@ -99,10 +101,11 @@ class Machine : public Port {
 
   State state_;
   Engine engine_;
+  /// The error that poisoned the machine; its code is `ok` while the machine is healthy.
   Error poison_;
 };
 
-/// A shard of queues.
+/// The state machine of a shard of queues.
 template <class State>
 class QueueMachineOver final
     : public Machine<port::QueueMachine, State, engine::QueueEngine<typename State::Tables>> {
@@ -198,7 +201,7 @@ class QueueMachineOver final
   }
 };
 
-/// The catalog.
+/// The state machine of the catalog.
 template <class State>
 class CatalogMachineOver final
     : public Machine<port::CatalogMachine, State, engine::CatalogEngine<typename State::Tables>> {

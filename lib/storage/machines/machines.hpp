@@ -1,5 +1,5 @@
 #pragma once
-// Makes the state machines of a store's shards. Each kind is compiled once, in a file of its own.
+// Factories for the state machines of a store's shards. Each kind is compiled once, in its own file.
 
 #include <memory>
 
@@ -10,18 +10,19 @@
 
 namespace peerq::storage {
 
-/// A durable shard of queues, as far as `store` has it. **Errors** corrupt, unless the machine may be
-/// damaged: then it answers that; node_failed. Store and budget outlive it.
+/// The machine of a durable shard of queues, starting from its last checkpoint. `store` and `budget` must
+/// outlive it. With `may_be_damaged`, corruption yields a poisoned machine instead of an error.
+/// **Errors** corrupt, node_failed.
 Result<std::unique_ptr<port::QueueMachine>> make_queue_machine(ShardId shard, StateStore& store,
                                                                DeltaBudget& budget,
                                                                bool may_be_damaged = false);
 
-/// The catalog. `first_queue` is the first id that a new one gives.
+/// The same for the catalog. `first_queue` is the first queue id that a new catalog assigns.
 Result<std::unique_ptr<port::CatalogMachine>> make_catalog_machine(QueueId first_queue, StateStore& store,
                                                                    DeltaBudget& budget,
                                                                    bool may_be_damaged = false);
 
-/// An empty shard of queues in memory.
+/// The machine of an empty in-memory shard of queues.
 std::unique_ptr<port::QueueMachine> make_memory_queue_machine();
 
 }  // namespace peerq::storage

@@ -1,5 +1,5 @@
 #pragma once
-// A shard that lives in memory alone, with the face of ShardDelta: nothing is ever written.
+// The state of an in-memory shard. It has the interface of ShardDelta, but never writes a checkpoint.
 
 #include <cstddef>
 #include <memory>
@@ -13,7 +13,7 @@
 
 namespace peerq::storage {
 
-/// **Thread** core.
+/// **Thread** the core strand.
 class MemoryShard {
  public:
   using Tables = MemoryTables;
@@ -21,7 +21,7 @@ class MemoryShard {
   Tables& tables() noexcept { return *tables_; }
   LogIndex applied() const noexcept { return applied_; }
   Stamps stamps() const noexcept { return stamps_; }
-  /// It has no replicas.
+  /// Always empty: the shard has no replicas to compare with.
   StateDigest digest() const noexcept { return {}; }
 
   void begin_entry(std::size_t size) noexcept { tables_->begin_entry(size); }

@@ -11,7 +11,7 @@ namespace {
 
 using engine::ShardRow;
 
-/// How many entries pass between two looks at the room on disk.
+/// The number of entries between two polls of the available disk space.
 constexpr std::uint32_t disk_poll_interval = 1024;
 
 }  // namespace
@@ -23,7 +23,7 @@ ShardDelta::ShardDelta(ShardId shard, StateStore& store, DeltaBudget& budget)
       tables_(DiskBase(shard, store), shard != interval_shard) {}
 
 Result<void> ShardDelta::open() {
-  // The shard may have had another state before.
+  // After a snapshot is installed, the budget still holds the figures of the previous state.
   budget_->set_active(shard_, 0, 0);
   budget_->set_frozen(shard_, 0);
   try {
@@ -85,7 +85,7 @@ bool ShardDelta::freeze(LogIndex durable) {
   PEERQ_ASSERT(phase_ == Phase::idle);
   if (now_.applied == saved_.applied || durable < now_.applied) return false;
   ShardRow row = now_;
-  // Planted: the checkpoint says that it holds an entry more than it does.
+  // Planted bug: the checkpoint claims one more entry than it contains.
   if (PEERQ_PLANTED(checkpoint_ahead_of_log)) row.applied = next(row.applied);
   if (saved_before_) {
     tables_.update<ShardRow>({}, row);
@@ -113,7 +113,7 @@ Result<void> ShardDelta::write() {
 
 Result<engine::Checkpoint> ShardDelta::finish() {
   PEERQ_ASSERT(phase_ == Phase::written);
-  // The new snapshot first: without it the rows of the frozen level would be nowhere.
+  // Refresh first: the old snapshot does not contain the rows of the frozen level.
   if (auto refreshed = store_->refresh(); !refreshed) return std::move(refreshed).error();
   tables_.drop_frozen();
   phase_ = Phase::idle;

@@ -1,6 +1,6 @@
 #pragma once
-// A durable shard's tables and how far they are: applied index, stamps, configuration, and the checkpoint's
-// course.
+// The state of a durable shard: its tables, its applied index, stamps and configuration, and the phase of its
+// checkpoint.
 //
 //   idle --freeze--> frozen --write--> written --finish--> idle
 
@@ -19,14 +19,14 @@
 
 namespace peerq::storage {
 
-/// **Thread** core, except `write`. Store and budget outlive it.
+/// The store and the budget must outlive it. **Thread** the core strand, except for `write`.
 class ShardDelta {
  public:
   using Tables = DeltaTables<DiskBase>;
 
   ShardDelta(ShardId shard, StateStore& store, DeltaBudget& budget);
 
-  /// Reads how far the tables are. **Errors** corrupt, node_failed.
+  /// Loads the shard row of the last checkpoint. **Errors** corrupt, node_failed.
   Result<void> open();
 
   Tables& tables() noexcept { return tables_; }
@@ -34,12 +34,14 @@ class ShardDelta {
   Stamps stamps() const noexcept { return now_.stamps; }
   const StateDigest& digest() const noexcept { return now_.digest; }
 
-  /// An entry of `size` bytes is about to be applied.
+  /// Call it before applying an entry of `size` bytes.
   void begin_entry(std::size_t size) noexcept { tables_.begin_entry(size); }
+  /// Records that the engine has applied an entry of `size` bytes.
   void applied(LogIndex index, Term term, Stamps stamps, std::size_t size);
+  /// Records an entry that is not for the engine, such as a configuration change.
   void passed(LogIndex index, Term term, bool configuration, Bytes body);
 
-  // As port::StateMachine.
+  // These implement the checkpoint and snapshot methods of port::StateMachine.
   bool checkpoint_due() const noexcept;
   bool over_budget() const noexcept { return budget_->exceeded(); }
   bool small_checkpoint_due() const noexcept { return budget_->small_freeze_due(shard_, dirty_pages_); }
@@ -52,6 +54,7 @@ class ShardDelta {
  private:
   enum class Phase : std::uint8_t { idle, frozen, written };
 
+  /// Reports the size of the active level to the budget.
   void update_budget();
   std::size_t dirty_pages(const DeltaLevel& level, std::uint64_t payload_pages_per_row) const;
 
@@ -59,15 +62,19 @@ class ShardDelta {
   StateStore* store_;
   DeltaBudget* budget_;
   Tables tables_;
+  /// The shard row as of the last applied entry.
   engine::ShardRow now_;
-  /// What the last checkpoint holds, or the one under way.
+  /// The shard row in the last checkpoint, or in the one in progress.
   engine::ShardRow saved_;
+  /// Whether the tables contain a shard row, so that the next one is an update.
   bool saved_before_ = false;
+  /// The size of the entries applied since the last freeze.
   std::uint64_t log_bytes_ = 0;
+  /// Counts the calls of `update_budget`, to poll the disk at intervals.
   std::uint32_t entries_ = 0;
-  /// Of the active level.
+  /// The estimated dirty pages of the active level.
   std::size_t dirty_pages_ = 0;
-  /// Of the frozen one.
+  /// The estimated bytes that writing the frozen level takes.
   std::uint64_t write_size_ = 0;
   Phase phase_ = Phase::idle;
 };

@@ -17,7 +17,7 @@ Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Dependencies dependen
     auto log = machines->dependencies_.log->state(ShardId(shard));
     if (!log) return std::move(log).error();
     machines->generations_[shard] = log->snapshot.generation;
-    // The interval shard is each peer's own.
+    // The interval shard is not replicated, so no other peer could repair it.
     const bool may_be_damaged = machines->dependencies_.opens_damaged && ShardId(shard) != interval_shard;
     if (auto made = machines->make(ShardId(shard), may_be_damaged); !made) return std::move(made).error();
   }
@@ -31,7 +31,7 @@ port::QueueMachine& StoreMachines::queues(ShardId shard) noexcept {
   return *queues_[shard.value];
 }
 
-/// A machine over the tables in use takes the place of the one that there is.
+/// Creates a machine over the tables in use, replacing the shard's current machine.
 Result<void> StoreMachines::make(ShardId shard, bool may_be_damaged) {
   const auto put = [&](auto made, auto& place) -> Result<void> {
     if (!made) return std::move(made).error();
@@ -47,7 +47,7 @@ Result<void> StoreMachines::make(ShardId shard, bool may_be_damaged) {
              queues_[shard.value]);
 }
 
-/// The rule of every start: the log can take the tables on from where they are. Of damaged ones nobody knows.
+/// Checks that the log continues from the tables' applied index. For corrupt tables that index is unknown.
 Result<void> StoreMachines::check_bounds(ShardId shard, const port::StateMachine& machine) const {
   if (machine.damage().code != errc::ok) return {};
   const LogIndex applied = machine.applied();
@@ -88,7 +88,7 @@ Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& s
   auto taken = dependencies_.state->refresh();
   if (taken) taken = make(shard, false);
   if (!taken) {
-    // The old machine is over the old tables again, until whoever drives it stops the shard.
+    // Restore the old tables for the old machine, which runs until the caller stops the shard.
     dependencies_.state->swap_sets(shard);
     (void)dependencies_.state->refresh();
     return taken;
@@ -99,7 +99,7 @@ Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& s
 }
 
 Result<std::optional<ShardId>> StoreMachines::leftover() {
-  // Pages that were freed can be used again when nobody reads what was before.
+  // Freed pages can be reused only once no read snapshot refers to them.
   if (std::exchange(collected_, false)) {
     if (auto refreshed = dependencies_.state->refresh(); !refreshed) return std::move(refreshed).error();
   }
@@ -108,7 +108,7 @@ Result<std::optional<ShardId>> StoreMachines::leftover() {
     if (!dependencies_.state->has_staging_rows(shard) || !claims_[number].expired()) continue;
     auto log = dependencies_.log->state(shard);
     if (!log) return std::move(log).error();
-    if (log->snapshot.generation != generations_[number]) continue;  // it is to be taken over
+    if (log->snapshot.generation != generations_[number]) continue;  // awaits installation
     collected_ = true;
     return std::optional(shard);
   }

@@ -1,10 +1,10 @@
 #pragma once
-// The state machines of a store, and how one of them gets the state of another peer:
+// The state machines of a store, and the steps by which one of them installs a snapshot from another peer:
 //
-//   receive      a StagedState fills the spare tables; the machine goes on over those in use
-//   the log      names the new state in one commit: from here on it is the shard's, also after a crash
-//   take_over    a new machine over the new state; the old tables are the spare ones
-//   strip        empties these, a part at a time
+//   receive      a SnapshotReceiver fills the staging tables; the machine keeps using its own
+//   log commit   records the snapshot; from then on it is the shard's state, even after a crash
+//   take_over    creates a machine over the new tables; the old ones become the staging set
+//   strip        empties the obsolete tables, a part at a time
 
 #include <array>
 #include <cstdint>
@@ -19,34 +19,34 @@
 
 namespace peerq::storage {
 
-/// **Thread** core, unless said otherwise. All parts outlive it.
+/// The dependencies must outlive it. **Thread** the core strand, unless stated otherwise.
 class StoreMachines {
  public:
   struct Dependencies {
     port::Log* log = nullptr;
-    /// The sets in use are those that the log names.
+    /// Its sets in use must match the generations in the log.
     StagingStateStore* state = nullptr;
     DeltaBudget* budget = nullptr;
-    /// The first id that a new catalog gives.
+    /// The first queue id that a new catalog assigns.
     QueueId first_queue;
     /// See port::StoreOptions.
     bool opens_damaged = false;
-    /// Where the store is, for error texts.
+    /// The store's location, for error messages.
     std::string place;
   };
 
-  /// **Errors** corrupt: damage that is not to be opened, or log and state do not belong together;
+  /// **Errors** corrupt: corruption that `opens_damaged` does not permit, or log and state do not match;
   /// node_failed.
   static Result<std::unique_ptr<StoreMachines>> open(Dependencies dependencies);
 
   port::CatalogMachine& catalog() noexcept { return *catalog_; }
   port::QueueMachine& queues(ShardId shard) noexcept;
 
-  // As port::Store.
+  // These implement the port::Store methods of the same names.
   Result<std::unique_ptr<port::StateReceiver>> receive(ShardId shard);
   Result<void> take_over(ShardId shard, const port::SnapshotMeta& state);
   Result<std::optional<ShardId>> leftover();
-  /// **Thread** checkpoint lane.
+  /// **Thread** the checkpoint executor queue.
   Result<void> strip(ShardId shard) { return dependencies_.state->collect_staging(shard); }
 
  private:
@@ -56,12 +56,13 @@ class StoreMachines {
 
   Dependencies dependencies_;
   std::unique_ptr<port::CatalogMachine> catalog_;
+  /// By shard; the catalog's element is null.
   std::array<std::unique_ptr<port::QueueMachine>, shard_count> queues_;
-  /// Of the states in use, by shard.
+  /// By shard: the generation of the state in use.
   std::array<std::uint64_t, durable_shards> generations_{};
-  /// Alive while a receiver has the shard's spare tables.
+  /// By shard: not expired while a receiver has reserved the staging tables.
   std::array<std::weak_ptr<void>, durable_shards> claims_;
-  /// Something was stripped since the last refresh.
+  /// Whether `leftover` has named a shard to collect since it last refreshed the read snapshot.
   bool collected_ = false;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// Checked rows of an incoming snapshot that are waiting to be written.
+// Buffers the verified rows of an incoming snapshot until they are written.
 
 #include <cstddef>
 #include <cstdint>
@@ -31,10 +31,10 @@ class ReceivedRows final : public RowSource {
  private:
   ShardId shard_;
   std::size_t page_size_;
-  /// Keys and sealed rows as they are stored.
+  /// Keys, and rows with their checksums, in their stored form.
   std::map<engine::TableId, std::vector<ChunkRow>> tables_;
   std::map<MessageId, std::string> payloads_;
-  /// Both count rows and payloads.
+  /// The size and number of all buffered rows and payloads.
   std::size_t bytes_ = 0;
   std::size_t count_ = 0;
 };

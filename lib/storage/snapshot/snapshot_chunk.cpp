@@ -41,7 +41,7 @@ Result<ChunkReader> ChunkReader::open(Bytes chunk) {
   ChunkHeader header;
   engine::RowReader format_reader(chunk);
   format_reader.field(header.format);
-  // Before the checksum: another format may have another one.
+  // Check the format first: a newer one may use a different checksum.
   if (format_reader.ok() && header.format > ChunkHeader::current_format)
     return Error(errc::version_mismatch,
                  "received snapshot: its format is newer than this peerq reads; upgrade this peer");

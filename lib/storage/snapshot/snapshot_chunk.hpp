@@ -1,5 +1,5 @@
 #pragma once
-// A part of a shard's state on its way to another place: rows with their keys, under one checksum.
+// A chunk of a snapshot in transit: rows with their keys, under one checksum.
 // **Source** docs/formats.md, state chunks.
 
 #include <cstddef>
@@ -15,15 +15,15 @@
 
 namespace peerq::storage {
 
-/// What a chunk is part of. Chunks of one stream differ in number and `last` only.
+/// Identifies a chunk and its stream. The chunks of one stream differ only in `number` and `last`.
 struct ChunkHeader {
   static constexpr std::uint16_t current_format = 1;
 
   std::uint16_t format = current_format;
   ShardId shard;
-  /// The entry up to which the state has everything.
+  /// The index of the last entry that the snapshot includes.
   LogIndex applied;
-  /// From 0.
+  /// The position in the stream, starting at 0.
   std::uint64_t number = 0;
   bool last = false;
 
@@ -37,20 +37,20 @@ struct ChunkHeader {
   }
 };
 
-/// A row as it lies on disk, without its seal; the row of a payload is the payload.
+/// A row as it is stored, without its checksum. For a payload, `row` is the payload itself.
 struct ChunkRow {
   engine::TableId table{};
   std::string key;
   std::string row;
 };
 
-/// Makes one chunk. **Thread** one at a time.
+/// Builds one chunk. **Thread** one at a time.
 class ChunkWriter {
  public:
   explicit ChunkWriter(std::size_t target) : target_(target) {}
 
   void add(engine::TableId table, std::string_view key, std::string_view row);
-  /// The target is reached. A chunk may be larger by its last row and that row's payload.
+  /// Whether the target size is reached. A chunk may exceed it by its last row and that row's payload.
   bool full() const noexcept { return rows_.size() >= target_; }
   SharedBytes finish(const ChunkHeader& header) const;
 
@@ -62,8 +62,9 @@ class ChunkWriter {
 /// Reads one chunk. **Thread** one at a time.
 class ChunkReader {
  public:
-  /// **Errors** corrupt: the checksum does not fit, or it is too short; version_mismatch: a newer format.
-  /// `chunk` outlives it.
+  /// `chunk` must outlive the reader.
+  /// **Errors** corrupt: the chunk is too short or its checksum does not match; version_mismatch: its format
+  /// is newer.
   static Result<ChunkReader> open(Bytes chunk);
 
   const ChunkHeader& header() const noexcept { return header_; }

@@ -20,7 +20,7 @@ class SnapshotDecoder {
   /// stream, is out of order, or has a row that fits no table; version_mismatch.
   Result<void> put(Bytes chunk, ReceivedRows& out);
 
-  /// The shard's own row, once the last chunk was put.
+  /// The shard row; set once the last chunk has been accepted.
   const std::optional<engine::ShardRow>& complete() const noexcept { return shard_row_; }
 
  private:

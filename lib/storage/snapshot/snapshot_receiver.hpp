@@ -1,6 +1,6 @@
 #pragma once
-// A state that comes from another peer, on its way into a shard's spare tables: rows are gathered in memory
-// and written when they are some MiB, however large the state is.
+// Receives a snapshot from another peer into a shard's staging tables. Rows are buffered and written every
+// few MiB, so memory use does not depend on the size of the snapshot.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,22 +13,22 @@
 
 namespace peerq::storage {
 
-/// **Thread** as StateReceiver.
+/// **Thread** see port::StateReceiver.
 class SnapshotReceiver final : public port::StateReceiver {
  public:
   struct Options {
     ShardId shard;
-    /// The one that the state will have.
+    /// The generation that the state has once it is installed.
     std::uint64_t generation = 1;
-    /// Written at once when it comes to this.
+    /// Buffered rows are written when they reach this size.
     std::size_t write_bytes = std::size_t{4} << 20;
     /// The page size of the state file.
     std::size_t page_size = 4096;
-    /// Lives as long as the spare tables are this object's.
+    /// While this is alive, the staging tables are reserved for this receiver.
     std::shared_ptr<void> claim = {};
   };
 
-  /// The shard's spare tables are empty. `store` outlives it.
+  /// The shard's staging tables must be empty. `store` must outlive the receiver.
   SnapshotReceiver(Options options, StagingStateStore& store);
 
   Result<void> put(Bytes chunk) override;
@@ -41,7 +41,7 @@ class SnapshotReceiver final : public port::StateReceiver {
   StagingStateStore* store_;
   ReceivedRows rows_;
   SnapshotDecoder decoder_;
-  /// Set when there is nothing to go on with.
+  /// The first error. Once it is set, every call returns it.
   Error failed_;
 };
 

@@ -104,9 +104,9 @@ class SnapshotStream final : public port::StateStream {
   std::shared_ptr<Snapshot> snapshot_;
   std::size_t chunk_bytes_;
   ChunkHeader header_;
-  /// Encoded; it ends the stream.
+  /// The encoded shard row, which ends the stream.
   std::string shard_row_;
-  /// The tables that are not sent completely, and the last key sent of the first of them.
+  /// The tables not yet sent in full, and the last key sent from the first of them.
   std::span<const TableFormat> tables_ = streamed_tables();
   std::optional<std::string> last_key_;
 };

@@ -1,8 +1,8 @@
 #pragma once
-// Reads the state of a durable shard from a snapshot of the store, in chunks.
+// Streams the state of a durable shard in chunks, from a read snapshot of the store.
 //
-// The shard's own row, which says how far the state goes, comes last, so a truncated stream is never taken
-// for a complete one. A payload directly follows the row that owns it.
+// The shard row, which holds the applied index, comes last, so a truncated stream is never mistaken for a
+// complete one. A payload directly follows the row that owns it.
 
 #include <cstddef>
 #include <memory>

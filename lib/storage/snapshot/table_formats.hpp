@@ -22,8 +22,7 @@ struct TableFormat {
   bool (*check)(Bytes key, Bytes row, std::optional<MessageId>& payload) = nullptr;
 };
 
-/// The tables in the order in which a snapshot sends them. Payloads and the shard's own row are not among
-/// them.
+/// The tables in the order in which a snapshot sends them, excluding the payloads and the shard row.
 std::span<const TableFormat> streamed_tables();
 
 }  // namespace peerq::storage

@@ -32,7 +32,8 @@ Result<std::shared_ptr<LmdbSnapshot>> LmdbSnapshot::open(std::shared_ptr<const L
   if (!core) return std::move(core).error();
   auto payload_reader = environment->begin_read();
   if (!payload_reader) return std::move(payload_reader).error();
-  // A checkpoint may end between the two: then the older one would miss what the newer has.
+  // A checkpoint may commit between the two calls. Replace the older transaction until both see the same
+  // commit.
   while (mdb_txn_id(core->get()) != mdb_txn_id(payload_reader->get())) {
     core = environment->begin_read();
     if (!core) return std::move(core).error();

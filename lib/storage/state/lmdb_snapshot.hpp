@@ -1,6 +1,6 @@
 #pragma once
-// A snapshot of the state environment: two LMDB read transactions of the same moment, one for the core and
-// one for whoever fetches payloads, because a transaction belongs to one thread at a time.
+// A read snapshot of the state environment. It holds two LMDB read transactions of the same commit, one for
+// the core strand and one for payload reads, because only one thread at a time may use a transaction.
 
 #include <array>
 #include <memory>
@@ -15,7 +15,7 @@
 
 namespace peerq::storage {
 
-/// **Thread** as Snapshot. Keeps the environment open.
+/// Keeps the environment open. **Thread** see Snapshot.
 class LmdbSnapshot final : public Snapshot {
  public:
   static Result<std::shared_ptr<LmdbSnapshot>> open(std::shared_ptr<const LmdbEnvironment> environment,
@@ -42,7 +42,7 @@ class LmdbSnapshot final : public Snapshot {
                std::shared_ptr<VerifiedBuckets> known);
   const TableStats& stats(ShardId shard, engine::TableId table) const noexcept;
   MDB_cursor* cursor(MDB_dbi handle);
-  /// Before LMDB looks for the key.
+  /// Checks the pages around `key`. Call it before LMDB searches for the key.
   void check(ShardId shard, engine::TableId table, Bytes key);
   Result<void> check_payload(MDB_dbi handle, Bytes key);
   Result<SharedBytes> read_payload(ShardId shard, MDB_dbi handle, Bytes key);
@@ -50,17 +50,20 @@ class LmdbSnapshot final : public Snapshot {
 
   std::shared_ptr<const LmdbEnvironment> environment_;
   TablesInUse tables_;
+  /// The transaction for everything except payloads.
   LmdbTransaction core_;
-  /// By table handle.
+  /// These four are indexed by table handle.
   std::array<LmdbCursor, StateTables::tables_max> cursors_;
   std::array<TableStats, StateTables::tables_max> stats_{};
   std::vector<PageTree> trees_;
   std::array<PageRange, StateTables::tables_max> seen_;
   BucketVerifier verifier_;
 
+  /// Guards the members below, which serve payload reads.
   std::mutex payload_mutex_;
   LmdbTransaction payload_reader_;
   LmdbCursor payload_cursor_;
+  /// The table on which the cursor is open; 0 if none.
   MDB_dbi payload_table_ = 0;
   PageRange payload_seen_;
 };

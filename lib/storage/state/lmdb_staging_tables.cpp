@@ -1,7 +1,10 @@
-// The spare sets of the state environment's tables. How a set is emptied: row by row from each table's end,
-// some pages in a transaction. LMDB can drop a table at once, but lists its pages in one value then: for a
-// table of 5 GiB that is 10 MiB in a row, which the next commits read and write again, and large rows would
-// all be read first. Row by row takes a second for 500 MiB. **Source** docs/decisions.md, D59.
+// The members of LmdbState that manage the staging table sets.
+//
+// A set is emptied row by row from the end of each table, a limited number of pages per transaction, which
+// takes about a second for 500 MiB. LMDB can drop a table at once, but it then lists all freed pages in one
+// value: 10 MiB of contiguous pages for a 5 GiB table, which the following commits read and rewrite. It would
+// also read all large rows first.
+// **Source** docs/decisions.md, D59.
 
 #include "storage/disk/files.hpp"
 #include "storage/state/lmdb_state.hpp"
@@ -12,14 +15,14 @@ namespace peerq::storage {
 
 namespace {
 
-/// Given back in one transaction: some milliseconds' worth.
+/// Pages freed per transaction, which then takes a few milliseconds.
 constexpr std::uint64_t collect_pages = 1024;
-/// About what such a transaction writes.
+/// About how many pages such a transaction writes.
 constexpr std::uint64_t collect_commit_pages = 16;
 
 }  // namespace
 
-/// What lies in the sets that are not in use, and that those in use are there.
+/// Checks that the sets in use exist, and records which staging sets contain rows.
 Result<void> LmdbState::scan_staging_sets() {
   auto transaction = environment_->begin_read();
   if (!transaction) return std::move(transaction).error();

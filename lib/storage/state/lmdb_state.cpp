@@ -37,7 +37,7 @@ LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& sp
 
 void LmdbState::report_pages() {
   auto transaction = environment_->begin_read();
-  if (!transaction) return;  // the figures stay a little old
+  if (!transaction) return;  // the previous figures stay in effect
   if (auto pages = environment_->pages(*transaction)) {
     space_->committed(DataFile::state, pages->end_bytes, pages->live_bytes);
   }
@@ -66,7 +66,7 @@ Result<void> LmdbState::change(ShardId shard, TableSet set,
     if (!change) return std::move(change).error();
     sums += *change;
   }
-  // Planted: the commit does not wait for the disk, but the log is trimmed as if it had.
+  // Planted bug: the commit does not sync, but the log is trimmed as if it had.
   if (PEERQ_PLANTED(trim_before_checkpoint)) mdb_env_set_flags(environment_->get(), MDB_NOSYNC, 1);
   Error error;
   switch (environment_->commit(std::move(*transaction), sums, error)) {
@@ -81,7 +81,7 @@ Result<void> LmdbState::change(ShardId shard, TableSet set,
   return Error(errc::node_failed, error.detail);
 }
 
-/// The pages that a commit frees can be used by the next but one: an empty one in between brings them nearer.
+/// Freed pages become reusable two commits later. An empty commit makes them available sooner.
 Result<void> LmdbState::release_pages() {
   auto transaction = environment_->begin_write();
   if (!transaction) return std::move(transaction).error();
@@ -108,7 +108,7 @@ Result<void> LmdbState::refresh() {
   return {};
 }
 
-/// What the core knows to be as it was written is the core's alone: here it is compared anew.
+/// The cache of verified buckets is confined to the core strand, so a pinned snapshot gets its own.
 Result<std::shared_ptr<Snapshot>> LmdbState::pin() {
   return open_snapshot(std::make_shared<VerifiedBuckets>());
 }

@@ -1,5 +1,5 @@
 #pragma once
-// The state environment as a state store.
+// The StateStore that is backed by the LMDB state environment.
 
 #include <array>
 #include <atomic>
@@ -18,17 +18,18 @@ namespace peerq::storage {
 class VerifiedBuckets;
 class LmdbStateWriter;
 
-/// Which sets are in use, and whom to tell before a directory gets a second one.
+/// The table sets with which a state is opened.
 struct StateSets {
   SetsInUse in_use{};
+  /// If set, called before a shard's second set is created, so that the directory's format is raised first.
   std::function<Result<void>()> before_second_set = {};
 };
 
-/// Tables of all durable shards in LMDB. **Thread** as TwinStateStore.
+/// The tables of all durable shards in LMDB. **Thread** see StagingStateStore.
 class LmdbState final : public StagingStateStore {
  public:
-  /// **Errors** corrupt, version_mismatch, storage_full, node_failed. `space` outlives it.
-  /// `format`: the directory's; 0 = a new one.
+  /// `format` is the directory's format, or 0 for a new directory. `space` must outlive the state.
+  /// **Errors** corrupt, version_mismatch, storage_full, node_failed.
   static Result<std::unique_ptr<LmdbState>> open(const LmdbEnvironment::Options& options,
                                                  std::uint32_t format, DiskSpace& space, StateSets sets = {});
 
@@ -42,7 +43,7 @@ class LmdbState final : public StagingStateStore {
   bool has_staging_rows(ShardId shard) const noexcept override;
   void swap_sets(ShardId shard) noexcept override;
 
-  /// Some shard has a second set.
+  /// Whether any shard has a second table set.
   bool has_second_set() const noexcept;
 
   const std::shared_ptr<LmdbEnvironment>& environment() const noexcept { return environment_; }
@@ -51,7 +52,7 @@ class LmdbState final : public StagingStateStore {
   LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets);
   Result<std::shared_ptr<Snapshot>> open_snapshot(std::shared_ptr<VerifiedBuckets> known) const;
   Result<void> scan_staging_sets();
-  /// One transaction on one set: what `fill` writes is durable on return.
+  /// Runs `fill` in one transaction on one table set. **Durable** on return.
   Result<void> change(ShardId shard, TableSet set, const std::function<Result<void>(LmdbStateWriter&)>& fill);
   TableSet set_in_use(ShardId shard) const noexcept {
     return in_use_[shard.value].load(std::memory_order_acquire);
@@ -62,13 +63,16 @@ class LmdbState final : public StagingStateStore {
   std::shared_ptr<LmdbEnvironment> environment_;
   DiskSpace* space_;
   std::shared_ptr<StateTables> tables_ = std::make_shared<StateTables>();
+  /// Shared by the core strand's successive snapshots, so that a refresh does not repeat verification.
   std::shared_ptr<VerifiedBuckets> known_;
   std::shared_ptr<Snapshot> snapshot_;
+  /// By shard: the set in use, and whether the other set may contain rows.
   std::array<std::atomic<TableSet>, durable_shards> in_use_;
   std::array<std::atomic<bool>, durable_shards> has_staging_rows_{};
   std::function<Result<void>()> before_second_set_;
-  /// Over all sums, as the last commit left them.
+  /// The sum over all bucket checksums as of the last commit (bucket_checksum.hpp).
   std::uint64_t root_checksum_ = 0;
+  /// Set when the outcome of a commit is unknown. All later writes fail.
   bool failed_ = false;
 };
 

@@ -12,13 +12,13 @@ namespace peerq::storage {
 
 namespace {
 
-/// A row's header and pointer on its page.
+/// The size of a row's header and pointer on its page.
 constexpr std::size_t node_overhead = 10;
-/// LMDB has none that is longer.
+/// LMDB's limit for the size of a key.
 constexpr std::size_t key_size_max = 511;
 constexpr std::uint64_t rows_between_checks = 16;
 
-/// Whether two values can lie on one page. Never wrong when they do.
+/// Whether two values may be on the same page. False positives are possible, false negatives are not.
 bool may_share_page(const MDB_val& a, const MDB_val& b, std::uint64_t page_size) noexcept {
   const auto left = reinterpret_cast<std::uintptr_t>(a.mv_data);
   const auto right = reinterpret_cast<std::uintptr_t>(b.mv_data);
@@ -49,13 +49,13 @@ Result<void> LmdbStateWriter::check(Bytes key) {
   return environment_->guard().check_key(trees_[handle_], key, seen_);
 }
 
-/// LMDB frees as many pages as the first of them says.
+/// LMDB frees as many pages as the header of the first one states.
 Result<void> LmdbStateWriter::check_large(const MDB_val& key, const MDB_val& value) const {
   const std::size_t inline_max = (((page_size_ - page_header_size) / 2) & ~std::size_t{1}) - 2;
   if (node_header_size + key.mv_size + value.mv_size <= inline_max) return {};
   const PageView page(static_cast<const std::byte*>(value.mv_data) - page_header_size, page_size_);
   const std::uint64_t pages = (page_header_size - 1 + value.mv_size) / page_size_ + 1;
-  // A page written in this very transaction is marked dirty.
+  // Test only the overflow bit: a page written in this transaction also has the dirty flag.
   if ((page.flags() & page_is_overflow) != 0 && page.overflow_pages() == pages) return {};
   return Error(errc::corrupt, table_text(shard_, table_) + ": a large row points to a wrong page");
 }
@@ -116,7 +116,7 @@ Result<void> LmdbStateWriter::write_bucket(Bytes bucket, const BucketChecksum& c
   return exists ? store(bucket, as_bytes(value_), 0) : insert(bucket, as_bytes(value_));
 }
 
-/// The sum before the checkpoint; `there`: the table has a row of it.
+/// Reads the bucket's stored checksum. Sets `exists` if the table has a row for it.
 Result<BucketChecksum> LmdbStateWriter::find_bucket(Bytes bucket, bool& exists) {
   BucketChecksum sum;
   if (in_run(bucket)) return sum;
@@ -224,7 +224,7 @@ Result<void> LmdbStateWriter::displace_following() {
   MDB_val ignored{};
   int code = mdb_cursor_get(cursor_.get(), &key, &value, MDB_SET_KEY);
   if (code == 0) code = mdb_cursor_get(cursor_.get(), &ignored, &last, MDB_PREV);
-  if (code == MDB_NOTFOUND) return {};  // nothing before it: the run begins a page of its own soon
+  if (code == MDB_NOTFOUND) return {};  // no row precedes the run, so it soon gets its own page
   if (code == 0) code = mdb_cursor_get(cursor_.get(), &key, &value, MDB_NEXT);
   std::size_t bytes = 0;
   while (code == 0 && bytes < page_size_ && value.mv_size < page_size_ / 2 &&

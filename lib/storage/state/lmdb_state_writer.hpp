@@ -1,12 +1,13 @@
 #pragma once
-// Writes a checkpoint's rows into LMDB so that pages stay well filled.
+// Writes the rows of a checkpoint into LMDB so that pages stay well filled.
 //
-// LMDB splits a full page in half, except when the new key goes to the page's end: then the page stays full
-// and a new one is begun. New rows of a queue that is not the last one fall in the middle of a page, before
-// the next queue's first rows: every page behind them would stay half empty. So when a *run* of new keys
-// between two existing ones is long, the rows behind it that share its page are taken out, the run goes to
-// the page's end, and they are put back behind it. The first rows of a run wait until it is known whether it
-// is long. **Source** docs/decisions.md, D17.
+// LMDB splits a full page in half, unless the new key goes at the end of the page: then the page stays full
+// and a new one is started. The new rows of any queue but the last fall in the middle of a page, before the
+// first rows of the next queue, so every page they produce would stay half empty. Therefore, when a *run*
+// (the new keys between two existing ones) is long, the following rows on its page are removed, the run is
+// appended to the page, and those rows are reinserted after it. The first rows of a run are buffered until it
+// is known whether the run is long.
+// **Source** docs/decisions.md, D17.
 
 #include <cstdint>
 #include <optional>
@@ -21,10 +22,10 @@
 
 namespace peerq::storage {
 
-/// **Thread** the write transaction's. Must be gone before the transaction ends.
+/// Must be destroyed before the transaction ends. **Thread** that of the write transaction.
 class LmdbStateWriter final : public RowSink {
  public:
-  /// `trees` is what the last commit left.
+  /// `trees` are the tables' trees as of the last commit.
   LmdbStateWriter(ShardId shard, TableSet set, const StateTables& tables, const LmdbTransaction& transaction,
                   const LmdbEnvironment& environment, std::vector<PageTree> trees)
       : shard_(shard),
@@ -40,11 +41,12 @@ class LmdbStateWriter final : public RowSink {
   Result<void> erase(engine::TableId table, Bytes key) override;
   Result<void> erase_payload(MessageId id) override;
 
-  /// Takes rows from the table's end until it has `pages` fewer, or none is left; how many fewer it has. Of a
-  /// set that nobody reads any more: the sums of buckets do not follow.
+  /// Removes rows from the end of the table until at least `pages` pages are freed or it is empty. Returns
+  /// the number of pages freed. Only for a set that is no longer read: bucket checksums are not updated.
   Result<std::uint64_t> collect(engine::TableId table, std::uint64_t pages);
 
-  /// Ends the last run and writes the sums. To be called once, at the end. How the sum over all sums changed.
+  /// Ends the last run and writes the bucket checksums. Call it once, last. Returns the change of the root
+  /// checksum (bucket_checksum.hpp).
   Result<std::uint64_t> finish();
 
  private:
@@ -53,21 +55,23 @@ class LmdbStateWriter final : public RowSink {
     std::string value;
   };
 
+  /// Makes `table` the current table. Switching tables ends the current run.
   Result<void> use(engine::TableId table);
   Result<void> insert(Bytes key, Bytes value);
   Result<void> store_buffered();
   Result<void> begin_run(Bytes key);
   Result<void> end_run();
-  /// Takes out the rows behind the run that lie on its last page.
+  /// Moves the rows that follow the run on the same page into `displaced_`.
   Result<void> displace_following();
   bool in_run(Bytes key) const;
-  /// Before LMDB touches the pages around the key.
+  /// Checks the pages around `key`. Call it before LMDB touches them.
   Result<void> check(Bytes key);
-  /// Before LMDB frees the pages of a large value.
+  /// Checks the overflow header of a large value. Call it before LMDB frees the value's pages.
   Result<void> check_large(const MDB_val& key, const MDB_val& value) const;
   Result<void> erase_here(const MDB_val& key, const MDB_val& value);
   std::uint64_t pages_now() const noexcept;
   Result<void> store(Bytes key, Bytes value, unsigned flags);
+  /// Stores a payload in parts under `key_` (payload_parts.hpp).
   Result<void> put_chain(Bytes payload);
   Result<void> write_bucket(Bytes bucket, const BucketChecksum& change);
   Result<BucketChecksum> find_bucket(Bytes bucket, bool& exists);
@@ -82,21 +86,26 @@ class LmdbStateWriter final : public RowSink {
   std::uint64_t page_size_;
   std::vector<PageTree> trees_;
 
+  /// The current table, its handle and cursor, and the key range last checked in it.
   engine::TableId table_{};
   MDB_dbi handle_ = 0;
   LmdbCursor cursor_;
   PageRange seen_;
 
-  /// New keys between two neighbours of the table.
+  /// Whether a run is open, and whether it is known to be long.
   bool running_ = false;
   bool long_ = false;
+  /// The estimated size of the run's buffered rows, and the rows themselves.
   std::size_t run_bytes_ = 0;
   std::vector<StoredRow> buffered_;
-  /// The existing key behind the run; none at the table's end.
+  /// The existing key that follows the run; none at the end of the table.
   std::optional<std::string> following_key_;
+  /// Existing rows that were removed to make way for a long run. `end_run` reinserts them.
   std::vector<StoredRow> displaced_;
+  /// The changes that this transaction makes to the bucket checksums and to the root checksum.
   BucketChanges bucket_changes_;
   BucketChecksum root_checksum_;
+  /// Reused encoding buffers.
   std::string key_;
   std::string value_;
 };

@@ -1,10 +1,10 @@
 #pragma once
-// How a payload lies in the state tables. LMDB's allocator slows to a crawl when values of several pages meet
-// a large, fragmented free list, so a payload larger than a page is a chain of values of one page each.
+// The layout of a payload in the state tables. LMDB's allocator becomes very slow when multi-page values meet
+// a large, fragmented free list, so a payload larger than a page is stored as a chain of one-page values.
 // **Source** docs/formats.md, payloads.
 //
-//   whole    key (16)            value  bytes | seal (4)
-//   chain    key (16) | 0 (4)    value  seal (4) | size (4) | bytes
+//   whole    key (16)            value  bytes | checksum (4)
+//   chain    key (16) | 0 (4)    value  checksum (4) | size (4) | bytes
 //            key (16) | n (4)    value  bytes                             n = 1, 2, ...
 
 #include <cstddef>
@@ -20,18 +20,18 @@ inline constexpr std::size_t payload_key_size = 16;
 inline constexpr std::size_t part_key_size = payload_key_size + 4;
 inline constexpr std::size_t chain_head_size = 8;
 
-/// The largest value that LMDB puts on one page of its own: the page less its header.
+/// The largest value that fits on a single overflow page: the page size minus the header.
 constexpr std::size_t part_size(std::uint64_t page_size) noexcept {
   return static_cast<std::size_t>(page_size) - 16;
 }
 
-/// Cuts `key` to the payload's and appends the part's number.
+/// Truncates `key` to the payload's key and appends the part number.
 inline void part_key(std::string& key, std::uint32_t part) {
   key.resize(payload_key_size);
   engine::KeyWriter(key).field(part);
 }
 
-/// A key of this payload: whole, or of a part.
+/// Whether `key` is that of this payload or of one of its parts.
 inline bool belongs_to(Bytes key, Bytes payload_key) noexcept {
   return key.size() >= payload_key_size && equal(key.first(payload_key_size), payload_key);
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Where checkpoints go and rows come back from: bytes by (shard, table, key). What is under the delta tables.
-// Implementations: LmdbState, and the test kit's SimState, which forgets what was not written.
+// The interface below the delta tables: it stores checkpoints and returns rows as bytes, by shard, table and
+// key. Implementations: LmdbState, and the test kit's SimState, which loses whatever was not written.
 
 #include <cstdint>
 #include <memory>
@@ -13,89 +13,95 @@
 
 namespace peerq::storage {
 
-/// All shards' tables at one moment.
+/// A read snapshot: the tables of all shards at one point in time.
 ///
-/// **Thread** `payload` any one at a time, beside the others; the others on the core. It may be let go
-/// anywhere.
-/// **Errors** `get` and `next` throw engine::TablesFailure when the disk cannot be read.
+/// **Thread** `payload` from any thread, one at a time, concurrently with the other methods; those on the
+/// core strand. It may be destroyed on any thread.
+/// **Errors** `get` and `next` throw engine::TablesFailure if the disk cannot be read.
 class Snapshot {
  public:
   virtual ~Snapshot() = default;
 
-  /// Nothing is in the table: no need to look.
+  /// Whether the table has no rows, so that a search can be skipped.
   virtual bool empty(ShardId shard, engine::TableId table) const noexcept = 0;
-  /// The sealed row of a key. The view lives until the next call.
+  /// The stored row for `key`, including its checksum. The view is valid until the next call.
   virtual std::optional<Bytes> get(ShardId shard, engine::TableId table, Bytes key) = 0;
-  /// The first key that is at least `from`, or greater when `after`. The view lives until the next call.
+  /// The first key that is at least `from` (greater, if `after`). The view is valid until the next call.
   virtual std::optional<Bytes> next(ShardId shard, engine::TableId table, Bytes from, bool after) = 0;
-  /// A payload, checked and copied out. **Errors** corrupt, node_failed.
+  /// Returns a verified copy of a payload. **Errors** corrupt, node_failed.
   virtual Result<SharedBytes> payload(ShardId shard, MessageId id) = 0;
-  /// Leaf pages of the table.
+  /// The number of pages that hold the table's rows.
   virtual std::uint64_t pages(ShardId shard, engine::TableId table) const noexcept = 0;
-  /// Leaf pages that one row of the table takes, times 1,024; how much a change may cost.
+  /// The average pages per row, times 1,024. Used to estimate the cost of a change.
   virtual std::uint64_t pages_per_row(ShardId shard, engine::TableId table) const noexcept = 0;
 };
 
-/// Takes the rows of a checkpoint, table by table in the order of their numbers, keys ascending.
+/// Receives the rows of a checkpoint, table by table in the order of their numbers, with ascending keys.
 class RowSink {
  public:
   virtual ~RowSink() = default;
-  /// `value` is sealed. `exists_below`: the table has a row of this key, which is replaced.
+  /// `value` includes its checksum. If `exists_below`, the table has a row with this key, which is replaced.
   virtual Result<void> put(engine::TableId table, Bytes key, Bytes value, bool exists_below) = 0;
   virtual Result<void> put_payload(MessageId id, Bytes payload, bool exists_below) = 0;
-  /// The table has a row of this key.
+  /// The table must have a row with this key.
   virtual Result<void> erase(engine::TableId table, Bytes key) = 0;
   virtual Result<void> erase_payload(MessageId id) = 0;
 };
 
-/// What a checkpoint writes.
+/// The rows that a checkpoint writes.
 class RowSource {
  public:
   virtual ~RowSource() = default;
-  /// Gives everything to `sink`; stops at its first error.
+  /// Passes all rows to `sink`. Stops at the first error.
   virtual Result<void> write_to(RowSink& sink) const = 0;
-  /// About how many bytes writing it takes.
+  /// Estimates the bytes that writing the rows takes.
   virtual std::uint64_t write_size() const = 0;
 };
 
-/// Tables on disk, all shards.
+/// The on-disk tables of all shards.
 class StateStore {
  public:
   virtual ~StateStore() = default;
 
-  /// Writes a checkpoint of one shard in one transaction. **Durable** on return. **Errors** storage_full:
-  /// nothing happened; corrupt; node_failed. **Thread** checkpoint lane.
+  /// Writes a checkpoint of one shard in one transaction.
+  /// **Durable** on return.
+  /// **Errors** storage_full: nothing was changed; corrupt; node_failed.
+  /// **Thread** the checkpoint executor queue.
   virtual Result<void> write(ShardId shard, const RowSource& rows) = 0;
 
-  /// The snapshot that all shards read. **Thread** core.
+  /// The snapshot that all shards read. **Thread** the core strand.
   virtual const std::shared_ptr<Snapshot>& snapshot() const noexcept = 0;
 
-  // Both not while something is written.
+  // `refresh` and `pin` must not be called while a write is in progress.
 
-  /// Moves all shards to a snapshot of what is written now. **Errors** node_failed. **Thread** core.
+  /// Moves all shards to a snapshot of the last commit. **Errors** node_failed. **Thread** the core strand.
   virtual Result<void> refresh() = 0;
 
-  /// A snapshot of what is written now for somebody else than the core: all its members from one thread at a
-  /// time. **Errors** node_failed. **Thread** core.
+  /// A separate snapshot of the last commit, for use outside the core strand by one thread at a time.
+  /// **Errors** node_failed.
+  /// **Thread** the core strand.
   virtual Result<std::shared_ptr<Snapshot>> pin() = 0;
 };
 
-/// A state store with a spare set of tables for each shard (table_set.hpp).
+/// A state store that also has a staging set of tables for each shard (table_set.hpp).
 class StagingStateStore : public StateStore {
  public:
-  /// Adds rows to the spare set, as `write` does to the one in use. **Errors** storage_full: nothing
-  /// happened; what room is left is for the sets in use; corrupt; node_failed. **Thread** checkpoint lane.
+  /// Adds rows to the staging set, as `write` does to the set in use.
+  /// **Errors** storage_full: nothing was changed, and the remaining space is kept for the sets in use;
+  /// corrupt; node_failed.
+  /// **Thread** the checkpoint executor queue.
   virtual Result<void> write_staging(ShardId shard, const RowSource& rows) = 0;
 
-  /// Removes a part of what is in the spare set, in one transaction that holds up nobody for long.
-  /// **Errors** as `write`. **Thread** checkpoint lane.
+  /// Removes some of the rows of the staging set, in one short transaction.
+  /// **Errors** those of `write`.
+  /// **Thread** the checkpoint executor queue.
   virtual Result<void> collect_staging(ShardId shard) = 0;
 
-  /// Something is in the spare set. **Thread** any.
+  /// Whether the staging set still has to be emptied before it can receive a snapshot. **Thread** any.
   virtual bool has_staging_rows(ShardId shard) const noexcept = 0;
 
-  /// From the next `refresh` on, the spare set is the one in use, and the other way round. **Thread** core,
-  /// while nothing of the shard is being written.
+  /// Exchanges the staging set and the set in use. Readers see the change after the next `refresh`.
+  /// **Thread** the core strand, while no write of this shard is in progress.
   virtual void swap_sets(ShardId shard) noexcept = 0;
 };
 

@@ -14,11 +14,12 @@ namespace peerq::storage {
 struct StateTableName {
   engine::TableId id;
   const char* name;
+  /// True for a table of the catalog, false for one of the queue shards. A table of both is listed twice.
   bool catalog;
-  /// The first format of a directory that has it.
+  /// The first directory format that has this table.
   std::uint32_t since = 1;
 
-  /// Whether this shard has it.
+  /// Whether `shard` has this table.
   constexpr bool is_of(ShardId shard) const noexcept { return catalog == (shard == catalog_shard); }
 };
 
@@ -85,7 +86,7 @@ inline constexpr StateTableName state_table_names[] = {
     {engine::TableId::members, "members", true, 3},
 };
 
-/// `1.messages`; in the second set `1b.messages`.
+/// For example `1.messages`, or `1b.messages` in the second set.
 inline std::string state_table_name(ShardId shard, TableSet set, const char* name) {
   return std::to_string(shard.value) + (set == 0 ? "." : "b.") + name;
 }

@@ -33,7 +33,7 @@ Result<void> StateTables::open_tables(LmdbEnvironment& environment, const LmdbTr
   for (std::uint32_t number = 0; number < 2 * durable_shards; ++number) {
     const ShardId shard(number / 2);
     const TableSet set = number % 2;
-    // A second set is there as a whole, or not at all.
+    // A second set exists either in full or not at all.
     const bool is_wanted = set == 0 || exists(shard, set);
     auto opened = open_set(environment, transaction, shard, set, is_wanted ? create_up_to : 0);
     if (!opened) return std::move(opened).error();

@@ -17,55 +17,57 @@ namespace peerq::storage {
 
 /// The tables of both sets of every durable shard.
 ///
-/// **Thread** `make` the checkpoint lane; `handle` any, of a set that is not being made.
+/// **Thread** `make` on the checkpoint executor queue; `handle` from any thread, except for a set that is
+/// being created.
 class StateTables {
  public:
   static constexpr unsigned tables_max = 256;
 
-  /// Opens all, creating what a directory of `format` lacks; 0 = a new one. Second sets are opened as far as
-  /// they exist. Gives the sum over all sums (row_sums.hpp).
+  /// Opens all tables and creates those that a directory of `format` (0 = new) lacks. A second set is opened
+  /// only if it exists. Returns the root checksum (bucket_checksum.hpp).
   Result<std::uint64_t> open(LmdbEnvironment& environment, std::uint32_t format);
 
-  /// Creates a shard's set in a commit of its own. `sum` is the one over all sums. **Errors** storage_full:
-  /// nothing happened; node_failed.
+  /// Creates one set of a shard in its own commit. `sum` is the current root checksum.
+  /// **Errors** storage_full: nothing was changed; node_failed.
   Result<void> make(LmdbEnvironment& environment, ShardId shard, TableSet set, std::uint64_t sum);
 
-  /// The handle; 0, which is never one of ours, when there is no such table.
+  /// The table's handle, or 0 if it does not exist. LMDB never assigns 0 to a named table.
   MDB_dbi handle(ShardId shard, TableSet set, engine::TableId table) const noexcept;
 
-  /// The shard has this set.
+  /// Whether the shard has this set.
   bool exists(ShardId shard, TableSet set) const noexcept {
     return handle(shard, set, engine::TableId::shard) != 0;
   }
 
-  /// Whether a table of the set has a row.
+  /// Whether any table of the set has a row.
   bool has_rows(const LmdbTransaction& transaction, ShardId shard, TableSet set) const noexcept;
 
  private:
   static constexpr std::size_t table_numbers = 64;
   using Handles = std::array<MDB_dbi, table_numbers>;
 
-  /// Those that are not there are left 0, or created.
+  /// Creates the missing tables of formats up to `create_up_to`. Other missing tables get the handle 0.
   static Result<Handles> open_set(LmdbEnvironment& environment, const LmdbTransaction& transaction,
                                   ShardId shard, TableSet set, std::uint32_t create_up_to);
-  /// `lacking`: one is missing that an older format did not have.
+  /// Sets `lacking` if a table that was introduced after `format` is missing.
   Result<void> open_tables(LmdbEnvironment& environment, const LmdbTransaction& transaction,
                            std::uint32_t format, bool& lacking);
-  /// After a crash in here the directory has its old format and all tables.
+  /// Adds the tables of newer formats. A crash afterwards leaves the old FORMAT with all tables present.
   Result<void> add_tables(LmdbEnvironment& environment, std::uint64_t sum);
   Result<std::uint64_t> root_checksum(const LmdbEnvironment& environment,
                                       const LmdbTransaction& transaction) const;
 
+  /// Indexed by set, shard and table number.
   std::array<std::array<Handles, durable_shards>, 2> handles_{};
 };
 
-/// The tables that the shards had in use at one moment. **Thread** any.
+/// The table sets that the shards used at one point in time. **Thread** any.
 class TablesInUse {
  public:
   TablesInUse(std::shared_ptr<const StateTables> tables, SetsInUse sets)
       : tables_(std::move(tables)), sets_(sets) {}
 
-  /// 0: the shard has no such table.
+  /// 0 if the shard has no such table.
   MDB_dbi handle(ShardId shard, engine::TableId table) const noexcept {
     return shard.value < durable_shards ? tables_->handle(shard, sets_[shard.value], table) : 0;
   }

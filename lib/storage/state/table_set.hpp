@@ -1,13 +1,15 @@
 #pragma once
-// Each durable shard has two sets of tables. One is in use. In the other, the spare one, a state that comes
-// from another peer is put together, or one that was replaced is taken apart. Which is which says the
-// generation in the shard's snapshot record in the log. **Source** docs/formats.md, generations.
+// Each durable shard has two sets of tables. One is in use. The other, the staging set, receives a snapshot
+// from another peer, or holds the obsolete tables until they are collected. The generation in the shard's
+// snapshot metadata in the log determines which is which.
+// **Source** docs/formats.md, generations.
 
 #include <array>
 #include <cstdint>
 
 namespace peerq::storage {
 
+/// 0 or 1.
 using TableSet = std::uint8_t;
 
 inline constexpr std::uint32_t durable_shards = 3;

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t freeze_pages_min = 32;
 constexpr std::size_t dirty_pages_min = 16;
-/// A small checkpoint is this part of a usual one.
+/// A small checkpoint is due at the usual thresholds divided by this.
 constexpr std::size_t small_divisor = 16;
 
 }  // namespace
@@ -18,7 +18,8 @@ DeltaLimits DeltaLimits::of(std::size_t memory_budget, std::uint64_t capacity,
                             std::size_t page_size) noexcept {
   DeltaLimits out;
   out.page_size = page_size;
-  // A quarter each: the active delta, the frozen one, LMDB's dirty pages; the rest is slack and the log.
+  // The active delta, the frozen delta and LMDB's dirty pages get a quarter each; the rest is for the log and
+  // slack.
   out.freeze_bytes = std::min(out.freeze_bytes, memory_budget / 4);
   out.dirty_pages_max = std::min(out.dirty_pages_max, out.freeze_bytes / page_size);
   if (capacity != 0) {

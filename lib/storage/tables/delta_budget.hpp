@@ -1,5 +1,6 @@
 #pragma once
-// How large the deltas of all durable shards may become, and when a checkpoint is worth one.
+// Limits the size of the deltas (changes not yet checkpointed) of all durable shards, and decides when a
+// checkpoint is due.
 
 #include <array>
 #include <atomic>
@@ -12,51 +13,52 @@
 namespace peerq::storage {
 
 struct DeltaLimits {
-  /// Active deltas together are frozen from here on.
+  /// When the active deltas together reach this size, the largest is frozen for a checkpoint.
   std::size_t freeze_bytes = std::size_t{16} << 20;
-  /// Active and frozen deltas together: entries wait while they are above it.
+  /// When the active and frozen deltas together reach this size, entries wait for the checkpoint.
   std::size_t total_bytes = std::size_t{32} << 20;
-  /// Estimated leaf pages that a checkpoint makes dirty; LMDB keeps the memory of the most it ever had.
+  /// A checkpoint is due at this many estimated dirty leaf pages. LMDB keeps the memory of its peak number of
+  /// dirty pages.
   std::size_t dirty_pages = 4096;
-  /// The same for what is not frozen while a checkpoint is written: entries wait from here on. A full disk
-  /// does not make it smaller, or nothing could be deleted there.
+  /// During a checkpoint, entries wait once an active delta reaches this many dirty pages. This limit does
+  /// not shrink on a full disk, because that would block deletes.
   std::size_t dirty_pages_max = 4096;
-  /// Log since the last checkpoint; bounds the time of a restart.
+  /// A checkpoint is due after this much log since the last one, which bounds the time of a restart.
   std::uint64_t log_bytes = std::uint64_t{64} << 20;
   /// The page size of the state file.
   std::size_t page_size = 4096;
 
-  /// What a memory budget and a disk of `capacity` bytes (0 = plenty) allow.
+  /// The limits for a memory budget and a disk of `capacity` bytes (0 = unlimited).
   static DeltaLimits of(std::size_t memory_budget, std::uint64_t capacity,
                         std::size_t page_size = 4096) noexcept;
 };
 
-/// **Thread** core; `total` any.
+/// Tracks the deltas of the durable shards against DeltaLimits.
+/// **Thread** the core strand; `total` from any thread.
 class DeltaBudget {
  public:
-  /// Bytes that the state file can still take.
+  /// Returns how many more bytes the state file can take.
   using AvailableBytes = UniqueFunction<std::uint64_t()>;
 
   DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes);
 
   const DeltaLimits& limits() const noexcept { return limits_; }
 
-  /// `dirty_pages` are those that writing it will make.
+  /// Records the size of the shard's active delta and the pages that writing it would make dirty.
   void set_active(ShardId shard, std::size_t bytes, std::size_t dirty_pages) noexcept;
   void set_frozen(ShardId shard, std::size_t bytes) noexcept;
 
-  /// Whether this shard should be frozen, given its own figures.
+  /// Whether the shard should start a checkpoint, given its dirty pages and its log since the last one.
   bool freeze_due(ShardId shard, std::size_t dirty_pages, std::uint64_t log_bytes) const noexcept;
-  /// The same for a checkpoint that is written in some ten milliseconds.
+  /// Like `freeze_due`, for a small checkpoint that takes tens of milliseconds to write.
   bool small_freeze_due(ShardId shard, std::size_t dirty_pages) const noexcept;
-  /// While something is frozen: everything together is above the budget, or what is not would make more pages
-  /// dirty than a checkpoint may.
+  /// Whether entries must wait: a delta is frozen, and either `total_bytes` or `dirty_pages_max` is reached.
   bool exceeded() const noexcept;
   /// Active and frozen bytes of all shards.
   std::size_t total() const noexcept { return total_.load(std::memory_order_relaxed); }
 
-  /// Asks for the room on disk again: when it is short, checkpoints become smaller, so that their new pages
-  /// fit before the old ones are free.
+  /// Queries the available disk space. When it is low, checkpoints become smaller, so that their new pages
+  /// fit before the old ones are freed.
   void poll_disk_space();
 
  private:
@@ -67,7 +69,9 @@ class DeltaBudget {
 
   DeltaLimits limits_;
   AvailableBytes available_bytes_;
+  /// `limits_.dirty_pages`, reduced while disk space is low.
   std::size_t dirty_pages_now_;
+  /// By shard: the bytes of the active delta, its dirty pages, and the bytes of the frozen delta.
   std::array<std::size_t, shards> active_{};
   std::array<std::size_t, shards> dirty_{};
   std::array<std::size_t, shards> frozen_{};

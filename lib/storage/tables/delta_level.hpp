@@ -1,7 +1,7 @@
 #pragma once
-// One level of the delta tables: what changed since the level below was written. An entry is a row, or says
-// that the row is erased, and knows whether the levels below hold a row of that key: if not, erasing it
-// leaves nothing at all.
+// One level of the delta tables: the changes made since the level below was written. An entry is a row or a
+// tombstone. It also records whether a lower level has a row with that key; if none has, erasing the row
+// leaves no tombstone.
 
 #include <algorithm>
 #include <cstddef>
@@ -22,28 +22,28 @@
 
 namespace peerq::storage {
 
-/// What a level says about a key.
+/// The result of looking up a key in one level.
 template <class Row>
 struct Entry {
-  /// The level has an entry; else ask below.
+  /// Whether the level has an entry for the key. If not, the caller must search the next level.
   bool known = false;
-  /// Null: erased.
+  /// Null for a tombstone.
   const Row* row = nullptr;
 };
 
 template <class Row>
 struct KeyedEntry {
-  /// False: no entry, the rest means nothing.
+  /// Whether an entry was found. If not, the other fields are meaningless.
   bool exists = false;
   typename Row::Key key{};
-  /// Null: erased.
+  /// Null for a tombstone.
   const Row* row = nullptr;
 };
 
-/// **Thread** one at a time; frozen, it may be read by the core and given to a sink at the same time.
+/// **Thread** one at a time. Once frozen, the core strand may read it while another thread runs `write_to`.
 class DeltaLevel {
  public:
-  // Defined in one place: they have code for every table.
+  // Defined out of line, because they contain code for every table.
   DeltaLevel();
   ~DeltaLevel();
 
@@ -60,7 +60,7 @@ class DeltaLevel {
     }
   }
 
-  /// The first entry, erased ones too, whose key is at least `from`, or greater when `after`, and less than
+  /// The first entry, including tombstones, whose key is at least `from` (greater, if `after`) and less than
   /// `to`.
   template <class Row>
   KeyedEntry<Row> next(const typename Row::Key& from, bool after, const typename Row::Key& to) const {
@@ -144,7 +144,7 @@ class DeltaLevel {
     if (mark_erased(payloads_, place)) ++payloads_erased_;
   }
 
-  /// What the level says of a payload: not known, erased (null), or its bytes.
+  /// Looks up a payload, as `find` does a row.
   Entry<SharedBytes> payload(MessageId id) const {
     const auto place = payloads_.find(dense(id));
     if (!place) return {};
@@ -166,8 +166,9 @@ class DeltaLevel {
     return sum;
   }
 
-  /// Estimated leaf pages that writing the level makes dirty. Rows that came in the order of their keys share
-  /// pages; others have one each, as long as the table has so many. `pages_of` gives a table's pages below.
+  /// Estimates the leaf pages that writing this level makes dirty. Rows that arrived in key order share
+  /// pages; any other row counts as one page, up to the size of its table. `pages_of` returns a table's pages
+  /// on disk. `payload_pages_per_row` is in units of 1/1024 page.
   template <class PagesOf>
   std::size_t dirty_pages(std::uint64_t payload_pages_per_row, const PagesOf& pages_of,
                           std::size_t page_size = 4096) const {
@@ -188,18 +189,20 @@ class DeltaLevel {
     return sum + std::min<std::size_t>(all_scattered, pages_of(bucket_table));
   }
 
-  /// Gives every entry to the sink, sealed for `shard`.
+  /// Passes every entry to `sink`, with row checksums computed for `shard`. Stops at the first error.
   Result<void> write_to(ShardId shard, RowSink& sink) const;
 
  private:
   template <class Row>
   struct Cell {
     [[no_unique_address]] Row row{};
+    /// The entry is a tombstone.
     bool erased = false;
+    /// A lower level has a row with this key.
     bool below = false;
   };
 
-  /// How often a key came that was smaller than the one before: of keys in no order every second.
+  /// Counts the keys that were smaller than their predecessor. For random keys that is every second one.
   template <class Key>
   struct OrderTracker {
     Key last{};
@@ -210,7 +213,7 @@ class DeltaLevel {
       last = key;
     }
   };
-  /// Of keys that are texts that would cost a copy each; they come in no order.
+  /// Used for keys that contain strings: tracking would copy each key, and they arrive in no order anyway.
   struct NoOrderTracker {
     void note(const auto&) noexcept {}
   };
@@ -219,9 +222,10 @@ class DeltaLevel {
   struct Holder : OrderedTable<typename Row::Key, Cell<Row>> {
     static constexpr bool tracks_order = std::is_trivially_copyable_v<typename Row::Key>;
     std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> written;
-    /// By itself: a queue grows at one end and shrinks at the other.
+    /// Tracked apart from the writes, because a queue grows at one end and shrinks at the other.
     std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> removed;
 
+    /// Estimates how many changes arrived out of key order.
     std::size_t scattered() const noexcept {
       if constexpr (tracks_order) {
         return 2 * (written.jumps + removed.jumps);
@@ -258,7 +262,7 @@ class DeltaLevel {
     segment.present |= place.bit;
   }
 
-  /// Whether an entry that says so was left.
+  /// Returns whether a tombstone was left.
   template <class Table, class Position>
   static bool mark_erased(Table& table, const Position& place) {
     mark_updated(place);
@@ -282,9 +286,11 @@ class DeltaLevel {
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;
   OrderedRows::Each<Holder> ordered_;
-  /// Bytes of payloads, of texts in rows, and entries that say a payload is erased.
+  /// Bytes of payloads, including a fixed overhead for each.
   std::size_t payload_bytes_ = 0;
+  /// Estimated heap bytes of the strings in rows and keys.
   std::size_t heap_bytes_ = 0;
+  /// The number of payload tombstones created.
   std::size_t payloads_erased_ = 0;
 };
 

@@ -1,12 +1,14 @@
 #pragma once
-// The engine's tables in production: a delta in memory over tables on disk. Satisfies engine::Tables.
+// The engine's tables for durable shards: an in-memory delta over the tables on disk. Satisfies
+// engine::Tables.
 //
-//   active   what changed since the last freeze          read and written by the core
-//   frozen   what a checkpoint is writing, or null       read only; also by the checkpoint lane
-//   base     what is on disk: DiskBase, or the tests' in-memory one
+//   active   changes since the last freeze           read and written on the core strand
+//   frozen   what a checkpoint is writing, or null   read-only; also read by the checkpoint
+//   base     the tables on disk: DiskBase, or an in-memory substitute in tests
 //
-// A key is looked up from top to bottom; the first level that knows it answers. Changes go to the active
-// level and never read below (engine/tables.hpp: the caller knows whether a row exists).
+// A lookup goes from top to bottom, and the first level with an entry for the key decides. Changes go to the
+// active level and never read a lower one, because the caller knows whether the row exists
+// (engine/tables.hpp).
 
 #include <cstddef>
 #include <memory>
@@ -21,12 +23,13 @@
 
 namespace peerq::storage {
 
-/// `Base` has `find<Row>(key)`, `next<Row>(from, after)` giving a key or null, and `payload(id)`. **Thread**
-/// core.
+/// `Base` provides `find<Row>(key)`, `payload(id)`, and `next<Row>(from, after)`, which returns a key or
+/// null.
+/// **Thread** the core strand.
 template <class Base>
 class DeltaTables {
  public:
-  /// `is_compared`: other peers have the same state, so its digest is kept.
+  /// The digest is maintained only if `is_compared`, that is, if other peers replicate this state.
   explicit DeltaTables(Base base, bool is_compared = true)
       : base_(std::move(base)), active_(std::make_unique<DeltaLevel>()), digest_(is_compared) {}
 
@@ -81,29 +84,29 @@ class DeltaTables {
     return {*entry.row, nullptr};
   }
 
-  /// The size of the buffer that the payloads inserted from now on share (`own_payload`).
+  /// Sets the size of the buffer that the payloads inserted from now on share (see `own_payload`).
   void begin_entry(std::size_t size) noexcept { entry_size_ = size; }
 
-  /// Sets the active level aside as the frozen one, which must be gone.
+  /// Freezes the active level and starts a new one. There must be no frozen level.
   void freeze() {
     PEERQ_ASSERT(frozen_ == nullptr);
     frozen_ = std::exchange(active_, std::make_unique<DeltaLevel>());
   }
 
-  /// Drops the frozen level: the base holds it now.
+  /// Drops the frozen level. The base must contain its changes by now.
   void drop_frozen() noexcept { frozen_.reset(); }
 
-  /// Of every change so far.
+  /// The digest of all changes so far.
   const StateDigest& digest() const noexcept { return digest_.value(); }
   void set_digest(const StateDigest& found) noexcept { digest_.resume_from(found); }
 
   const DeltaLevel& active() const noexcept { return *active_; }
-  /// Null when no checkpoint is under way.
+  /// Null unless a checkpoint is in progress.
   const DeltaLevel* frozen() const noexcept { return frozen_.get(); }
   const Base& base() const noexcept { return base_; }
 
  private:
-  /// The three levels side by side, at the first entry of each that was not passed.
+  /// A merging iterator over the three levels, each positioned at its first entry not yet skipped.
   template <class Row>
   struct Merge {
     using Key = typename Row::Key;
@@ -133,7 +136,7 @@ class DeltaTables {
       return low;
     }
 
-    /// The row that the topmost level has for `key`, the lowest; none if erased.
+    /// The row for `key`, which must be `lowest()`, from the topmost level that has it; none if it is erased.
     std::optional<Row> row(const Key& key) const {
       if (active.exists && active.key == key) return copy(active.row);
       if (frozen.exists && frozen.key == key) return copy(frozen.row);

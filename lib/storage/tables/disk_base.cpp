@@ -4,7 +4,7 @@ namespace peerq::storage {
 
 namespace {
 
-/// A payload on disk, in the snapshot that was current when it was asked for.
+/// A payload on disk. Pins the snapshot that was current when the payload was requested.
 class DiskPayload final : public engine::PayloadSource {
  public:
   DiskPayload(std::shared_ptr<Snapshot> snapshot, ShardId shard, MessageId id)

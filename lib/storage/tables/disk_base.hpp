@@ -1,6 +1,6 @@
 #pragma once
-// The lowest level of the delta tables: typed, checked rows out of a StateStore's snapshot. Remembers the
-// last search of each table, because the engine asks for the same neighbourhood again and again.
+// The lowest level of the delta tables: reads typed, verified rows from a StateStore's read snapshot. It
+// caches the last search of each table, because the engine searches the same key range repeatedly.
 
 #include <array>
 #include <cstddef>
@@ -17,7 +17,9 @@
 
 namespace peerq::storage {
 
-/// One shard's tables on disk. **Thread** core. **Errors** engine::TablesFailure: corrupt, node_failed.
+/// One shard's tables on disk.
+/// **Thread** the core strand.
+/// **Errors** throws engine::TablesFailure: corrupt, node_failed.
 class DiskBase {
  public:
   DiskBase(ShardId shard, const StateStore& store) : shard_(shard), store_(&store) {}
@@ -35,8 +37,8 @@ class DiskBase {
     return row;
   }
 
-  /// The first key that is at least `from`, or greater when `after`; null if there is none. Lives until the
-  /// next call.
+  /// The first key that is at least `from` (greater, if `after`); null if there is none. The pointer is valid
+  /// until the next call.
   template <class Row>
   const typename Row::Key* next(const typename Row::Key& from, bool after) const {
     Snapshot& snapshot = current();
@@ -54,7 +56,8 @@ class DiskBase {
     return last.key();
   }
 
-  /// Reads the payload later, as it is now, whatever is written meanwhile.
+  /// A handle that fetches the payload later, from the current snapshot, regardless of what is written
+  /// meanwhile.
   std::shared_ptr<engine::PayloadSource> payload(MessageId id) const;
 
   /// See Snapshot::pages.
@@ -65,17 +68,20 @@ class DiskBase {
   }
 
  private:
-  /// The last search of a table: nothing lies between `from` and `found`.
+  /// The last search of a table. No key lies between `from` and `found`.
   template <class Row>
   struct Search {
+    /// Whether the other fields are valid.
     bool known = false;
     bool after = false;
+    /// Whether a key was found.
     bool exists = false;
     typename Row::Key from{};
     typename Row::Key found{};
 
     const typename Row::Key* key() const noexcept { return exists ? &found : nullptr; }
 
+    /// Whether the given search must have the same result as this one.
     bool answers(const typename Row::Key& asked, bool asked_after) const {
       if (!known || asked < from || (after && !asked_after && asked == from)) return false;
       return !exists || asked < found || (asked == found && !asked_after);
@@ -90,9 +96,10 @@ class DiskBase {
       return last_;
     }
   }
+  /// The store's current snapshot. Clears the cached searches if it has changed.
   Snapshot& current() const {
     const auto& now = store_->snapshot();
-    // By owner: a later snapshot may lie at the address of one that is gone.
+    // Compare owners, not addresses: a new snapshot may reuse the address of a destroyed one.
     if (now.owner_before(seen_) || seen_.owner_before(now)) reset_cache(now);
     return *now;
   }
@@ -101,8 +108,9 @@ class DiskBase {
 
   ShardId shard_;
   const StateStore* store_;
-  /// The snapshot that the remembered searches are of.
+  /// The snapshot for which the cached searches are valid.
   mutable std::weak_ptr<const Snapshot> seen_;
+  /// A reused buffer for encoding keys.
   mutable std::string key_;
   mutable OrderedRows::Each<Search> last_;
   mutable Search<engine::MessageRow> last_message_;

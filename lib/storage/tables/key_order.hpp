@@ -1,6 +1,5 @@
 #pragma once
-// Comparing keys without branches: a search in memory is then not slowed down by wrong guesses of the
-// processor.
+// Branch-free key comparisons, which keep branch mispredictions out of in-memory searches.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,7 +8,7 @@
 
 namespace peerq::storage {
 
-/// a < b, as the key's own order has it.
+/// Equivalent to `a < b`.
 template <class Key>
 inline bool key_less(const Key& a, const Key& b) noexcept {
   return a < b;
@@ -32,7 +31,7 @@ inline bool key_less(const engine::AgedRow::Key& a, const engine::AgedRow::Key& 
   return (a.queue.value < b.queue.value) | tie;
 }
 
-/// The first of `count` ascending keys that is not less than `key`; `count` if there is none.
+/// The index of the first of `count` ascending keys that is not less than `key`; `count` if there is none.
 template <class Key>
 inline std::size_t lower_index(const Key* keys, std::size_t count, const Key& key) noexcept {
   const Key* base = keys;

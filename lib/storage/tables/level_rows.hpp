@@ -1,5 +1,5 @@
 #pragma once
-// A level of the delta tables as what a state store writes.
+// Presents a delta level as the RowSource of a checkpoint.
 
 #include <cstdint>
 
@@ -8,13 +8,14 @@
 
 namespace peerq::storage {
 
-/// **Ownership** the level outlives it, and does not change.
+/// **Ownership** the level must outlive it and must not change.
 class LevelRows final : public RowSource {
  public:
   LevelRows(ShardId shard, const DeltaLevel& level, std::uint64_t write_size)
       : shard_(shard), level_(&level), write_size_(write_size) {}
 
-  /// As `pages_per_row` of DeltaLevel::dirty_pages: a page for each payload, to be sure of the room.
+  /// The `payload_pages_per_row` of DeltaLevel::dirty_pages that counts a whole page for each payload, as a
+  /// safe estimate of the space needed.
   static constexpr std::uint64_t whole_pages = 1024;
 
   Result<void> write_to(RowSink& sink) const override { return level_->write_to(shard_, sink); }

@@ -1,6 +1,6 @@
 #pragma once
-// The engine's tables in memory alone: for queues that are never written to disk, for tests and benchmarks.
-// Satisfies engine::Tables.
+// The engine's tables held entirely in memory, for memory queues, tests and benchmarks. Satisfies
+// engine::Tables.
 
 #include <cstddef>
 #include <optional>
@@ -101,10 +101,10 @@ class MemoryTables {
     return {place.value(), nullptr};
   }
 
-  /// The size of the buffer that the payloads inserted from now on share (`own_payload`).
+  /// Sets the size of the buffer that the payloads inserted from now on share (see `own_payload`).
   void begin_entry(std::size_t size) noexcept { entry_size_ = size; }
 
-  /// Estimated bytes held.
+  /// Estimated bytes of memory.
   std::size_t memory() const {
     std::size_t sum = messages_.memory() + payloads_.memory() + payload_bytes_;
     OrderedRows::for_each([&]<class Row>() {

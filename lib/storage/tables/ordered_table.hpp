@@ -1,11 +1,10 @@
 #pragma once
-// An ordered table in memory: a list of sorted runs of up to 64 rows, found by binary search. Two to three
-// times as fast as std::map for a few thousand rows, and free of an allocation per row (docs/decisions.md).
-// Cheap by design is what a queue does all the time: append at the end, take from the front.
+// An ordered in-memory table: a list of sorted runs of up to 64 rows, found by binary search. It is two to
+// three times as fast as std::map for a few thousand rows and does not allocate per row (docs/decisions.md).
+// The common operations of a queue, appending at the end and removing from the front, are the cheapest.
 //
-//   separators_ | s0 | s1 | s2 | ...          s(i) <= every key of run i, s(i) > every key of run i-1; s0
-//   counts as -oo runs_       | .  | .  | .  | ...   ->     run: keys[begin, end) ascending, values beside
-//   them
+//   separators_ | s0 | s1 | s2 | ...        keys of run i-1 < s(i) <= keys of run i; s0 is never compared
+//   runs_       | .  | .  | .  | ...   ->   run: keys[begin, end) ascending, values in a parallel array
 
 #include <cstddef>
 #include <type_traits>
@@ -17,7 +16,7 @@
 
 namespace peerq::storage {
 
-/// **Thread** one at a time; several readers when nobody changes it.
+/// **Thread** one at a time, or several readers while there is no writer.
 template <class Key, class Value>
 class OrderedTable {
   static constexpr std::size_t run_size = 64;
@@ -30,7 +29,7 @@ class OrderedTable {
   };
 
  public:
-  /// A row, or the end of the table.
+  /// The position of a row, or the end of the table. Any insertion or removal invalidates it.
   struct Position {
     const OrderedTable* table = nullptr;
     std::size_t run = 0;
@@ -62,7 +61,7 @@ class OrderedTable {
   }
   const Value* find(const Key& key) const { return const_cast<OrderedTable*>(this)->find(key); }
 
-  /// The value of `key`, made by default if it was not there, and whether it was made.
+  /// Returns the value of `key`, default-constructed if the key was absent, and whether it was inserted.
   std::pair<Value*, bool> find_or_insert(const Key& key) {
     if (runs_.empty()) add_run(0, key);
     std::size_t index = runs_.size() - 1;
@@ -98,7 +97,7 @@ class OrderedTable {
     if (run.begin == run.end) remove_run(index);
   }
 
-  /// The first row whose key is at least `from`, or greater when `after`.
+  /// The first row whose key is at least `from` (greater, if `after`).
   Position next(const Key& from, bool after) const {
     if (runs_.empty()) return {this, 0, 0};
     const std::size_t index = run_of(from);
@@ -112,13 +111,13 @@ class OrderedTable {
   Position begin() const { return {this, 0, runs_.empty() ? 0 : run_at(0).begin}; }
   std::size_t size() const noexcept { return size_; }
   bool empty() const noexcept { return size_ == 0; }
-  /// Without what keys and values hold elsewhere.
+  /// Estimated bytes of memory, excluding heap memory owned by keys and values.
   std::size_t memory() const noexcept { return runs_.size() * (sizeof(Run) + sizeof(Key) + sizeof(void*)); }
 
  private:
   Run& run_at(std::size_t index) const noexcept { return *static_cast<Run*>(runs_[index]); }
 
-  /// The run in which `key` is or belongs.
+  /// The index of the run that contains `key`, or into which it would be inserted.
   std::size_t run_of(const Key& key) const {
     if (runs_.size() == 1 || key_less(key, separators_[1])) return 0;
     const std::size_t count = separators_.size() - 1;
@@ -162,7 +161,7 @@ class OrderedTable {
     move_items(from.values + first, count, to.values + at);
   }
 
-  /// Makes room at `at` by moving the shorter side that has room.
+  /// Inserts a row at `at` by shifting the shorter of the sides that have a free slot.
   Value* insert_row(Run& run, std::size_t at, const Key& key) {
     const bool to_front = run.end == run_size || (run.begin > 0 && at - run.begin < run.end - at);
     if (to_front) {
@@ -189,7 +188,7 @@ class OrderedTable {
     }
   }
 
-  /// Lets go of what an unused place holds.
+  /// Releases the memory owned by an unused slot.
   static void clear(Run& run, std::size_t at) {
     if constexpr (!std::is_trivially_copyable_v<Key>) run.keys[at] = Key{};
     if constexpr (!std::is_trivially_copyable_v<Value>) run.values[at] = Value{};

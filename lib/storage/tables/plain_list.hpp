@@ -24,7 +24,7 @@ void move_items(T* from, std::size_t count, T* to) noexcept {
   }
 }
 
-/// `T` is default-constructible and moves without throwing. **Thread** as a standard container.
+/// `T` must be default-constructible and move without throwing. **Thread** like a standard container.
 template <class T>
 class PlainList {
  public:

@@ -1,6 +1,6 @@
 #pragma once
-// The tables that are ordered (all but messages and payloads), as a list of types, and what storage has to
-// know of a row type.
+// The row types of the ordered tables (all except messages and payloads) as a type list, and helpers for row
+// types.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,8 +21,8 @@ namespace peerq::storage {
 
 template <class... Rows>
 struct RowList {
-  /// A `Holder<Row>` for every row of the list, each reached by conversion to that base. A std::tuple of this
-  /// length costs seconds in every file that uses it.
+  /// Holds a `Holder<Row>` for every row type, each reached by conversion to that base class. A std::tuple of
+  /// this length adds seconds to the compilation of every file that uses it.
   template <template <class> class Holder>
   struct Each : Holder<Rows>... {};
 
@@ -33,7 +33,7 @@ struct RowList {
   }
 };
 
-/// In the order of their numbers on disk.
+/// In the order of their table numbers on disk.
 using OrderedRows =
     RowList<engine::ShardRow, engine::ConfigRow, engine::QueueRow, engine::LaneRow, engine::ReadyRow,
             engine::ParkedRow, engine::AgedRow, engine::LeaseDueRow, engine::WallDueRow, engine::NoteRow,
@@ -76,7 +76,7 @@ class SizeCounter {
   std::size_t size_ = 0;
 };
 
-/// Bytes that a row or key holds outside itself; rows without texts hold none.
+/// Estimates the heap bytes that a row or key owns; 0 if it contains no strings.
 template <class Part>
 std::size_t heap_bytes(const Part& part) {
   if constexpr (std::is_trivially_copyable_v<Part>) {

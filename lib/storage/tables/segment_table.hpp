@@ -1,7 +1,7 @@
 #pragma once
-// A table in memory whose keys (queue, number) come in dense runs: messages and payloads. Rows lie in
-// segments of 64 neighbours, so that finding a row is a short look-up of its segment and one bit; segments
-// are kept in order.
+// An in-memory table for keys (queue, number) that come in dense runs: messages and payloads. Rows are stored
+// in segments of 64 consecutive numbers, so a lookup finds the segment and tests one bit. Segments are kept
+// in key order.
 //
 //   segment of (queue, number / 64):  | present: 64 bits | erased: 64 bits | below: 64 bits | 64 values |
 
@@ -20,7 +20,7 @@
 
 namespace peerq::storage {
 
-/// Key of a dense table as two plain numbers.
+/// The key of a dense table, as two plain numbers.
 struct DenseKey {
   std::uint64_t queue = 0;
   std::uint64_t number = 0;
@@ -28,7 +28,7 @@ struct DenseKey {
   friend constexpr auto operator<=>(const DenseKey&, const DenseKey&) = default;
 };
 
-/// **Thread** one at a time; `for_each` may run beside readers when nobody changes the table.
+/// **Thread** one at a time; `for_each` may run concurrently with a reader while there is no writer.
 template <class Value>
 class SegmentTable {
  public:
@@ -37,15 +37,16 @@ class SegmentTable {
   struct Segment {
     /// (queue, number / 64)
     DenseKey key;
-    /// There is an entry; then: it says that the row is erased; a row exists below this level (delta tables
-    /// only).
+    /// Bit i is set if slot i has an entry.
     std::uint64_t present = 0;
+    /// Delta tables only: the entry is a tombstone.
     std::uint64_t erased = 0;
+    /// Delta tables only: a lower level has a row with this key.
     std::uint64_t below = 0;
     std::array<Value, segment_size> values{};
   };
 
-  /// One entry, or none when `segment` is null.
+  /// The position of an entry; none if `segment` is null. `bit` is `1 << at`.
   struct Position {
     Segment* segment = nullptr;
     std::uint64_t bit = 0;
@@ -67,14 +68,14 @@ class SegmentTable {
     return segment != nullptr && (segment->present & place.bit) != 0 ? place : Position{};
   }
 
-  /// The place of `key`, whether or not there is an entry; the caller sets the bits.
+  /// The slot for `key`, whether or not it has an entry. The caller sets the bits.
   Position find_or_insert(DenseKey key) {
     const DenseKey of{key.queue, key.number / segment_size};
     Segment* segment = look_up(of);
     return position_in(segment != nullptr ? segment : make(of), key.number);
   }
 
-  /// Removes the entry and what its value holds.
+  /// Removes the entry and releases the memory that its value owns.
   void remove(Position place) {
     Segment& segment = *place.segment;
     segment.present &= ~place.bit;
@@ -166,7 +167,9 @@ class SegmentTable {
   }
 
   std::map<DenseKey, std::unique_ptr<Segment>> index_;
+  /// Empty segments kept for reuse.
   std::vector<std::unique_ptr<Segment>> spare_;
+  /// A direct-mapped cache of recently used segments. Const lookups update it too.
   mutable std::array<Segment*, recent_count> recent_{};
 };
 
