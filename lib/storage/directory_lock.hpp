@@ -6,7 +6,7 @@
 
 #include "os/close_on_fork.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/files.hpp"
+#include "storage/disk/files.hpp"
 
 namespace peerq::storage {
 
@@ -29,6 +29,7 @@ class DirectoryLock {
 
   Descriptor file_;
   os::CloseOnFork close_on_fork_;
+  /// The process that took the lock. Only it may unlock.
   int process_;
 };
 

@@ -1,0 +1,76 @@
+#pragma once
+// The target directory of a backup or restore, and the manifest of a finished backup.
+// **Source** docs/formats.md, backup.
+//
+//   <directory>/COPYING         created first; while it exists, the directory cannot be opened or restored
+//   <directory>/log/data.mdb    as in a data directory
+//   <directory>/state/data.mdb
+//   <directory>/BACKUP          the manifest; renamed from COPYING once the backup is complete
+
+#include <array>
+#include <cstdint>
+#include <string>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/base/result.hpp"
+
+namespace peerq::storage {
+
+inline constexpr const char* copying_file = "COPYING";
+inline constexpr const char* backup_file = "BACKUP";
+
+/// A file's size and the checksum of its contents (copy_file.hpp).
+struct CopiedFile {
+  std::uint64_t bytes = 0;
+  std::uint64_t checksum = 0;
+
+  friend bool operator==(const CopiedFile&, const CopiedFile&) = default;
+};
+
+/// The contents of the BACKUP file.
+struct BackupManifest {
+  /// The format of the data files, as in the FORMAT file of a data directory.
+  std::uint32_t format = 0;
+  /// When the backup started, in milliseconds since the Unix epoch.
+  std::int64_t made_ms = 0;
+  CopiedFile log;
+  CopiedFile state;
+
+  /// The text of the BACKUP file, which ends with a checksum of the other lines.
+  std::string text() const;
+  /// Reads and verifies the manifest in `directory`.
+  /// **Errors** data_dir_unsupported: not a backup, incomplete, or written by a newer version; corrupt.
+  static Result<BackupManifest> read(const std::string& directory);
+};
+
+/// A directory that receives a copy. Unless the copy was finished, the destructor removes what was created.
+/// **Thread** one at a time.
+class CopyTarget {
+ public:
+  /// Durably creates the directory, its folders and the COPYING marker.
+  /// **Errors** invalid_argument: the path exists and is not an empty directory; data_dir_unsupported;
+  /// storage_full.
+  static Result<CopyTarget> make(const std::string& path);
+
+  CopyTarget(CopyTarget&& other) noexcept;
+  CopyTarget& operator=(CopyTarget&&) = delete;
+  ~CopyTarget();
+
+  const std::string& path() const noexcept { return path_; }
+
+  /// Turns the directory into a backup. The data files must be synced already. **Durable** on return.
+  Result<void> finish_backup(const BackupManifest& manifest);
+  /// Removes the marker from a complete directory, so that it can be opened. **Durable** on return.
+  Result<void> finish_restore();
+
+ private:
+  CopyTarget(std::string path, bool made) : path_(std::move(path)), made_(made) {}
+  void remove() const noexcept;
+
+  /// Empty once the copy is finished or this object was moved from.
+  std::string path_;
+  /// Whether `make` created the directory itself, so that `remove` must delete it too.
+  bool made_;
+};
+
+}  // namespace peerq::storage

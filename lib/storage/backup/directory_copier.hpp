@@ -1,0 +1,26 @@
+#pragma once
+// Backs up a data directory while it is in use. An LMDB read transaction pins each file at a consistent point
+// and does not block writers.
+// **Source** docs/decisions.md, D48.
+
+#include <memory>
+
+#include "peerq/port/store_copy.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/lmdb/lmdb_environment.hpp"
+
+namespace peerq::storage {
+
+/// A copier for open environments. `space` is null if the directory's limits are unknown to this process; the
+/// free space of the disk is used instead.
+std::shared_ptr<port::StoreCopier> make_directory_copier(std::shared_ptr<LmdbEnvironment> log,
+                                                         std::shared_ptr<LmdbEnvironment> state,
+                                                         std::shared_ptr<DiskSpace> space);
+
+/// A copier for a directory that no node of this process has open. A closed directory stays locked while the
+/// copier exists; one that another process has open is read as an additional LMDB reader.
+/// **Errors** data_dir_unsupported: not a data directory; data_dir_locked: a node of this process has it
+/// open; corrupt.
+Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::string& directory);
+
+}  // namespace peerq::storage

@@ -1,0 +1,49 @@
+#pragma once
+// Restores a backup into a new directory, which can be opened once it has been given its own identity.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peerq/port/file_system.hpp"
+#include "peerq/port/log.hpp"
+#include "peerq/port/store.hpp"
+#include "peerq/port/store_copy.hpp"
+#include "storage/backup/backup_directory.hpp"
+#include "storage/closed_store.hpp"
+
+namespace peerq::storage {
+
+/// Unless `finish` succeeded, the destructor removes what was created.
+/// **Thread** one at a time; blocks on the disk.
+class RestoredDirectory {
+ public:
+  /// Copies and verifies the backup. `file_system` must outlive the object.
+  /// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is not a complete backup,
+  /// or `to` cannot hold a data directory; corrupt; storage_full; those of `options.look`.
+  static Result<std::unique_ptr<RestoredDirectory>> copy(const std::string& from, const std::string& to,
+                                                         port::CopyOptions options,
+                                                         port::FileSystem& file_system);
+
+  const InspectedStore& found() const noexcept { return store_.found; }
+  port::Log& log() noexcept { return *store_.log; }
+
+  /// Commits the new identity together with its first entries, and turns the copy into a data directory.
+  /// **Errors** storage_full, node_failed.
+  /// **Durable** on return.
+  Result<void> finish(const port::Identity& identity, const std::vector<port::LogWrite>& writes);
+
+ private:
+  RestoredDirectory(CopyTarget target, port::FileSystem& file_system)
+      : target_(std::move(target)), space_({}, file_system) {}
+  Result<void> fill(const std::string& from, const BackupManifest& manifest, port::CopyOptions options);
+
+  CopyTarget target_;
+  /// The format of the backup, which the restored directory keeps.
+  std::uint32_t format_ = 0;
+  DiskSpace space_;
+  ClosedStore store_;
+};
+
+}  // namespace peerq::storage

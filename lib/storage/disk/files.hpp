@@ -1,0 +1,82 @@
+#pragma once
+// File and folder operations shared within this module, and the mapping of system errors to peerq's.
+
+#include <charconv>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+
+#include "peerq/base/result.hpp"
+
+namespace peerq::storage {
+
+/// Owns a file descriptor and closes it on destruction. A negative number means none.
+class Descriptor {
+ public:
+  explicit Descriptor(int number = -1) noexcept : number_(number) {}
+  Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
+  Descriptor& operator=(Descriptor&& other) noexcept {
+    std::swap(number_, other.number_);
+    return *this;
+  }
+  ~Descriptor();
+
+  int number() const noexcept { return number_; }
+
+ private:
+  int number_;
+};
+
+/// Maps an errno value: storage_full for a full disk, limit_exceeded for a resource limit, else
+/// data_dir_unsupported.
+Error file_error(int code, const std::string& path, std::string_view what);
+
+/// For a data file that cannot be opened or mapped: limit_exceeded for a resource limit, else node_failed.
+Error read_error(int code, const std::string& path);
+/// The error for a directory in which an expected file was not found: `why`, unless the directory itself is
+/// missing or inaccessible.
+Error wrong_directory_error(const std::string& directory, std::string_view why);
+/// The error for a write that was not attempted because it would not fit.
+Error no_space_error(const std::string& folder);
+
+/// Syncs the contents of a file or folder to disk.
+Result<void> sync_path(const std::string& path);
+
+/// Syncs the entry for `path` in its parent folder, even if the parent is not readable.
+Result<void> sync_name(const std::string& path);
+
+std::string parent_of(const std::string& path);
+bool path_exists(const std::string& path);
+/// Both return 0 on an error.
+std::uint64_t file_size(int descriptor);
+std::uint64_t file_size(const std::string& path);
+
+/// Whether an open file has no name left, so that its contents vanish when it is closed.
+bool is_unlinked(int descriptor) noexcept;
+
+/// The free space of the file system that holds an open file; 0 on an error.
+std::uint64_t free_bytes_of(int descriptor);
+
+/// Succeeds if the path exists already.
+Result<void> make_directory(const std::string& path);
+
+/// Reads up to `most` bytes from the start of the file; empty if the file does not exist.
+/// **Errors** those of `file_error`.
+Result<std::string> read_short_file(const std::string& path, std::size_t most = 64);
+
+/// Parses a line that consists of `prefix`, digits and a newline; 0 if it is malformed or truncated.
+template <class Number>
+Number number_after(std::string_view line, std::string_view prefix) noexcept {
+  if (!line.starts_with(prefix) || !line.ends_with('\n')) return 0;
+  const std::string_view digits = line.substr(prefix.size(), line.size() - prefix.size() - 1);
+  Number number = 0;
+  const auto [end, code] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  return code == std::errc() && end == digits.data() + digits.size() ? number : 0;
+}
+
+/// Replaces the file's contents. **Durable** the contents on return, but not the entry in the folder.
+Result<void> write_short_file(const std::string& path, std::string_view text);
+
+}  // namespace peerq::storage

@@ -1,0 +1,28 @@
+#pragma once
+// The record that each commit stores to protect LMDB's table statistics, which have no checksum of their own.
+// **Source** docs/formats.md, commit record.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "storage/lmdb/page_meta.hpp"
+
+namespace peerq::storage {
+
+/// The key of the record in LMDB's main table.
+inline constexpr std::string_view commit_key = "commit";
+
+/// Builds the record from the statistics of all tables, added in any order. **Thread** one at a time.
+class CommitRecord {
+ public:
+  void add_table(std::string_view name, const PageTree& tree);
+  /// Returns the encoded record. `contents` is the caller's checksum of the rows to verify at the next open.
+  std::string finish(std::uint64_t transaction, std::uint64_t contents) const;
+
+ private:
+  /// The XOR of the checksums of the tables added so far.
+  std::uint64_t tables_ = 0;
+};
+
+}  // namespace peerq::storage

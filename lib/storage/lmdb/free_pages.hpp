@@ -1,0 +1,20 @@
+#pragma once
+// Returning the blocks of LMDB's free pages to the file system.
+
+#include <memory>
+
+#include "storage/disk/disk_space.hpp"
+#include "storage/lmdb/lmdb_environment.hpp"
+
+namespace peerq::storage {
+
+/// Punches holes at the pages that LMDB's next transaction may overwrite: those that no reader in any process
+/// and neither meta page refers to. Waits for a write transaction in progress, so the caller must not have
+/// one.
+/// **Errors** not_supported: the file system cannot punch holes; node_failed.
+Result<void> punch_free_pages(LmdbEnvironment& environment);
+
+/// Registers `environment` with `space` as `file`, with a callback that punches its free pages.
+void attach_environment(DiskSpace& space, DataFile file, const std::shared_ptr<LmdbEnvironment>& environment);
+
+}  // namespace peerq::storage

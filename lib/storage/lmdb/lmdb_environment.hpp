@@ -1,0 +1,203 @@
+#pragma once
+// RAII wrappers for LMDB, and the mapping of its error codes to peerq's. The rules: use only the default sync
+// mode and plain tables; open an environment once per process and never use it in a forked child; begin and
+// end a write transaction on the same thread.
+
+#include <lmdb.h>
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/bytes.hpp"
+#include "peerq/base/result.hpp"
+#include "storage/integrity/page_guard.hpp"
+
+namespace peerq::storage {
+
+inline MDB_val lmdb_value(Bytes bytes) noexcept {
+  return {bytes.size(), const_cast<std::byte*>(bytes.data())};  // LMDB does not modify its input
+}
+inline Bytes bytes_of(const MDB_val& value) noexcept {
+  return {static_cast<const std::byte*>(value.mv_data), value.mv_size};
+}
+
+/// Enough for two read snapshots of all shards, and for the older ones pinned by pending payload reads.
+inline constexpr unsigned lmdb_readers_max = 254;
+/// The size of `lock.mdb`: a header of three 64-byte lines, and one line for each reader but the first.
+inline constexpr std::uint64_t lmdb_lock_file_size = (lmdb_readers_max - 1) * 64 + 3 * 64;
+
+/// The error for any failed call except the commit of a write transaction. `what` names the context.
+Error lmdb_error(int code, std::string_view what);
+
+/// A transaction that is aborted unless it was committed.
+class LmdbTransaction {
+ public:
+  LmdbTransaction() = default;
+  explicit LmdbTransaction(MDB_txn* transaction) noexcept : transaction_(transaction) {}
+  LmdbTransaction(LmdbTransaction&& other) noexcept
+      : transaction_(std::exchange(other.transaction_, nullptr)) {}
+  LmdbTransaction& operator=(LmdbTransaction&& other) noexcept {
+    std::swap(transaction_, other.transaction_);
+    return *this;
+  }
+  ~LmdbTransaction() {
+    if (transaction_ != nullptr) mdb_txn_abort(transaction_);
+  }
+
+  MDB_txn* get() const noexcept { return transaction_; }
+  MDB_txn* release() noexcept { return std::exchange(transaction_, nullptr); }
+
+ private:
+  MDB_txn* transaction_ = nullptr;
+};
+
+/// Owns a cursor. It must be closed or destroyed before its transaction ends.
+class LmdbCursor {
+ public:
+  LmdbCursor() = default;
+  LmdbCursor(LmdbCursor&& other) noexcept : cursor_(std::exchange(other.cursor_, nullptr)) {}
+  LmdbCursor& operator=(LmdbCursor&& other) noexcept {
+    std::swap(cursor_, other.cursor_);
+    return *this;
+  }
+  ~LmdbCursor() { close(); }
+
+  /// Returns LMDB's result code.
+  int open(MDB_txn* transaction, MDB_dbi table) noexcept {
+    close();
+    return mdb_cursor_open(transaction, table, &cursor_);
+  }
+  void close() noexcept {
+    if (cursor_ != nullptr) mdb_cursor_close(std::exchange(cursor_, nullptr));
+  }
+  MDB_cursor* get() const noexcept { return cursor_; }
+
+ private:
+  MDB_cursor* cursor_ = nullptr;
+};
+
+/// The page usage of an environment.
+struct LmdbPages {
+  std::uint64_t size = 4096;
+  /// Bytes up to the end of the last page that was ever used.
+  std::uint64_t end_bytes = 0;
+  /// How many of `end_bytes` are not free.
+  std::uint64_t live_bytes = 0;
+};
+
+/// The outcome of a commit.
+enum class CommitOutcome : std::uint8_t {
+  durable,
+  /// There was no space. Nothing changed, and the environment is still usable.
+  full,
+  /// The outcome is unknown. The environment must not be used again.
+  failed,
+};
+
+/// An open environment: a folder with `data.mdb` and `lock.mdb`.
+/// **Thread** transactions may run concurrently on different threads; at most one of them writes.
+class LmdbEnvironment {
+ public:
+  struct Options {
+    std::string folder;
+    std::uint64_t map_size = 0;
+    unsigned tables_max = 0;
+    /// Check every page at open. If false, the caller has `guard` check each page before its first use.
+    bool check_all = false;
+    /// Kept alive until the environment is closed; used for the directory lock.
+    std::shared_ptr<void> keep_alive = {};
+    /// Address space for `guard` to reserve at open, in case there is none left when the file grows.
+    std::uint64_t guard_map_size = 0;
+  };
+
+  /// **Errors** corrupt, version_mismatch, storage_full, limit_exceeded, node_failed.
+  static Result<std::shared_ptr<LmdbEnvironment>> open(const Options& options);
+
+  /// Opens, read-only, an environment that another process may have open. Opens no tables and checks no
+  /// pages, so there is no `guard`. This process must not have the environment open.
+  /// **Errors** those of `open`.
+  static Result<std::shared_ptr<LmdbEnvironment>> join(const Options& options);
+
+  LmdbEnvironment(const LmdbEnvironment&) = delete;
+  LmdbEnvironment& operator=(const LmdbEnvironment&) = delete;
+  ~LmdbEnvironment();
+
+  Result<LmdbTransaction> begin_write();
+  Result<LmdbTransaction> begin_read() const;
+
+  /// Opens a table. A missing table is created if `create`, which needs a write transaction; otherwise the
+  /// result is 0. The handle is valid as long as the environment.
+  /// **Thread** one at a time; other threads may use existing tables meanwhile.
+  Result<MDB_dbi> table(const LmdbTransaction& transaction, const std::string& name, bool create);
+
+  /// Adds the commit record and commits. `contents` is the caller's checksum of the rows to verify at the
+  /// next open; it is 0 for empty tables. Sets `error` unless the outcome is `durable`.
+  CommitOutcome commit(LmdbTransaction transaction, std::uint64_t contents, Error& error);
+
+  /// Recomputes the `contents` checksum from the stored rows.
+  using Contents = std::function<Result<std::uint64_t>(const LmdbTransaction&)>;
+
+  /// Ends the transaction in which the tables were opened. In a new file it commits the created tables;
+  /// otherwise it verifies the tables against the last commit record.
+  /// **Errors** corrupt, and those of a commit.
+  Result<void> commit_opening(LmdbTransaction transaction, const Contents& contents);
+
+  /// The trees of the tables, indexed by handle. `commit` must be the id of the last commit.
+  Result<std::vector<PageTree>> trees(std::uint64_t commit) const;
+  PageGuard& guard() const noexcept { return *guard_; }
+
+  /// The page usage of the opened tables, as the transaction sees it.
+  Result<LmdbPages> pages(const LmdbTransaction& transaction) const;
+
+  /// The id of the last commit.
+  std::uint64_t last_commit() const noexcept;
+  /// The size of the pages freed by this commit and later ones, which a reader of it keeps from being reused.
+  Result<std::uint64_t> freed_since(std::uint64_t commit) const;
+
+  /// From now on, commits also fail if the data file of `other` was removed. Call before other threads
+  /// commit.
+  void depend_on(std::shared_ptr<const LmdbEnvironment> other) noexcept { dependency_ = std::move(other); }
+
+  /// Releases the reader slots of dead processes.
+  void check_readers() noexcept;
+
+  int descriptor() const noexcept { return descriptor_; }
+  const std::string& folder() const noexcept { return folder_; }
+  std::uint64_t page_size() const noexcept { return page_size_; }
+  MDB_env* get() const noexcept { return environment_; }
+
+ private:
+  static Result<std::shared_ptr<LmdbEnvironment>> open_with(const Options& options, unsigned flags);
+  LmdbEnvironment(MDB_env* environment, const Options& options);
+  Result<void> made_by_this_process() const;
+  Result<void> check_not_removed() const;
+  std::string commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const;
+
+  std::shared_ptr<void> keep_alive_;
+  MDB_env* environment_;
+  std::string folder_;
+  int descriptor_ = -1;
+  /// False on a file system that reports 0 links for every file, as a FUSE driver may.
+  bool counts_links_ = false;
+  /// The process that opened the environment; used to detect a fork.
+  int process_ = 0;
+  std::uint64_t page_size_ = 4096;
+  std::unique_ptr<PageGuard> guard_;
+  std::shared_ptr<const LmdbEnvironment> dependency_;
+  /// Table names by handle. The vector is never resized, so other threads can read it while tables are added.
+  std::vector<std::string> names_;
+  /// One past the highest committed handle. Other threads read only the names below it.
+  std::atomic<MDB_dbi> names_end_{0};
+  /// The same, including the handles opened in the current write transaction. Used only by the writer.
+  MDB_dbi names_pending_end_ = 0;
+  /// Whether `table` has created a table.
+  bool created_ = false;
+};
+
+}  // namespace peerq::storage

@@ -1,0 +1,90 @@
+#pragma once
+// The log environment: the records, terms, votes and snapshot metadata of all shards, and the directory's
+// identity. A commit is one synchronous LMDB transaction over all shards.
+// **Source** docs/formats.md, log directory.
+//
+// Each shard has its own table, so records are appended at the end of a table and trimmed at its start, which
+// keeps free pages contiguous. Trimming is spread over later commits: a record that the snapshot covers
+// becomes invisible to readers at once, and its pages are freed a little later.
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "peerq/port/log.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/lmdb/lmdb_environment.hpp"
+#include "storage/log/log_record.hpp"
+
+namespace peerq::storage {
+
+/// **Thread** see port::Log.
+class LmdbLog final : public port::Log {
+ public:
+  static constexpr std::uint32_t shards = 3;
+
+  /// `space` must outlive the log. **Errors** corrupt, version_mismatch, storage_full, node_failed.
+  static Result<std::unique_ptr<LmdbLog>> open(const LmdbEnvironment::Options& options, DiskSpace& space);
+
+  Result<port::ShardLogState> state(ShardId shard) override;
+  Result<void> commit(const std::vector<port::LogWrite>& writes) override;
+  Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) override;
+  port::LogUsage usage() const override;
+
+  /// None if the creation of the directory never finished. **Errors** corrupt.
+  Result<std::optional<DirectoryIdentity>> identity();
+
+  /// Commits the directory's identity and its first writes in one transaction. **Durable** on return.
+  Result<void> create(const DirectoryIdentity& identity, const std::vector<port::LogWrite>& writes);
+
+  const std::shared_ptr<LmdbEnvironment>& environment() const noexcept { return environment_; }
+
+ private:
+  /// The index range of a shard's table. Used only by the committing thread.
+  struct Tail {
+    /// The lowest index that the table may still hold. Records below `first` are waiting to be removed.
+    LogIndex stored{1};
+    /// The first and last visible record. If there is none, `last` is one less than `first`.
+    LogIndex first{1};
+    LogIndex last{0};
+    /// The generation in the shard's snapshot metadata. It never decreases.
+    std::uint64_t generation = 0;
+  };
+  using Tails = std::array<Tail, shards>;
+
+  LmdbLog(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space)
+      : environment_(std::move(environment)), space_(&space) {}
+
+  Result<void> open_tables();
+  Result<port::ShardLogState> state_in(const LmdbTransaction& transaction, ShardId shard) const;
+  Result<void> commit_with(const std::vector<port::LogWrite>& writes, const DirectoryIdentity* identity);
+  Result<void> write(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
+  Result<void> append(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
+  /// Removes the records from index `from` to the end.
+  Result<void> truncate_from(const LmdbTransaction& transaction, ShardId shard, LogIndex from, Tail& tail);
+  Result<void> record_snapshot(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
+  /// Removes a bounded number of the records below `tail.first`.
+  Result<void> trim(const LmdbTransaction& transaction, ShardId shard, Tail& tail);
+  Result<void> put(const LmdbTransaction& transaction, MDB_dbi table, Bytes key, Bytes value);
+  Result<std::uint64_t> contents(const LmdbTransaction& transaction) const;
+  /// Estimates the bytes that committing `writes` takes.
+  std::uint64_t size_of(const std::vector<port::LogWrite>& writes) const;
+  void report_pages();
+
+  std::shared_ptr<LmdbEnvironment> environment_;
+  DiskSpace* space_;
+  std::array<MDB_dbi, shards> records_{};
+  MDB_dbi hard_states_ = 0;
+  MDB_dbi snapshots_ = 0;
+  MDB_dbi identity_ = 0;
+  /// As of the last successful commit.
+  Tails tails_;
+  /// Set by a commit error that cannot be retried. All later commits fail.
+  std::atomic<bool> failed_{false};
+};
+
+}  // namespace peerq::storage

@@ -1,0 +1,56 @@
+#pragma once
+// The encoding of the values in the log environment. **Source** docs/formats.md, log directory.
+//
+//   record      checksum (8) | term (8) | type (1) | version (1) | 0 (2) | body size (4) | body
+//   hard state  checksum (8) | term (8) | vote (8)
+//   snapshot    checksum (8) | index (8) | term (8) | configuration index (8) | generation (8) |
+//               configuration
+//   identity    checksum (8) | format (4) | cluster (16) | peer (8) | receipt key (16) | first queue (8) |
+//               generation (8)
+//
+// Numbers are little-endian. A key is the index (8) or the shard (4), big-endian. Every checksum also covers
+// what the key stands for (shard, index), so a misplaced value is detected as corrupt.
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "peerq/port/log.hpp"
+#include "peerq/port/store.hpp"
+
+namespace peerq::storage {
+
+inline constexpr std::size_t record_header_size = 24;
+/// The format of a new directory.
+inline constexpr std::uint32_t directory_format = 3;
+/// The format of a directory in which a shard has received a snapshot; the newest that this version reads.
+inline constexpr std::uint32_t directory_format_newest = 4;
+
+/// Encodes the record into `out`, whose size must be `record_header_size` plus that of the body.
+void write_record(ShardId shard, const port::LogRecord& record, std::span<std::byte> out) noexcept;
+
+/// Decodes a record and copies its body into an aligned buffer; none if it is corrupt.
+std::optional<port::LogRecord> read_record(ShardId shard, LogIndex index, Bytes value);
+
+/// The term of a record; none if the checksum of the record does not match.
+std::optional<Term> read_record_term(ShardId shard, LogIndex index, Bytes value) noexcept;
+
+std::string write_hard_state(ShardId shard, const port::HardState& hard);
+std::optional<port::HardState> read_hard_state(ShardId shard, Bytes value);
+
+std::string write_snapshot_meta(ShardId shard, const port::SnapshotMeta& meta);
+std::optional<port::SnapshotMeta> read_snapshot_meta(ShardId shard, Bytes value);
+
+/// The directory's identity, as stored in the log environment.
+struct DirectoryIdentity {
+  std::uint32_t format = directory_format;
+  port::Identity identity;
+  /// Stored but unused: each shard's snapshot metadata has its own generation.
+  std::uint64_t generation = 1;
+};
+
+std::string write_identity(const DirectoryIdentity& identity);
+std::optional<DirectoryIdentity> read_identity(Bytes value);
+
+}  // namespace peerq::storage

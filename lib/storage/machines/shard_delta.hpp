@@ -1,0 +1,82 @@
+#pragma once
+// The state of a durable shard: its tables, its applied index, stamps and configuration, and the phase of its
+// checkpoint.
+//
+//   idle --freeze--> frozen --write--> written --finish--> idle
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "peerq/base/result.hpp"
+#include "peerq/engine/query.hpp"
+#include "peerq/port/state_machine.hpp"
+#include "storage/state/state_store.hpp"
+#include "storage/tables/delta_budget.hpp"
+#include "storage/tables/delta_tables.hpp"
+#include "storage/tables/disk_base.hpp"
+
+namespace peerq::storage {
+
+/// The store and the budget must outlive it. **Thread** the core strand, except for `write`.
+class ShardDelta {
+ public:
+  using Tables = DeltaTables<DiskBase>;
+
+  ShardDelta(ShardId shard, StateStore& store, DeltaBudget& budget);
+
+  /// Loads the shard row of the last checkpoint. **Errors** corrupt, node_failed.
+  Result<void> open();
+
+  Tables& tables() noexcept { return tables_; }
+  LogIndex applied() const noexcept { return now_.applied; }
+  Stamps stamps() const noexcept { return now_.stamps; }
+  const StateDigest& digest() const noexcept { return now_.digest; }
+
+  /// Call it before applying an entry of `size` bytes.
+  void begin_entry(std::size_t size) noexcept { tables_.begin_entry(size); }
+  /// Records that the engine has applied an entry of `size` bytes.
+  void applied(LogIndex index, Term term, Stamps stamps, std::size_t size);
+  /// Records an entry that is not for the engine, such as a configuration change.
+  void passed(LogIndex index, Term term, bool configuration, Bytes body);
+
+  // These implement the checkpoint and snapshot methods of port::StateMachine.
+  bool checkpoint_due() const noexcept;
+  bool over_budget() const noexcept { return budget_->exceeded(); }
+  bool small_checkpoint_due() const noexcept { return budget_->small_freeze_due(shard_, dirty_pages_); }
+  void stop() noexcept;
+  bool freeze(LogIndex durable);
+  Result<void> write();
+  Result<engine::Checkpoint> finish();
+  std::unique_ptr<port::StateStream> stream(std::size_t chunk_bytes) const;
+
+ private:
+  enum class Phase : std::uint8_t { idle, frozen, written };
+
+  /// Reports the size of the active level to the budget.
+  void update_budget();
+  std::size_t dirty_pages(const DeltaLevel& level, std::uint64_t payload_pages_per_row) const;
+
+  ShardId shard_;
+  StateStore* store_;
+  DeltaBudget* budget_;
+  Tables tables_;
+  /// The shard row as of the last applied entry.
+  engine::ShardRow now_;
+  /// The shard row in the last checkpoint, or in the one in progress.
+  engine::ShardRow saved_;
+  /// Whether the tables contain a shard row, so that the next one is an update.
+  bool saved_before_ = false;
+  /// The size of the entries applied since the last freeze.
+  std::uint64_t log_bytes_ = 0;
+  /// Counts the calls of `update_budget`, to poll the disk at intervals.
+  std::uint32_t entries_ = 0;
+  /// The estimated dirty pages of the active level.
+  std::size_t dirty_pages_ = 0;
+  /// The estimated bytes that writing the frozen level takes.
+  std::uint64_t write_size_ = 0;
+  Phase phase_ = Phase::idle;
+};
+
+}  // namespace peerq::storage

@@ -1,0 +1,118 @@
+#include "storage/machines/store_machines.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "peerq/base/assert.hpp"
+#include "storage/machines/machines.hpp"
+#include "storage/snapshot/snapshot_receiver.hpp"
+
+namespace peerq::storage {
+
+Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Dependencies dependencies) {
+  std::unique_ptr<StoreMachines> machines(new StoreMachines(std::move(dependencies)));
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
+    auto log = machines->dependencies_.log->state(ShardId(shard));
+    if (!log) return std::move(log).error();
+    machines->generations_[shard] = log->snapshot.generation;
+    // The interval shard is not replicated, so no other peer could repair it.
+    const bool may_be_damaged = machines->dependencies_.opens_damaged && ShardId(shard) != interval_shard;
+    if (auto made = machines->make(ShardId(shard), may_be_damaged); !made) return std::move(made).error();
+  }
+  machines->queues_[memory_shard.value] = make_memory_queue_machine();
+  machines->dependencies_.budget->poll_disk_space();
+  return machines;
+}
+
+port::QueueMachine& StoreMachines::queues(ShardId shard) noexcept {
+  PEERQ_ASSERT(shard.value >= 1 && shard.value < shard_count);
+  return *queues_[shard.value];
+}
+
+/// Creates a machine over the tables in use, replacing the shard's current machine.
+Result<void> StoreMachines::make(ShardId shard, bool may_be_damaged) {
+  const auto put = [&](auto made, auto& place) -> Result<void> {
+    if (!made) return std::move(made).error();
+    if (auto fits = check_bounds(shard, **made); !fits) return fits;
+    place = std::move(*made);
+    return {};
+  };
+  if (shard == catalog_shard)
+    return put(make_catalog_machine(dependencies_.first_queue, *dependencies_.state, *dependencies_.budget,
+                                    may_be_damaged),
+               catalog_);
+  return put(make_queue_machine(shard, *dependencies_.state, *dependencies_.budget, may_be_damaged),
+             queues_[shard.value]);
+}
+
+/// Checks that the log continues from the tables' applied index. For corrupt tables that index is unknown.
+Result<void> StoreMachines::check_bounds(ShardId shard, const port::StateMachine& machine) const {
+  if (machine.damage().code != errc::ok) return {};
+  const LogIndex applied = machine.applied();
+  auto log = dependencies_.log->state(shard);
+  if (!log) return std::move(log).error();
+  if (next(applied) >= log->first && applied <= log->last) return {};
+  return Error(
+      errc::corrupt,
+      fmt::format("{}: shard {}: state/ is at entry {}, but log/ holds {} to {}; the two "
+                  "do not belong together; restore both from the same backup",
+                  dependencies_.place, shard.value, applied.value, log->first.value, log->last.value));
+}
+
+Result<std::unique_ptr<port::StateReceiver>> StoreMachines::receive(ShardId shard) {
+  if (shard.value >= durable_shards)
+    return Error(errc::not_supported, "an in-memory shard cannot install a snapshot");
+  const bool is_free = claims_[shard.value].expired() && !dependencies_.state->has_staging_rows(shard);
+  if (!is_free) return std::unique_ptr<port::StateReceiver>();
+  SnapshotReceiver::Options options{.shard = shard, .generation = generations_[shard.value] + 1};
+  options.write_bytes = std::min(options.write_bytes, dependencies_.budget->limits().freeze_bytes / 2);
+  options.page_size = dependencies_.budget->limits().page_size;
+  options.claim = std::make_shared<char>();
+  claims_[shard.value] = options.claim;
+  return std::unique_ptr<port::StateReceiver>(
+      std::make_unique<SnapshotReceiver>(std::move(options), *dependencies_.state));
+}
+
+Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& state) {
+  PEERQ_ASSERT(shard.value < durable_shards);
+  auto log = dependencies_.log->state(shard);
+  if (!log) return std::move(log).error();
+  const bool is_recorded = log->snapshot.generation == state.generation &&
+                           log->snapshot.index == state.index &&
+                           state.generation == generations_[shard.value] + 1;
+  if (!is_recorded)
+    return Error(errc::invalid_argument, "cannot install a snapshot that is not recorded in the log");
+  dependencies_.state->swap_sets(shard);
+  auto taken = dependencies_.state->refresh();
+  if (taken) taken = make(shard, false);
+  if (!taken) {
+    // Restore the old tables for the old machine, which runs until the caller stops the shard.
+    dependencies_.state->swap_sets(shard);
+    (void)dependencies_.state->refresh();
+    return taken;
+  }
+  generations_[shard.value] = state.generation;
+  claims_[shard.value].reset();
+  return {};
+}
+
+Result<std::optional<ShardId>> StoreMachines::leftover() {
+  // Freed pages can be reused only once no read snapshot refers to them.
+  if (std::exchange(collected_, false)) {
+    if (auto refreshed = dependencies_.state->refresh(); !refreshed) return std::move(refreshed).error();
+  }
+  for (std::uint32_t number = 0; number < durable_shards; ++number) {
+    const ShardId shard(number);
+    if (!dependencies_.state->has_staging_rows(shard) || !claims_[number].expired()) continue;
+    auto log = dependencies_.log->state(shard);
+    if (!log) return std::move(log).error();
+    if (log->snapshot.generation != generations_[number]) continue;  // awaits installation
+    collected_ = true;
+    return std::optional(shard);
+  }
+  return std::optional<ShardId>();
+}
+
+}  // namespace peerq::storage

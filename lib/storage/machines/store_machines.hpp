@@ -1,0 +1,69 @@
+#pragma once
+// The state machines of a store, and the steps by which one of them installs a snapshot from another peer:
+//
+//   receive      a SnapshotReceiver fills the staging tables; the machine keeps using its own
+//   log commit   records the snapshot; from then on it is the shard's state, even after a crash
+//   take_over    creates a machine over the new tables; the old ones become the staging set
+//   strip        empties the obsolete tables, a part at a time
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "peerq/port/store.hpp"
+#include "storage/state/state_store.hpp"
+#include "storage/state/table_set.hpp"
+#include "storage/tables/delta_budget.hpp"
+
+namespace peerq::storage {
+
+/// The dependencies must outlive it. **Thread** the core strand, unless stated otherwise.
+class StoreMachines {
+ public:
+  struct Dependencies {
+    port::Log* log = nullptr;
+    /// Its sets in use must match the generations in the log.
+    StagingStateStore* state = nullptr;
+    DeltaBudget* budget = nullptr;
+    /// The first queue id that a new catalog assigns.
+    QueueId first_queue;
+    /// See port::StoreOptions.
+    bool opens_damaged = false;
+    /// The store's location, for error messages.
+    std::string place;
+  };
+
+  /// **Errors** corrupt: corruption that `opens_damaged` does not permit, or log and state do not match;
+  /// node_failed.
+  static Result<std::unique_ptr<StoreMachines>> open(Dependencies dependencies);
+
+  port::CatalogMachine& catalog() noexcept { return *catalog_; }
+  port::QueueMachine& queues(ShardId shard) noexcept;
+
+  // These implement the port::Store methods of the same names.
+  Result<std::unique_ptr<port::StateReceiver>> receive(ShardId shard);
+  Result<void> take_over(ShardId shard, const port::SnapshotMeta& state);
+  Result<std::optional<ShardId>> leftover();
+  /// **Thread** the checkpoint executor queue.
+  Result<void> strip(ShardId shard) { return dependencies_.state->collect_staging(shard); }
+
+ private:
+  explicit StoreMachines(Dependencies dependencies) : dependencies_(std::move(dependencies)) {}
+  Result<void> make(ShardId shard, bool may_be_damaged);
+  Result<void> check_bounds(ShardId shard, const port::StateMachine& machine) const;
+
+  Dependencies dependencies_;
+  std::unique_ptr<port::CatalogMachine> catalog_;
+  /// By shard; the catalog's element is null.
+  std::array<std::unique_ptr<port::QueueMachine>, shard_count> queues_;
+  /// By shard: the generation of the state in use.
+  std::array<std::uint64_t, durable_shards> generations_{};
+  /// By shard: not expired while a receiver has reserved the staging tables.
+  std::array<std::weak_ptr<void>, durable_shards> claims_;
+  /// Whether `leftover` has named a shard to collect since it last refreshed the read snapshot.
+  bool collected_ = false;
+};
+
+}  // namespace peerq::storage

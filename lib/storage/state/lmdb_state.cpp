@@ -1,0 +1,116 @@
+#include "storage/state/lmdb_state.hpp"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "peerq/base/plant.hpp"
+#include "storage/integrity/bucket_verifier.hpp"
+#include "storage/lmdb/free_pages.hpp"
+#include "storage/state/lmdb_snapshot.hpp"
+#include "storage/state/lmdb_state_writer.hpp"
+
+namespace peerq::storage {
+
+Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Options& options,
+                                                   std::uint32_t format, DiskSpace& space, StateSets sets) {
+  auto environment = LmdbEnvironment::open(options);
+  if (!environment) return std::move(environment).error();
+  std::unique_ptr<LmdbState> state(new LmdbState(std::move(*environment), space, std::move(sets)));
+  auto opened = state->tables_->open(*state->environment_, format);
+  if (!opened) return std::move(opened).error();
+  state->root_checksum_ = *opened;
+  attach_environment(space, DataFile::state, state->environment_);
+  if (auto found = state->scan_staging_sets(); !found) return std::move(found).error();
+  if (auto refreshed = state->refresh(); !refreshed) return std::move(refreshed).error();
+  state->report_pages();
+  return state;
+}
+
+LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets)
+    : environment_(std::move(environment)),
+      space_(&space),
+      known_(std::make_shared<VerifiedBuckets>()),
+      before_second_set_(std::move(sets.before_second_set)) {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) in_use_[shard] = sets.in_use[shard];
+}
+
+void LmdbState::report_pages() {
+  auto transaction = environment_->begin_read();
+  if (!transaction) return;  // the previous figures stay in effect
+  if (auto pages = environment_->pages(*transaction)) {
+    space_->committed(DataFile::state, pages->end_bytes, pages->live_bytes);
+  }
+}
+
+Result<void> LmdbState::write(ShardId shard, const RowSource& rows) {
+  space_->prepare(DataFile::state, rows.write_size());
+  return change(shard, set_in_use(shard), [&](LmdbStateWriter& writer) { return rows.write_to(writer); });
+}
+
+Result<void> LmdbState::change(ShardId shard, TableSet set,
+                               const std::function<Result<void>(LmdbStateWriter&)>& fill) {
+  if (failed_)
+    return Error(errc::node_failed,
+                 environment_->folder() + ": an earlier write failed; check the disk and restart");
+  environment_->check_readers();
+  auto transaction = environment_->begin_write();
+  if (!transaction) return std::move(transaction).error();
+  auto trees = environment_->trees(mdb_txn_id(transaction->get()) - 1);
+  if (!trees) return std::move(trees).error();
+  std::uint64_t sums = root_checksum_;
+  {
+    LmdbStateWriter writer(shard, set, *tables_, *transaction, *environment_, std::move(*trees));
+    if (auto filled = fill(writer); !filled) return filled;
+    auto change = writer.finish();
+    if (!change) return std::move(change).error();
+    sums += *change;
+  }
+  // Planted bug: the commit does not sync, but the log is trimmed as if it had.
+  if (PEERQ_PLANTED(trim_before_checkpoint)) mdb_env_set_flags(environment_->get(), MDB_NOSYNC, 1);
+  Error error;
+  switch (environment_->commit(std::move(*transaction), sums, error)) {
+    case CommitOutcome::durable:
+      root_checksum_ = sums;
+      report_pages();
+      return space_->is_low() ? release_pages() : Result<void>();
+    case CommitOutcome::full: return Error(errc::storage_full, error.detail);
+    case CommitOutcome::failed: break;
+  }
+  failed_ = true;
+  return Error(errc::node_failed, error.detail);
+}
+
+/// Freed pages become reusable two commits later. An empty commit makes them available sooner.
+Result<void> LmdbState::release_pages() {
+  auto transaction = environment_->begin_write();
+  if (!transaction) return std::move(transaction).error();
+  Error error;
+  const CommitOutcome end = environment_->commit(std::move(*transaction), root_checksum_, error);
+  failed_ = end == CommitOutcome::failed;
+  if (failed_) return Error(errc::node_failed, error.detail);
+  report_pages();
+  return {};
+}
+
+Result<std::shared_ptr<Snapshot>> LmdbState::open_snapshot(std::shared_ptr<VerifiedBuckets> known) const {
+  SetsInUse sets{};
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) sets[shard] = set_in_use(ShardId(shard));
+  auto snapshot = LmdbSnapshot::open(environment_, TablesInUse(tables_, sets), std::move(known));
+  if (!snapshot) return std::move(snapshot).error();
+  return std::shared_ptr<Snapshot>(std::move(*snapshot));
+}
+
+Result<void> LmdbState::refresh() {
+  auto snapshot = open_snapshot(known_);
+  if (!snapshot) return std::move(snapshot).error();
+  snapshot_ = std::move(*snapshot);
+  return {};
+}
+
+/// The cache of verified buckets is confined to the core strand, so a pinned snapshot gets its own.
+Result<std::shared_ptr<Snapshot>> LmdbState::pin() {
+  return open_snapshot(std::make_shared<VerifiedBuckets>());
+}
+
+}  // namespace peerq::storage

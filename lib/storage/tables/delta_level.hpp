@@ -1,0 +1,297 @@
+#pragma once
+// One level of the delta tables: the changes made since the level below was written. An entry is a row or a
+// tombstone. It also records whether a lower level has a row with that key; if none has, erasing the row
+// leaves no tombstone.
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "peerq/base/assert.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/tables.hpp"
+#include "storage/integrity/bucket_checksum.hpp"
+#include "storage/integrity/row_checksum.hpp"
+#include "storage/state/state_store.hpp"
+#include "storage/tables/ordered_table.hpp"
+#include "storage/tables/row_list.hpp"
+#include "storage/tables/segment_table.hpp"
+
+namespace peerq::storage {
+
+/// The result of looking up a key in one level.
+template <class Row>
+struct Entry {
+  /// Whether the level has an entry for the key. If not, the caller must search the next level.
+  bool known = false;
+  /// Null for a tombstone.
+  const Row* row = nullptr;
+};
+
+template <class Row>
+struct KeyedEntry {
+  /// Whether an entry was found. If not, the other fields are meaningless.
+  bool exists = false;
+  typename Row::Key key{};
+  /// Null for a tombstone.
+  const Row* row = nullptr;
+};
+
+/// **Thread** one at a time. Once frozen, the core strand may read it while another thread runs `write_to`.
+class DeltaLevel {
+ public:
+  // Defined out of line, because they contain code for every table.
+  DeltaLevel();
+  ~DeltaLevel();
+
+  template <class Row>
+  Entry<Row> find(const typename Row::Key& key) const {
+    if constexpr (Row::dense) {
+      const auto place = messages_.find(dense(key));
+      if (!place) return {};
+      return {true, (place.segment->erased & place.bit) != 0 ? nullptr : &place.value()};
+    } else {
+      const Cell<Row>* cell = table<Row>().find(key);
+      if (cell == nullptr) return {};
+      return {true, cell->erased ? nullptr : &cell->row};
+    }
+  }
+
+  /// The first entry, including tombstones, whose key is at least `from` (greater, if `after`) and less than
+  /// `to`.
+  template <class Row>
+  KeyedEntry<Row> next(const typename Row::Key& from, bool after, const typename Row::Key& to) const {
+    if constexpr (Row::dense) {
+      DenseKey start = dense(from);
+      if (after && ++start.number == 0) ++start.queue;
+      const auto place = messages_.next(start);
+      if (!place || !(place.key() < dense(to))) return {};
+      const bool erased = (place.segment->erased & place.bit) != 0;
+      return {true, message_key(place.key()), erased ? nullptr : &place.value()};
+    } else {
+      const auto at = table<Row>().next(from, after);
+      if (!at || !(at.key() < to)) return {};
+      return {true, at.key(), at.value().erased ? nullptr : &at.value().row};
+    }
+  }
+
+  template <class Row>
+  void insert(const typename Row::Key& key, const Row& row) {
+    if constexpr (Row::dense) {
+      const auto place = messages_.find_or_insert(dense(key));
+      mark_inserted(place);
+      place.value() = row;
+    } else {
+      const auto [cell, made] = table<Row>().find_or_insert(key);
+      table<Row>().written.note(key);
+      PEERQ_ASSERT(made || cell->erased);
+      cell->row = row;
+      cell->erased = false;
+      heap_bytes_ += heap_bytes(row) + heap_bytes(key);
+    }
+  }
+
+  template <class Row>
+  void update(const typename Row::Key& key, const Row& row) {
+    if constexpr (Row::dense) {
+      const auto place = messages_.find_or_insert(dense(key));
+      mark_updated(place);
+      place.value() = row;
+    } else {
+      const auto [cell, made] = table<Row>().find_or_insert(key);
+      table<Row>().written.note(key);
+      PEERQ_ASSERT(!cell->erased);
+      if (made) cell->below = true;
+      if constexpr (!std::is_trivially_copyable_v<Row>) {
+        if (!made) heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row));
+      }
+      cell->row = row;
+      heap_bytes_ += heap_bytes(row);
+    }
+  }
+
+  template <class Row>
+  void erase(const typename Row::Key& key) {
+    if constexpr (Row::dense) {
+      mark_erased(messages_, messages_.find_or_insert(dense(key)));
+    } else {
+      auto& rows = table<Row>();
+      const auto [cell, made] = rows.find_or_insert(key);
+      rows.removed.note(key);
+      PEERQ_ASSERT(!cell->erased);
+      if (made) cell->below = true;
+      if constexpr (!std::is_trivially_copyable_v<Row>)
+        heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row));
+      if (!cell->below || PEERQ_PLANTED(lost_tombstone)) return rows.erase(key);
+      cell->erased = true;
+      cell->row = Row{};
+    }
+  }
+
+  void insert_payload(MessageId id, SharedBytes bytes) {
+    const auto place = payloads_.find_or_insert(dense(id));
+    mark_inserted(place);
+    payload_bytes_ += bytes.size() + payload_overhead;
+    place.value() = std::move(bytes);
+  }
+
+  void erase_payload(MessageId id) {
+    const auto place = payloads_.find_or_insert(dense(id));
+    if ((place.segment->present & place.bit) != 0) payload_bytes_ -= place.value().size() + payload_overhead;
+    if (mark_erased(payloads_, place)) ++payloads_erased_;
+  }
+
+  /// Looks up a payload, as `find` does a row.
+  Entry<SharedBytes> payload(MessageId id) const {
+    const auto place = payloads_.find(dense(id));
+    if (!place) return {};
+    return {true, (place.segment->erased & place.bit) != 0 ? nullptr : &place.value()};
+  }
+
+  bool empty() const {
+    return messages_.empty() && payloads_.empty() &&
+           OrderedRows::for_each([&]<class Row>() { return table<Row>().empty(); });
+  }
+
+  /// Estimated bytes of memory.
+  std::size_t memory() const {
+    std::size_t sum = messages_.memory() + payloads_.memory() + payload_bytes_ + heap_bytes_;
+    OrderedRows::for_each([&]<class Row>() {
+      sum += table<Row>().memory();
+      return true;
+    });
+    return sum;
+  }
+
+  /// Estimates the leaf pages that writing this level makes dirty. Rows that arrived in key order share
+  /// pages; any other row counts as one page, up to the size of its table. `pages_of` returns a table's pages
+  /// on disk. `payload_pages_per_row` is in units of 1/1024 page.
+  template <class PagesOf>
+  std::size_t dirty_pages(std::uint64_t payload_pages_per_row, const PagesOf& pages_of,
+                          std::size_t page_size = 4096) const {
+    const std::size_t rows_per_page = page_size / usual_row_size;
+    std::size_t sum = messages_.segment_count() + payloads_.segment_count() + payload_bytes_ / page_size +
+                      payloads_erased_ * payload_pages_per_row / 1024;
+    std::size_t all_scattered = 0;
+    OrderedRows::for_each([&]<class Row>() {
+      const auto& rows = table<Row>();
+      if (rows.empty()) return true;
+      const std::size_t in_order = rows.size() / rows_per_page;
+      const std::size_t scattered =
+          std::min<std::size_t>({rows.scattered(), rows.size(), pages_of(Row::table) + in_order + 1});
+      sum += in_order + scattered;
+      all_scattered += scattered;
+      return true;
+    });
+    return sum + std::min<std::size_t>(all_scattered, pages_of(bucket_table));
+  }
+
+  /// Passes every entry to `sink`, with row checksums computed for `shard`. Stops at the first error.
+  Result<void> write_to(ShardId shard, RowSink& sink) const;
+
+ private:
+  template <class Row>
+  struct Cell {
+    [[no_unique_address]] Row row{};
+    /// The entry is a tombstone.
+    bool erased = false;
+    /// A lower level has a row with this key.
+    bool below = false;
+  };
+
+  /// Counts the keys that were smaller than their predecessor. For random keys that is every second one.
+  template <class Key>
+  struct OrderTracker {
+    Key last{};
+    std::size_t jumps = 0;
+
+    void note(const Key& key) {
+      if (key_less(key, last)) ++jumps;
+      last = key;
+    }
+  };
+  /// Used for keys that contain strings: tracking would copy each key, and they arrive in no order anyway.
+  struct NoOrderTracker {
+    void note(const auto&) noexcept {}
+  };
+
+  template <class Row>
+  struct Holder : OrderedTable<typename Row::Key, Cell<Row>> {
+    static constexpr bool tracks_order = std::is_trivially_copyable_v<typename Row::Key>;
+    std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> written;
+    /// Tracked apart from the writes, because a queue grows at one end and shrinks at the other.
+    std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> removed;
+
+    /// Estimates how many changes arrived out of key order.
+    std::size_t scattered() const noexcept {
+      if constexpr (tracks_order) {
+        return 2 * (written.jumps + removed.jumps);
+      } else {
+        return this->size();
+      }
+    }
+  };
+
+  static constexpr std::size_t payload_overhead = 48;
+  static constexpr std::size_t usual_row_size = 128;
+
+  template <class Row>
+  Holder<Row>& table() noexcept {
+    return ordered_;
+  }
+  template <class Row>
+  const Holder<Row>& table() const noexcept {
+    return ordered_;
+  }
+
+  template <class Position>
+  static void mark_inserted(const Position& place) {
+    PEERQ_ASSERT((place.segment->present & ~place.segment->erased & place.bit) == 0);
+    place.segment->present |= place.bit;
+    place.segment->erased &= ~place.bit;
+  }
+
+  template <class Position>
+  static void mark_updated(const Position& place) {
+    auto& segment = *place.segment;
+    PEERQ_ASSERT((segment.erased & place.bit) == 0);
+    if ((segment.present & place.bit) == 0) segment.below |= place.bit;
+    segment.present |= place.bit;
+  }
+
+  /// Returns whether a tombstone was left.
+  template <class Table, class Position>
+  static bool mark_erased(Table& table, const Position& place) {
+    mark_updated(place);
+    auto& segment = *place.segment;
+    if ((segment.below & place.bit) == 0 || PEERQ_PLANTED(lost_tombstone)) {
+      table.remove(place);
+      return false;
+    }
+    segment.erased |= place.bit;
+    if constexpr (!std::is_trivially_copyable_v<std::remove_cvref_t<decltype(place.value())>>)
+      place.value() = {};
+    return true;
+  }
+
+  class Output;
+  void write_messages(Output& output) const;
+  Result<void> write_payloads(RowSink& sink) const;
+  template <class Row>
+  bool write_table(Output& output) const;
+
+  SegmentTable<engine::MessageRow> messages_;
+  SegmentTable<SharedBytes> payloads_;
+  OrderedRows::Each<Holder> ordered_;
+  /// Bytes of payloads, including a fixed overhead for each.
+  std::size_t payload_bytes_ = 0;
+  /// Estimated heap bytes of the strings in rows and keys.
+  std::size_t heap_bytes_ = 0;
+  /// The number of payload tombstones created.
+  std::size_t payloads_erased_ = 0;
+};
+
+}  // namespace peerq::storage
