@@ -8,7 +8,7 @@ foreach(program send_one idle_node)
   target_link_libraries(peerq_bench_${program} PRIVATE peerq::core)
 endforeach()
 
-file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
+file(GLOB sources CONFIGURE_DEPENDS main.cpp baselines/*.cpp suites/*.cpp support/*.cpp)
 if(sources)
   find_package(SQLite3 REQUIRED)
   find_package(OpenSSL 3 REQUIRED)
@@ -21,10 +21,11 @@ if(sources)
   add_executable(peerq_bench ${sources})
   peerq_target(peerq_bench)
   peerq_unity(peerq_bench ${sources})
-  target_include_directories(peerq_bench PRIVATE "${PROJECT_SOURCE_DIR}/lib" "${PROJECT_SOURCE_DIR}/tests")
+  target_include_directories(peerq_bench PRIVATE
+    "${PROJECT_SOURCE_DIR}/lib" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
   target_include_directories(peerq_bench SYSTEM BEFORE PRIVATE ${PEERQ_CAPNP_COMPAT})
   # On two units, so that a compiler cache serves the others to every tree.
-  set_property(SOURCE main.cpp embed_suite.cpp PROPERTY COMPILE_DEFINITIONS
+  set_property(SOURCE main.cpp suites/embed.cpp PROPERTY COMPILE_DEFINITIONS
     PEERQ_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
     PEERQ_BINARY_DIR="${PROJECT_BINARY_DIR}"
     PEERQ_CXX_COMPILER="${CMAKE_CXX_COMPILER}"

@@ -6,10 +6,10 @@
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
-#include "backlog_child.hpp"
-#include "machine.hpp"
-#include "session.hpp"
-#include "transport_peer.hpp"
+#include "benchmarks/suites/backlog_child.hpp"
+#include "benchmarks/support/machine.hpp"
+#include "benchmarks/support/session.hpp"
+#include "benchmarks/suites/transport_peer.hpp"
 
 namespace {
 

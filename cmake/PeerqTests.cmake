@@ -1,6 +1,6 @@
 # Helpers for tests/, benchmarks/, examples/ and tools/.
 
-# The share of a core that a test needs, in thirds (tools/tests.sh). Under a sanitizer it hardly waits.
+# The share of a core that a test needs, in thirds (tools/dev/tests.sh). Under a sanitizer it hardly waits.
 set(peerq_test_thirds 2)
 if(PEERQ_SANITIZE)
   set(peerq_test_thirds 3)
@@ -158,14 +158,19 @@ function(peerq_discover_way name way timeout usual_ways)
   endforeach()
 endfunction()
 
-# peerq_programs(<prefix> LINK <targets> [WITHOUT <names>]): one executable <prefix><name> per <name>.cpp or
-# folder <name>/ with sources in the calling folder, except those names. Extra arguments for one program: a
-# file <name>/program.cmake or <name>.cmake, included after its target exists, as ${program}.
+# peerq_programs(<prefix> [RECURSE] LINK <targets> [WITHOUT <names>]): one executable <prefix><name> per
+# <name>.cpp or folder <name>/ with sources in the calling folder, except those names. RECURSE adds the
+# sources in a program's sub-folders. Extra arguments for one program: a file <name>/program.cmake or
+# <name>.cmake, included after its target exists, as ${program}.
 function(peerq_programs prefix)
-  cmake_parse_arguments(arg "EXCLUDE_FROM_ALL" "" "LINK;WITHOUT" ${ARGN})
+  cmake_parse_arguments(arg "EXCLUDE_FROM_ALL;RECURSE" "" "LINK;WITHOUT" ${ARGN})
   set(exclude "")
   if(arg_EXCLUDE_FROM_ALL)
     set(exclude EXCLUDE_FROM_ALL)
+  endif()
+  set(glob GLOB)
+  if(arg_RECURSE)
+    set(glob GLOB_RECURSE)
   endif()
   file(GLOB entries CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*")
   foreach(entry IN LISTS entries)
@@ -174,7 +179,7 @@ function(peerq_programs prefix)
       continue()
     endif()
     if(IS_DIRECTORY "${entry}")
-      file(GLOB sources CONFIGURE_DEPENDS "${entry}/*.cpp")
+      file(${glob} sources CONFIGURE_DEPENDS "${entry}/*.cpp")
       set(extra "${entry}/program.cmake")
     elseif(entry MATCHES "\\.cpp$")
       set(sources "${entry}")

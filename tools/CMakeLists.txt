@@ -1,3 +1,4 @@
-# Programs of the tools folder, one per <name>.cpp or folder <name>/: peerq_<name>.
+# peerq/ is the command line tool, the target peerq_peerq. demo/ is built with the examples, and dev/ has the
+# scripts behind ./run.
 include(PeerqTests)
-peerq_programs(peerq_ LINK peerq::peerq fmt::fmt)
+peerq_programs(peerq_ RECURSE LINK peerq::peerq fmt::fmt WITHOUT demo)

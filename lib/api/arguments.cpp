@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "api/outgoing.hpp"
+#include "api/queue/outgoing.hpp"
 #include "peerq/engine/validate.hpp"
 
 namespace peerq::detail {

@@ -8,7 +8,7 @@
 #include <system_error>
 #include <thread>
 
-#include "api/consumer_state.hpp"
+#include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 #include "node/completion.hpp"
 #include "peerq/engine/wording.hpp"

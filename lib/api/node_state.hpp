@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "api/issued_receipts.hpp"
-#include "api/receive_shares.hpp"
+#include "api/queue/issued_receipts.hpp"
+#include "api/queue/receive_shares.hpp"
 #include "node/request.hpp"
 #include "node/service.hpp"
 #include "peerq/client.hpp"

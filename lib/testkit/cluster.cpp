@@ -5,11 +5,11 @@
 #include <random>
 #include <string>
 
-#include "api/client_parts.hpp"
-#include "api/identification.hpp"
+#include "api/open/client_dependencies.hpp"
+#include "api/open/identification.hpp"
 #include "api/node_state.hpp"
-#include "api/open_parts.hpp"
-#include "api/peer.hpp"
+#include "api/open/node_dependencies.hpp"
+#include "api/open/peer.hpp"
 #include "node/core.hpp"
 #include "peerq/base/assert.hpp"
 #include "remote/peer_certificate.hpp"

@@ -1,6 +1,6 @@
 #include "peerq/testkit/node.hpp"
 
-#include "api/open_parts.hpp"
+#include "api/open/node_dependencies.hpp"
 
 namespace peerq::testkit {
 

@@ -136,7 +136,7 @@ class CommandChecker:
         """Checks part of a command, such as `--wait 10m` or `drain PEER --end`."""
         known = {option for entry in self.helps.values() for option in entry.options}
         if span.startswith("--"):
-            others = text_of("run", "benchmarks/main.cpp", "examples/demo/main.cpp", "tests/soak/**/*.cpp")
+            others = text_of("run", "benchmarks/main.cpp", "tools/demo/main.cpp", "tests/soak/**/*.cpp")
             known |= {*LONG_OPTION.findall(others), "--prefix"}  # of cmake --install
         for option in LONG_OPTION.findall(span):
             require(option in known, f"no command has the option {option}")
@@ -177,10 +177,10 @@ class CommandChecker:
         require(usage, f"`./run help` lists no command {command}")
         if command == "example":
             name = arguments[0] if arguments else "NAME"
-            require(is_placeholder(name) or any(ROOT.glob(f"examples/{name}.cpp"))
+            require(is_placeholder(name) or name == "demo" or any(ROOT.glob(f"examples/{name}.cpp"))
                     or any(ROOT.glob(f"examples/{name}/*.cpp")), f"there is no example {name}")
             return
-        known = text_of("examples/demo/main.cpp") if command == "demo" else usage[0]
+        known = text_of("tools/demo/main.cpp") if command == "demo" else usage[0]
         for previous, word in zip([command, *arguments], arguments):
             if word.startswith("--"):
                 require(word in LONG_OPTION.findall(known), f"`./run {command}` has no option {word}")

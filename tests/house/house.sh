@@ -2,7 +2,8 @@
 # Shows that the project's checkers and runners can fail, each on a small project made for it.
 # Usage: house.sh SOURCE_DIR PART
 set -eu
-tools=$1/tools
+source_dir=$1
+tools=$source_dir/tools/dev
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
@@ -17,6 +18,11 @@ fail() {
 put() {
   mkdir -p "$(dirname "$1")"
   printf '%b' "$2" >"$1"
+}
+
+copy_tools() {
+  mkdir -p tools
+  cp -r "$tools" tools/
 }
 
 # expect COUNT PATTERN COMMAND...: that many lines of the output match.
@@ -155,7 +161,7 @@ test_lint() {
   expect 1 'y.cxx$' grep -vxFf before after
   mv commands.json build/compile_commands.json
   put .clang-tidy ''
-  cp -r "$tools" tools
+  copy_tools
   git init -q .
   expect 0 . tidy_says 'exit 0'
   expect 1 '^lib/x/x.cpp:1:2: error: bad' tidy_says 'echo "$PWD/lib/x/x.cpp:1:2: error: bad"; exit 1'
@@ -249,8 +255,9 @@ ten finds\nraft_half detect\nraft_half finds\nraft_whole finds\nraft_whole finds
 
 # A copy of ./run that installs no packages.
 copy_run() {
-  cp -r "${tools%/tools}/run" "$tools" .
-  echo 'need() { :; }' >>tools/packages.sh
+  cp "$source_dir/run" .
+  copy_tools
+  echo 'need() { :; }' >>tools/dev/packages.sh
 }
 
 # The count of random steps comes before ctest's summary, and a run of all tests needs a million of them.

@@ -1,7 +1,7 @@
 # peerq as its users get it: installed, static and shared, by find_package and pkg-config; and inside another
 # project's build, by add_subdirectory and FetchContent. README's first program is taken from README's text.
 
-# In thirds of a core (tools/tests.sh): what builds the library counts twice.
+# In thirds of a core (tools/dev/tests.sh): what builds the library counts twice.
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/packaging.sh")
 function(peerq_packaging_test name step)
   set(thirds 2)

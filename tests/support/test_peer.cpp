@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "api/doorkeeper.hpp"
+#include "api/open/authenticator.hpp"
 #include "api/node_state.hpp"
 #include "remote/transport_for.hpp"
 #include "security/credentials.hpp"

@@ -2,7 +2,7 @@
 
 #include <iostream>
 
-#include "command_line.hpp"
+#include "tools/peerq/cli/command_line.hpp"
 
 namespace peerq::tool {
 

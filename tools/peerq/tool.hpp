@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "input_options.hpp"
+#include "tools/peerq/input/options.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 

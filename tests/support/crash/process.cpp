@@ -58,7 +58,7 @@ std::vector<std::string> environment_of(const Task& task, const Launch& launch) 
   std::vector<char*> variables;
   for (const auto& entry : environment) variables.push_back(const_cast<char*>(entry.c_str()));
   variables.push_back(nullptr);
-  // For test runners: the test case that is the worker (tests/integration/kill_worker.cpp).
+  // For test runners: the test case that is the worker (tests/integration/faults/kill_worker.cpp).
   std::string program = "worker";
   std::string test = "[crash_worker]";
   char* arguments[] = {program.data(), test.data(), nullptr};

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <thread>
 
-#include "api/open_parts.hpp"
+#include "api/open/node_dependencies.hpp"
 #include "checksum/checksum.hpp"
 #include "peerq/port/codec.hpp"
 #include "security/system_entropy.hpp"

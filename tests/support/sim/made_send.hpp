@@ -4,7 +4,7 @@
 #include <memory>
 #include <string_view>
 
-#include "api/outgoing.hpp"
+#include "api/queue/outgoing.hpp"
 #include "node/request.hpp"
 #include "peerq/queue.hpp"
 

@@ -3,9 +3,9 @@
 #include <string>
 #include <utility>
 
-#include "api/first_peer.hpp"
-#include "api/open_parts.hpp"
-#include "api/peer.hpp"
+#include "api/open/bootstrap.hpp"
+#include "api/open/node_dependencies.hpp"
+#include "api/open/peer.hpp"
 #include "peerq/port/observer.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "api/open_parts.hpp"
+#include "api/open/node_dependencies.hpp"
 #include "node/core.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "replication/configuration.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "api/open_parts.hpp"
+#include "api/open/node_dependencies.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
 

@@ -1,6 +1,6 @@
 #include "served_node.hpp"
 
-#include "api/identification.hpp"
+#include "api/open/identification.hpp"
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/transports/inproc.hpp"

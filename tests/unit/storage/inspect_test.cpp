@@ -1,5 +1,5 @@
 // What an inspection must see because an open would refuse it; files damaged at random:
-// tests/integration/bit_flips.cpp.
+// tests/integration/faults/bit_flips.cpp.
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>

@@ -1,0 +1,58 @@
+#include "benchmarks/suites/cluster_members.hpp"
+
+#include <sys/prctl.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <thread>
+
+#include "benchmarks/support/session.hpp"
+
+namespace peerq::bench {
+
+namespace {
+
+/// For the peers to agree on who leads.
+constexpr auto leading_time = std::chrono::seconds(60);
+
+}  // namespace
+
+ClusterMembers::ClusterMembers(const std::filesystem::path& parent)
+    : folder_(parent, "cluster"),
+      peers_(test::LocalPeers::choose(folder_.path().string(), {.peers = 3, .over_shm = 0})) {
+  start(1);
+  start(2);
+  NodeOptions options = peers_.options(0);
+  options.observer = log_;
+  node_ = Node::open(options).value();
+  queue_ = node_->create_queue("bench").value();
+}
+
+void ClusterMembers::start(std::size_t peer) {
+  others_.at(peer - 1) = std::make_unique<ProgramBeside>(
+      self_with({"peer", "member", folder_.path().string(), std::to_string(peer)}));
+}
+
+/// Who was killed a moment ago has to catch up first; until then it is refused or takes too long.
+void ClusterMembers::let_lead(std::size_t peer) {
+  const auto until = Clock::now() + leading_time;
+  for (; Clock::now() < until; std::this_thread::sleep_for(std::chrono::milliseconds(50))) {
+    const auto status = node_->cluster_status();
+    if (!status) continue;
+    const auto wanted = std::ranges::find(status->peers, peers_.addresses().at(peer), &PeerStatus::address);
+    if (wanted == status->peers.end()) continue;
+    if (wanted->serves) return;
+    (void)node_->transfer_leadership(wanted->id);
+  }
+  throw CannotMeasure("peer " + std::to_string(peer) + " does not come to lead");
+}
+
+int run_cluster_member(const std::vector<std::string>& arguments) {
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  const Node node =
+      Node::open(test::LocalPeers(arguments.at(0)).options(std::stoul(arguments.at(1)))).value();
+  for (;;) std::this_thread::sleep_for(std::chrono::seconds(1));
+}
+
+}  // namespace peerq::bench

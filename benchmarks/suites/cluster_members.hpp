@@ -1,0 +1,46 @@
+#pragma once
+// A cluster of three peers: this process, and two that it starts.
+
+#include <array>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "benchmarks/support/child.hpp"
+#include "benchmarks/support/log_counters.hpp"
+#include "peerq/node.hpp"
+#include "benchmarks/support/scratch.hpp"
+#include "support/net/local_peers.hpp"
+
+namespace peerq::bench {
+
+/// Peers have numbers, 0 is this process. **Errors** the members throw CannotMeasure, BadResult.
+class ClusterMembers {
+ public:
+  explicit ClusterMembers(const std::filesystem::path& parent);
+
+  const Queue& queue() const noexcept { return *queue_; }
+  /// Of this process's log.
+  LogCounters& log() noexcept { return *log_; }
+
+  /// Returns when this peer leads, and has all that the others have.
+  void let_lead(std::size_t peer);
+  /// As `kill -9` does. Not this one.
+  void kill(std::size_t peer) { others_.at(peer - 1).reset(); }
+  void start(std::size_t peer);
+
+ private:
+  ScratchFolder folder_;
+  test::LocalPeers peers_;
+  std::shared_ptr<LogCounters> log_ = std::make_shared<LogCounters>();
+  std::array<std::unique_ptr<ProgramBeside>, 2> others_;
+  std::optional<Node> node_;
+  std::optional<Queue> queue_;
+};
+
+/// The other processes: FOLDER PEER. Does not return.
+int run_cluster_member(const std::vector<std::string>& arguments);
+
+}  // namespace peerq::bench

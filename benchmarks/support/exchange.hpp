@@ -1,0 +1,53 @@
+#pragma once
+// What the suite transport puts over connections: frames from one end to the other, whatever carries them.
+// The end that begins measures; the other one answers each frame, or the last of many.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "peerq/base/bytes.hpp"
+#include "benchmarks/support/statistics.hpp"
+
+namespace peerq::bench {
+
+struct Exchange {
+  std::size_t frame_bytes = 0;
+  std::uint64_t frames = 0;
+  /// Each frame comes back before the next one is sent. Else they go one way, and the last one is answered.
+  bool there_and_back = false;
+};
+
+/// Size of the answer to frames that go one way.
+inline constexpr std::size_t answer_bytes = 8;
+
+/// How fast it went.
+struct Pace {
+  double per_s = 0;
+  // Of what is waited for singly:
+  double p50_us = 0;
+  double p99_us = 0;
+};
+
+/// One end of a connection, for one thread that waits.
+/// **Errors** the members throw CannotMeasure when the other end is gone, sends something else, or nothing
+/// for ten seconds.
+class End {
+ public:
+  virtual ~End() = default;
+  /// Sends the same frame so many times.
+  virtual void send(const SharedBytes& frame, std::uint64_t times) = 0;
+  /// Returns when so many frames of this size have come.
+  virtual void receive(std::size_t frame_bytes, std::uint64_t frames) = 0;
+};
+
+inline constexpr auto silence_max = std::chrono::seconds(10);
+
+SharedBytes make_frame(std::size_t size);
+
+/// Out of what was noted since `begin`.
+Pace pace_of(const Exchange& exchange, Clock::time_point begin, Latencies round_trips);
+
+Pace begin_exchange(End& end, const Exchange& exchange);
+void answer_exchange(End& end, const Exchange& exchange);
+
+}  // namespace peerq::bench

@@ -1,0 +1,48 @@
+// Node::backup: the core says when everything acknowledged is durable, the store's copier does the rest.
+
+#include "peerq/backup.hpp"
+
+#include "api/node_state.hpp"
+#include "api/admin/progress.hpp"
+#include "peerq/node.hpp"
+#include "storage/directory_copier.hpp"
+
+namespace peerq {
+
+namespace {
+
+Result<BackupSummary> copy(port::StoreCopier& copier, const std::string& to, const BackupOptions& options,
+                           port::Look look) {
+  const auto bytes = copier.copy(
+      to, {.bytes_per_second = options.bytes_per_second, .check = options.check, .look = std::move(look)});
+  if (!bytes) return bytes.error();
+  return BackupSummary{.bytes = *bytes};
+}
+
+}  // namespace
+
+Result<BackupSummary> backup(const std::string& from, const std::string& to, const BackupOptions& options) {
+  auto copier = storage::make_outside_copier(from);
+  if (!copier) return std::move(copier).error();
+  return copy(**copier, to, options, detail::looker(options.progress, options.stop));
+}
+
+Result<BackupSummary> Node::backup(const std::string& directory, const BackupOptions& options) {
+  const auto state = state_;
+  const detail::NodeState::Guest guest(*state);
+  auto request = std::make_shared<node::CopierRequest>();
+  state->call(request, state->call_timeout());
+  if (request->error == errc::outcome_unknown)
+    return Error(errc::timeout, "the backup did not start: pending writes did not reach the disk in time");
+  if (request->error.code != errc::ok) return request->error;
+  if (request->copier == nullptr)
+    return Error(errc::not_supported, "this kind of storage does not support backups");
+  const auto copier = std::exchange(request->copier, nullptr);
+  port::Look look = [&, tell = detail::looker(options.progress, options.stop)](auto so_far,
+                                                                               auto all) mutable {
+    return state->ended() ? Result<void>(errc::closed) : tell(so_far, all);
+  };
+  return copy(*copier, directory, options, std::move(look));
+}
+
+}  // namespace peerq

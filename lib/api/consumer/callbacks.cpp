@@ -1,0 +1,102 @@
+#include "api/consumer/callbacks.hpp"
+
+#include <algorithm>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "node/completion.hpp"
+#include "peerq/port/signals.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+thread_local const UserCode* innermost_user_code = nullptr;
+
+/// Which consumers' user code waits for which consumers, in the whole process. It never has a cycle.
+struct WaitGraph {
+  struct Edge {
+    ConsumerKey from;
+    ConsumerKey to;
+    const ConsumerWait* wait;
+  };
+
+  bool reaches(ConsumerKey from, ConsumerKey to) const {
+    const auto leads_there = [&](const Edge& edge) { return edge.from == from && reaches(edge.to, to); };
+    return from == to || std::any_of(edges.begin(), edges.end(), leads_there);
+  }
+
+  std::mutex mutex;
+  std::vector<Edge> edges;
+};
+
+/// Never destroyed, because static consumers use it while the process exits.
+WaitGraph& wait_graph() {
+  static auto* const graph = new WaitGraph;
+  return *graph;
+}
+
+}  // namespace
+
+void run_on_callback_lane(NodeState& node, Task task) {
+  auto request = std::make_shared<node::CallAtRequest>();
+  request->on_done = [task = std::move(task)](node::Request&) mutable { task(); };
+  node::Done finished{std::move(request)};
+  node::complete(node.core().executor(), finished);
+}
+
+void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std::stop_source& source,
+                                bool may_start_thread) {
+  auto request = [consumer, copy = std::stop_source(source)]() mutable {
+    const UserCode scope(consumer, UserCode::Kind::other);
+    copy.request_stop();
+  };
+  try {
+    if (may_start_thread) {
+      const port::SignalsBlocked blocked;
+      return std::thread(request).detach();
+    }
+  } catch (const std::system_error&) {
+    // No thread is available: fall back to the lane.
+  }
+  node.core().executor().post(port::Lane::helper, std::move(request));
+}
+
+UserCode::UserCode(ConsumerKey consumer, Kind kind) noexcept
+    : consumer_(consumer), kind_(kind), outer_(std::exchange(innermost_user_code, this)) {}
+
+UserCode::~UserCode() { innermost_user_code = outer_; }
+
+std::size_t UserCode::count(ConsumerKey consumer, Kind kind) noexcept {
+  std::size_t found = 0;
+  for (const UserCode* code = innermost_user_code; code != nullptr; code = code->outer_) {
+    if (code->consumer_ == consumer && code->kind_ == kind) ++found;
+  }
+  return found;
+}
+
+ConsumerWait::ConsumerWait(ConsumerKey target) {
+  if (innermost_user_code == nullptr) return;
+  WaitGraph& graph = wait_graph();
+  const std::lock_guard lock(graph.mutex);
+  for (const UserCode* code = innermost_user_code; code != nullptr; code = code->outer_) {
+    is_circular_ = is_circular_ || graph.reaches(target, code->consumer_);
+  }
+  if (is_circular_) return;
+  for (const UserCode* code = innermost_user_code; code != nullptr; code = code->outer_) {
+    graph.edges.push_back({code->consumer_, target, this});
+  }
+  is_registered_ = true;
+}
+
+ConsumerWait::~ConsumerWait() {
+  if (!is_registered_) return;
+  WaitGraph& graph = wait_graph();
+  const std::lock_guard lock(graph.mutex);
+  std::erase_if(graph.edges, [this](const WaitGraph::Edge& edge) { return edge.wait == this; });
+}
+
+}  // namespace peerq::detail

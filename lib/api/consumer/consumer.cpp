@@ -1,0 +1,38 @@
+// Consumer: the handle.
+
+#include "peerq/consumer.hpp"
+
+#include "api/consumer/state.hpp"
+#include "api/deadline.hpp"
+
+namespace peerq {
+
+Consumer::Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue,
+                   ConsumerOptions options) {
+  state_ = std::make_shared<detail::ConsumerState>(queue, std::move(options), std::move(runner));
+  state_->start();
+}
+
+Consumer::Consumer(Consumer&&) noexcept = default;
+
+Consumer& Consumer::operator=(Consumer&& other) noexcept {
+  if (this != &other) {
+    detail::ConsumerState::destroy(std::move(state_));
+    state_ = std::move(other.state_);
+  }
+  return *this;
+}
+
+Consumer::~Consumer() { detail::ConsumerState::destroy(std::move(state_)); }
+
+void Consumer::stop(Milliseconds grace) { state_->stop(detail::deadline_after(state_->now(), grace)); }
+
+void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer) {
+  state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));
+}
+
+Result<void> Consumer::status() const { return state_->status(); }
+
+ConsumerStatistics Consumer::statistics() const { return state_->statistics(); }
+
+}  // namespace peerq

@@ -1,0 +1,53 @@
+#pragma once
+// Extends the leases of the messages that a consumer holds, and notices when one is lost (S65).
+//
+// It runs on whichever thread completes its timers and requests and calls no user code, so a handler or
+// callback that blocks cannot delay it.
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <unordered_set>
+
+#include "api/consumer/dispatch_order.hpp"
+
+namespace peerq::detail {
+
+/// **Thread** any.
+class LeaseKeeper : public std::enable_shared_from_this<LeaseKeeper> {
+ public:
+  /// `on_lost` is called, with no lock held, for a message whose lease has ended or is about to.
+  LeaseKeeper(Queue queue, bool extend, std::function<void(const HeldPtr&)> on_lost);
+
+  /// Returns the time to pass to `arm`. This and `forget` call nothing, so the caller may hold a lock.
+  SteadyTime watch(const HeldPtr& held);
+  void forget(const HeldPtr& held);
+  /// Makes sure that the leases are checked no later than `at`.
+  void arm(SteadyTime at);
+
+ private:
+  /// When a lease needs attention.
+  struct Due {
+    SteadyTime extend = SteadyTime::never();
+    SteadyTime lose = SteadyTime::never();
+    SteadyTime next() const noexcept { return std::min(extend, lose); }
+  };
+
+  Due due_of(const Held& held) const;
+  void check(SteadyTime armed_for);
+  void extended(const HeldPtr& held, const Result<Extended>& result);
+  NodeState& node() const noexcept { return *Access::handle(queue_)->node; }
+
+  const Queue queue_;
+  const bool extend_;
+  const std::function<void(const HeldPtr&)> on_lost_;
+
+  /// Also guards the lease fields of `Held`.
+  std::mutex mutex_;
+  std::unordered_set<HeldPtr> watched_;
+  /// The time of the earliest timer.
+  SteadyTime armed_at_ = SteadyTime::never();
+};
+
+}  // namespace peerq::detail

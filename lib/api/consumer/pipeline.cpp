@@ -1,0 +1,435 @@
+#include "api/consumer/pipeline.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <iterator>
+#include <utility>
+
+namespace peerq::detail {
+
+namespace {
+
+/// The pause after a failed receive.
+constexpr auto receive_retry = std::chrono::milliseconds(100);
+/// Receives that one thread begins in a row. They can complete inside the call, and the thread is borrowed.
+constexpr int receives_per_turn = 8;
+
+}  // namespace
+
+/// One run of the handler. If it is destroyed unfinished, as a coroutine is with its executor, the message is
+/// released.
+class ConsumerPipeline::HandlerCall {
+ public:
+  HandlerCall(std::shared_ptr<ConsumerPipeline> pipeline, std::shared_ptr<HandlerRunner> runner, HeldPtr held)
+      : pipeline_(std::move(pipeline)), runner_(std::move(runner)), held_(std::move(held)) {}
+  ~HandlerCall() { finish({.outcome = release}); }
+  HandlerCall(const HandlerCall&) = delete;
+  HandlerCall& operator=(const HandlerCall&) = delete;
+
+  void finish(const Verdict& verdict) {
+    if (const auto held = std::exchange(held_, nullptr))
+      pipeline_->finished(held, verdict, runner_->is_interruptible());
+  }
+
+ private:
+  const std::shared_ptr<ConsumerPipeline> pipeline_;
+  const std::shared_ptr<HandlerRunner> runner_;
+  HeldPtr held_;
+};
+
+ConsumerPipeline::ConsumerPipeline(PipelineDependencies dependencies, std::shared_ptr<HandlerRunner> runner)
+    : with_(std::move(dependencies)),
+      runner_(std::move(runner)),
+      intake_(with_.options, Access::handle(with_.queue)->fifo) {}
+
+void ConsumerPipeline::start() {
+  const auto on_lost = [weak = weak_from_this()](const HeldPtr& held) {
+    if (const auto self = weak.lock()) self->lose(held);
+  };
+  bool needs_limit = false;
+  {
+    const std::lock_guard lock(mutex_);
+    leases_ = std::make_shared<LeaseKeeper>(with_.queue, with_.options.extend, on_lost);
+    needs_limit = intake_.should_read_limit(node().core().clock().steady());
+    intake_.set_paused(needs_limit);
+  }
+  needs_limit ? read_limit(true) : advance();
+}
+
+/// Called after every change of state: starts whatever has become possible.
+void ConsumerPipeline::advance() {
+  std::unique_lock lock(mutex_);
+  if (stopping_) {
+    const bool has_handlers = activity_.handlers > 0;
+    std::vector<Task> tasks;
+    if (!has_handlers && activity_.executor_calls + activity_.requests == 0) tasks.swap(when_idle_);
+    lock.unlock();
+    if (!has_handlers && with_.host != nullptr) with_.host->stop();
+    changed_.notify_all();
+    for (auto& task : tasks) run_on_callback_lane(node(), std::move(task));
+    return;
+  }
+  const std::size_t tasks = startable() - std::min(startable(), scheduled_);
+  scheduled_ += tasks;
+  lock.unlock();
+  for (std::size_t i = 0; i < tasks; ++i) {
+    if (with_.options.executor) {
+      run_on_callback_lane(node(), [self = shared_from_this()] { self->call_executor(); });
+    } else {
+      with_.threads->post([self = shared_from_this()] { self->run_next(); });
+    }
+  }
+  receive_more();
+}
+
+// Receiving
+
+/// If the read fails, the receives report why.
+void ConsumerPipeline::read_limit(bool is_first) {
+  read_queue_options(with_.queue, [weak = weak_from_this(), is_first](const Result<QueueOptions>& options) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    if (options) {
+      const std::lock_guard lock(self->mutex_);
+      self->intake_.set_limit(options->max_receives);
+    }
+    is_first ? self->resume_receiving() : self->advance();
+  });
+}
+
+void ConsumerPipeline::receive_more() {
+  std::unique_lock lock(mutex_);
+  if (std::exchange(receiving_, true)) return;
+  int begun = 0;
+  for (; begun < receives_per_turn && !stopping_; ++begun) {
+    const auto options =
+        intake_.begin_receive(held_.size(), turns_.groups(), node().core().standing_receives());
+    if (!options) break;
+    ++activity_.requests;
+    lock.unlock();
+    auto answer = [self = shared_from_this(), options = *options](Result<std::vector<Delivery>> result) {
+      result ? self->received(options, std::move(*result)) : self->receive_failed(options, result.error());
+    };
+    with_.queue.receive_async(*options, std::move(answer), RunOn::any_thread);
+    lock.lock();
+  }
+  receiving_ = false;
+  lock.unlock();
+  if (begun < receives_per_turn) return;
+  node().core().executor().post(port::Lane::core, [self = shared_from_this()] { self->receive_more(); });
+}
+
+void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Delivery> deliveries) {
+  SteadyTime check_at = SteadyTime::never();
+  HeldList unwanted;
+  std::stop_source cancellation(std::nostopstate);
+  bool needs_limit = false;
+  {
+    const std::lock_guard lock(mutex_);
+    --activity_.requests;
+    intake_.end_receive(options);
+    intake_.note_arrival(deliveries, held_);
+    for (auto& delivery : deliveries) {
+      auto held = std::make_shared<Held>(std::move(delivery));
+      held_.insert(held);
+      turns_.add(held);
+      check_at = std::min(check_at, leases_->watch(held));
+    }
+    if (stopping_) {
+      unwanted = begin_release(turns_.drop_waiting(0));
+    } else if (intake_.has_surplus(held_.size())) {
+      const auto has_begun = [](const HeldPtr& held) { return held->begun; };
+      const auto begun = static_cast<std::size_t>(std::count_if(held_.begin(), held_.end(), has_begun));
+      const std::size_t concurrency = with_.options.concurrency;
+      unwanted = begin_release(turns_.drop_waiting(concurrency - std::min(concurrency, begun)));
+      cancellation = intake_.take_cancellation();
+    }
+    needs_limit = !stopping_ && intake_.should_read_limit(node().core().clock().steady());
+  }
+  cancellation.request_stop();
+  release_all(unwanted);
+  leases_->arm(check_at);
+  if (needs_limit) read_limit(false);
+  advance();
+}
+
+void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error& error) {
+  const bool is_final = ends_consumer(error.code);
+  const bool was_cancelled = error.code == errc::cancelled && options.stop.stop_requested();
+  const bool pauses = !is_final && !was_cancelled;
+  if (is_final) stop(error);
+  if (!was_cancelled) with_.errors->report(error);
+  {
+    const std::lock_guard lock(mutex_);
+    --activity_.requests;
+    intake_.end_receive(options);
+    if (pauses) intake_.set_paused(true);
+  }
+  if (pauses) {
+    const auto resume = [weak = weak_from_this()](node::Request&) {
+      if (const auto self = weak.lock()) self->resume_receiving();
+    };
+    node().call_at(node().core().clock().steady() + receive_retry, resume, RunOn::any_thread);
+  }
+  advance();
+}
+
+void ConsumerPipeline::resume_receiving() {
+  {
+    const std::lock_guard lock(mutex_);
+    intake_.set_paused(false);
+  }
+  advance();
+}
+
+// Handling
+
+/// Under the lock: how many handlers could start now.
+std::size_t ConsumerPipeline::startable() const {
+  if (stopping_ || intake_.has_surplus(held_.size())) return 0;
+  return std::min<std::size_t>(turns_.ready(), with_.options.concurrency - activity_.handlers);
+}
+
+void ConsumerPipeline::call_executor() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (stopping_) return;
+    ++activity_.executor_calls;
+  }
+  try {
+    const UserCode scope(with_.key, UserCode::Kind::executor);
+    with_.options.executor([self = shared_from_this()] { self->run_next(); });
+  } catch (...) {
+    const Error error(errc::limit_exceeded, "the consumer's executor refused a task: " +
+                                                text_of_exception(std::current_exception()));
+    stop(error);
+    with_.errors->report(error);
+  }
+  {
+    const std::lock_guard lock(mutex_);
+    --activity_.executor_calls;
+  }
+  advance();
+}
+
+/// A task takes its message only when it runs, so stopping never waits for a task that is still queued.
+void ConsumerPipeline::run_next() {
+  HeldPtr held;
+  std::shared_ptr<HandlerRunner> runner;
+  {
+    const std::lock_guard lock(mutex_);
+    --scheduled_;
+    if (startable() == 0) return;
+    held = turns_.take();
+    runner = runner_;
+    ++activity_.handlers;
+  }
+  const auto call = std::make_shared<HandlerCall>(shared_from_this(), runner, held);
+  const UserCode scope(with_.key, with_.host == nullptr ? UserCode::Kind::handler : UserCode::Kind::other);
+  try {
+    runner->run(held->delivery, held->stop.get_token(),
+                [call](const Verdict& verdict) { call->finish(verdict); });
+  } catch (...) {
+    call->finish({.exception = std::current_exception()});
+  }
+}
+
+// Settling
+
+void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible) {
+  Interruption interruption = Interruption::none;
+  if (is_interruptible && held->stop.stop_requested()) {
+    const std::lock_guard lock(mutex_);
+    interruption = stopping_ ? Interruption::consumer_stopped : Interruption::lease_lost;
+  }
+  const Decision decision = decide(held->delivery, verdict, interruption, with_.host != nullptr);
+  {
+    const std::lock_guard lock(mutex_);
+    held->settled = true;
+    leases_->forget(held);
+    --activity_.handlers;
+    ++activity_.requests;
+    ++statistics_.handled;
+    if (decision.failed) ++statistics_.failed;
+  }
+  carry_out(with_.queue, held->delivery, decision,
+            [self = shared_from_this(), held](const Settlement& result) { self->settled(held, result); });
+  advance();
+}
+
+void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement) {
+  if (settlement.error.code != errc::ok) with_.errors->report(settlement.error);
+  HeldList successors;
+  {
+    const std::lock_guard lock(mutex_);
+    --activity_.requests;
+    held_.erase(held);
+    if (settlement.fate == MessageFate::unknown) successors = begin_release(turns_.drop_lease_of(*held));
+    if (settlement.fate == MessageFate::returned) {
+      for (const auto& returned : turns_.drop_lease_of(*held)) forget(returned);
+    }
+    turns_.left(*held);
+  }
+  release_all(successors);
+  advance();
+}
+
+/// Interrupts the handler that works under this lease. FIFO messages that wait under it are released (S44).
+void ConsumerPipeline::lose(const HeldPtr& held) {
+  HeldList interrupted;
+  HeldList unwanted;
+  {
+    const std::lock_guard lock(mutex_);
+    if (held->settled || held->lost) return;
+    const auto mark = [&](const HeldPtr& one) {
+      if (one->settled || std::exchange(one->lost, true)) return;
+      ++statistics_.leases_lost;
+      // Before a handler has the token, no stop callback can be registered.
+      one->begun ? interrupted.push_back(one) : void(one->stop.request_stop());
+    };
+    mark(held);
+    if (held->group_lease() != nullptr) {
+      for (const auto& other : held_) {
+        if (other->group_lease() == held->group_lease()) mark(other);
+      }
+    }
+    unwanted = begin_release(turns_.drop_lease_of(*held));
+  }
+  interrupt_in_background(interrupted);
+  release_all(unwanted);
+  advance();
+}
+
+/// Under the lock.
+void ConsumerPipeline::forget(const HeldPtr& held) {
+  held->settled = true;
+  held_.erase(held);
+  leases_->forget(held);
+}
+
+/// Under the lock. Returns what to pass to `release_all`: the first message of each lease, which takes the
+/// later ones with it (S44). The requests count from here, so that a stop cannot complete before them.
+ConsumerPipeline::HeldList ConsumerPipeline::begin_release(const HeldList& unstarted) {
+  HeldList first;
+  std::unordered_set<const GroupLease*> seen;
+  for (const auto& held : unstarted) {
+    forget(held);
+    if (held->group_lease() == nullptr || seen.insert(held->group_lease()).second) first.push_back(held);
+  }
+  held_.insert(first.begin(), first.end());
+  activity_.requests += first.size();
+  return first;
+}
+
+void ConsumerPipeline::release_all(const HeldList& messages) {
+  for (auto next = messages.begin(); next != messages.end();) {
+    HeldList batch;
+    std::vector<Delivery> deliveries;
+    for (; next != messages.end() && batch.size() < limits::batch_max; ++next) {
+      batch.push_back(*next);
+      deliveries.push_back((*next)->delivery);
+    }
+    // A single message fails only if its lease has ended, which is as good as a release.
+    auto answer = [self = shared_from_this(),
+                   batch = std::move(batch)](const Result<std::vector<Result<Returned>>>& result) {
+      if (!result && !ends_consumer(result.error().code)) self->with_.errors->report(result.error());
+      {
+        const std::lock_guard lock(self->mutex_);
+        self->activity_.requests -= batch.size();
+        for (const auto& held : batch) self->held_.erase(held);
+      }
+      self->advance();
+    };
+    with_.queue.release_async(deliveries, std::move(answer), RunOn::any_thread);
+  }
+}
+
+// Stopping
+
+void ConsumerPipeline::stop(const Error& cause) {
+  HeldList unwanted;
+  std::stop_source cancellation(std::nostopstate);
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+    if (status_.code == errc::ok) status_ = cause;
+    unwanted = begin_release(turns_.drop_waiting(0));
+    cancellation = intake_.take_cancellation();
+  }
+  with_.threads->stop();
+  cancellation.request_stop();
+  release_all(unwanted);
+  advance();
+}
+
+/// The messages that handlers have.
+ConsumerPipeline::HeldList ConsumerPipeline::running() const {
+  const std::lock_guard lock(mutex_);
+  HeldList out;
+  std::copy_if(held_.begin(), held_.end(), std::back_inserter(out),
+               [](const HeldPtr& held) { return held->begun && !held->settled; });
+  return out;
+}
+
+void ConsumerPipeline::interrupt_handlers() {
+  const UserCode scope(with_.key, UserCode::Kind::other);
+  for (const auto& held : running()) held->stop.request_stop();
+}
+
+void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
+  for (const auto& held : messages) {
+    request_stop_in_background(node(), with_.key, held->stop, !with_.options.executor);
+  }
+}
+
+void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
+  if (at == SteadyTime::never() || running().empty()) return;
+  const auto interrupt = [weak = weak_from_this()](node::Request&) {
+    if (const auto self = weak.lock()) self->interrupt_in_background(self->running());
+  };
+  node().call_at(at, interrupt, RunOn::any_thread);
+}
+
+void ConsumerPipeline::abandon_handlers() {
+  HeldList messages = running();
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
+    messages = begin_release(messages);
+  }
+  release_all(messages);
+}
+
+bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached) {
+  std::unique_lock lock(mutex_);
+  const auto is_reached = [&] { return reached(activity_); };
+  if (until == SteadyTime::never()) return changed_.wait(lock, is_reached), true;
+  const auto left = std::max(until - node().core().clock().steady(), std::chrono::nanoseconds(0));
+  return changed_.wait_for(lock, left, is_reached);
+}
+
+void ConsumerPipeline::when_idle(Task task) {
+  {
+    const std::lock_guard lock(mutex_);
+    when_idle_.push_back(std::move(task));
+  }
+  advance();
+}
+
+void ConsumerPipeline::drop_handler() {
+  std::shared_ptr<HandlerRunner> runner;  // destroyed after the lock is released
+  const std::lock_guard lock(mutex_);
+  runner.swap(runner_);
+}
+
+ConsumerStatistics ConsumerPipeline::statistics() const {
+  const std::lock_guard lock(mutex_);
+  return statistics_;
+}
+
+Result<void> ConsumerPipeline::status() const {
+  const std::lock_guard lock(mutex_);
+  return status_;
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,120 @@
+#pragma once
+// The flow of a consumer's messages: receive, wait for a free handler, run it, settle.
+//
+// Messages of a FIFO group that were received together share a lease. They are handled one at a time, the
+// next when the delete of the previous one is durable. Returning one, or losing the lease, returns all later
+// ones unhandled (S44).
+//
+// Requests and timers complete on any thread, and what runs then is short and calls no user code. So nothing
+// but the start of handlers on an executor depends on the node's callback lane. The mutex is never held while
+// calling the node or user code.
+
+#include <condition_variable>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <unordered_set>
+#include <vector>
+
+#include "api/consumer/errors.hpp"
+#include "api/consumer/intake.hpp"
+#include "api/consumer/leases.hpp"
+#include "api/consumer/settlement.hpp"
+#include "api/consumer/threads.hpp"
+#include "api/consumer/dispatch_order.hpp"
+
+namespace peerq::detail {
+
+/// What a consumer has in progress.
+struct ConsumerActivity {
+  std::size_t handlers = 0;
+  /// Calls of `ConsumerOptions::executor`.
+  std::size_t executor_calls = 0;
+  /// Receives and settlements.
+  std::size_t requests = 0;
+};
+
+struct PipelineDependencies {
+  Queue queue;
+  /// Without an `executor`, handlers run on `threads`.
+  ConsumerOptions options;
+  ConsumerKey key = nullptr;
+  std::shared_ptr<CoroutineHost> host;
+  std::shared_ptr<HandlerThreads> threads;
+  std::shared_ptr<ErrorReporter> errors;
+};
+
+/// **Thread** any.
+class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
+ public:
+  ConsumerPipeline(PipelineDependencies dependencies, std::shared_ptr<HandlerRunner> runner);
+
+  void start();
+  /// Stops receiving and starting handlers, and releases the messages that no handler has. `cause`, if it is
+  /// an error, becomes the status.
+  void stop(const Error& cause = {});
+
+  // After `stop`:
+
+  /// Stops the tokens of running handlers; their stop callbacks run on the calling thread.
+  void interrupt_handlers();
+  /// The same at a later time, in the background.
+  void interrupt_handlers_at(SteadyTime at);
+  /// Releases the messages of running handlers without waiting for the handlers.
+  void abandon_handlers();
+  /// Blocks until `reached` or `until`; false in the second case.
+  bool wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached);
+  /// Runs `task` on the callback lane once nothing is in progress.
+  void when_idle(Task task);
+  /// Destroys the handler here, unless it is still running.
+  void drop_handler();
+
+  ConsumerStatistics statistics() const;
+  Result<void> status() const;
+
+ private:
+  class HandlerCall;
+  using HeldList = std::vector<HeldPtr>;
+
+  void advance();
+  void read_limit(bool is_first);
+  void receive_more();
+  void received(const ReceiveOptions& options, std::vector<Delivery> deliveries);
+  void receive_failed(const ReceiveOptions& options, const Error& error);
+  void resume_receiving();
+  std::size_t startable() const;
+  void call_executor();
+  void run_next();
+  void finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible);
+  void settled(const HeldPtr& held, const Settlement& settlement);
+  void lose(const HeldPtr& held);
+  void forget(const HeldPtr& held);
+  HeldList begin_release(const HeldList& unstarted);
+  void release_all(const HeldList& messages);
+  HeldList running() const;
+  void interrupt_in_background(const HeldList& messages);
+  NodeState& node() const noexcept { return *Access::handle(with_.queue)->node; }
+
+  const PipelineDependencies with_;
+  std::shared_ptr<LeaseKeeper> leases_;
+
+  mutable std::mutex mutex_;
+  /// Signalled only after `stop`.
+  std::condition_variable changed_;
+  std::shared_ptr<HandlerRunner> runner_;
+  ConsumerIntake intake_;
+  ConsumerTurns turns_;
+  /// Every message from its arrival until its settlement is durable.
+  std::unordered_set<HeldPtr> held_;
+  ConsumerActivity activity_;
+  /// Tasks that were posted and have not yet taken a message.
+  std::size_t scheduled_ = 0;
+  /// A thread is inside `receive_more`.
+  bool receiving_ = false;
+  bool stopping_ = false;
+  std::vector<Task> when_idle_;
+  ConsumerStatistics statistics_;
+  Error status_;
+};
+
+}  // namespace peerq::detail

@@ -1,0 +1,169 @@
+#include "api/consumer/settlement.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <exception>
+#include <string>
+#include <utility>
+
+#include "peerq/engine/retry.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+using SettlementAnswer = UniqueFunction<void(const Settlement&)>;
+
+/// Replaces a retry policy's `base` of 0, with which a failing message would be retried ahead of all others
+/// without pause.
+constexpr Milliseconds backoff_base{100};
+constexpr std::size_t logged_reason_max = 256;
+
+bool is_failure(const Outcome& outcome) {
+  return outcome.kind == Outcome::Kind::retry || outcome.kind == Outcome::Kind::reject;
+}
+
+bool is_removal(OwnSettlement own) { return own >= OwnSettlement::erase && own <= OwnSettlement::reject; }
+
+/// For a handler that did not say whether it succeeded.
+Outcome implied_outcome(OwnSettlement own, Interruption interruption) {
+  if (interruption == Interruption::consumer_stopped) return release;
+  if (interruption == Interruption::lease_lost) return retry("the lease was lost while the handler ran");
+  return own == OwnSettlement::transaction ? retry("the handler's transaction did not take effect") : done;
+}
+
+/// Another receiver may have taken the group after the lease lapsed, and deleted the message.
+MessageFate fate_of_missing(const Delivery& delivery) {
+  return delivery.lease_left() > Milliseconds(0) ? MessageFate::removed : MessageFate::unknown;
+}
+
+auto on_deleted(const Delivery& delivery, SettlementAnswer answer) {
+  return [delivery, answer = std::move(answer)](const Result<Deleted>& result) mutable {
+    if (!result) return answer({.error = result.error()});
+    answer({result->already_gone ? fate_of_missing(delivery) : MessageFate::removed});
+  };
+}
+
+auto on_returned(SettlementAnswer answer) {
+  return [answer = std::move(answer)](const Result<Returned>& result) mutable {
+    answer(result ? Settlement{MessageFate::returned} : Settlement{.error = result.error()});
+  };
+}
+
+/// Logs the failure and nacks the message, with a delay even if the queue has no retry policy.
+void nack_with_backoff(const Queue& queue, const Delivery& delivery, const std::string& reason,
+                       SettlementAnswer answer) {
+  Access::handle(queue)->node->core().observer().log(
+      LogLevel::warning,
+      fmt::format("queue {}: the handler failed on attempt {} of message {}: {}", queue.name(),
+                  delivery.receive_count(), to_string(delivery.id()),
+                  reason.empty() ? "no reason given" : reason.substr(0, logged_reason_max)));
+  auto nack = [queue, delivery, reason,
+               answer = std::move(answer)](const Result<QueueOptions>& current) mutable {
+    NackOptions options{.delay = {}, .reason = reason};
+    if (current && current->retry.base == Milliseconds(0)) {
+      RetryPolicy policy = current->retry;
+      policy.base = backoff_base;
+      options.delay = Milliseconds(
+          engine::retry_delay_ms(policy, delivery.receive_count(), delivery.id(), delivery.attempt()));
+    }
+    queue.nack_async(delivery, options, on_returned(std::move(answer)), RunOn::any_thread);
+  };
+  read_queue_options(queue, std::move(nack));
+}
+
+void apply_outcome(const Queue& queue, const Delivery& delivery, const Outcome& outcome,
+                   SettlementAnswer answer) {
+  constexpr RunOn where = RunOn::any_thread;
+  switch (outcome.kind) {
+    case Outcome::Kind::done:
+      if (outcome.result.empty())
+        return queue.erase_async(delivery, on_deleted(delivery, std::move(answer)), where);
+      return queue.done_async(delivery, outcome.result, {}, on_deleted(delivery, std::move(answer)), where);
+    case Outcome::Kind::reject:
+      return queue.reject_async(delivery, outcome.reason, on_deleted(delivery, std::move(answer)), where);
+    case Outcome::Kind::release: return queue.release_async(delivery, on_returned(std::move(answer)), where);
+    case Outcome::Kind::retry: break;
+  }
+  if (outcome.delay < Milliseconds(0))
+    return nack_with_backoff(queue, delivery, outcome.reason, std::move(answer));
+  queue.nack_async(delivery, {.delay = outcome.delay, .reason = outcome.reason},
+                   on_returned(std::move(answer)), where);
+}
+
+}  // namespace
+
+Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption interruption,
+                bool is_coroutine) {
+  Decision decision{.outcome = {}, .own = Access::state(delivery)->own_settlement.load()};
+  // Cancellation ends a coroutine with an exception, which is not the handler's fault.
+  const bool was_cancelled = is_coroutine && interruption == Interruption::consumer_stopped;
+  if (verdict.exception && !was_cancelled) {
+    decision.outcome = retry(text_of_exception(verdict.exception));
+  } else {
+    decision.outcome = verdict.outcome ? *verdict.outcome : implied_outcome(decision.own, interruption);
+  }
+  const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
+  decision.failed = (is_reported && is_failure(decision.outcome)) || decision.own == OwnSettlement::nack ||
+                    decision.own == OwnSettlement::reject;
+  if (decision.outcome.kind == Outcome::Kind::done && decision.own >= OwnSettlement::reject) {
+    decision.outcome = retry("the handler's nack, release or reject did not take effect");
+  }
+  return decision;
+}
+
+void carry_out(const Queue& queue, const Delivery& delivery, const Decision& decision,
+               SettlementAnswer answer) {
+  if (decision.own == OwnSettlement::none)
+    return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
+  // A delete succeeds even after a nack (S32), but an extension succeeds only while the lease is live. So an
+  // extension tells whether the handler's own settlement took effect, wherever it was made.
+  auto probed = [queue, delivery, decision,
+                 answer = std::move(answer)](const Result<Extended>& live) mutable {
+    const errc code = live.error().code;
+    // The handler only read the receipt, and the lease ran out by itself.
+    const bool has_lapsed = code == errc::lease_expired && decision.own == OwnSettlement::receipt &&
+                            delivery.lease_left() <= Milliseconds(0);
+    if (live || has_lapsed) return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
+    if (code == errc::message_not_found && is_removal(decision.own))
+      return answer({fate_of_missing(delivery)});
+    answer({.error = has_lease_ended(code) ? Error() : live.error()});
+  };
+  const Milliseconds length = std::max(Access::state(delivery)->lease_length, Milliseconds(1));
+  queue.extend_async(delivery, length, std::move(probed), RunOn::any_thread);
+}
+
+void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer) {
+  const QueueHandle& handle = *Access::handle(queue);
+  auto request = std::make_shared<node::CatalogRequest>(node::Kind::find_queue);
+  request->name = handle.name;
+  request->on_done = [id = handle.id, answer = std::move(answer)](node::Request& ended) mutable {
+    if (ended.error.code != errc::ok) return answer(ended.error);
+    const auto& config = static_cast<node::CatalogRequest&>(ended).configs.front();
+    config.id == id ? answer(config.options) : answer(errc::queue_deleted);
+  };
+  handle.node->submit(std::move(request), handle.timeout, RunOn::any_thread);
+}
+
+bool has_lease_ended(errc code) {
+  return code == errc::lease_expired || code == errc::stale_receipt || code == errc::message_not_found;
+}
+
+bool ends_consumer(errc code) {
+  return code == errc::closed || code == errc::queue_deleted || code == errc::queue_not_found ||
+         code == errc::node_failed || code == errc::corrupt || code == errc::forked ||
+         code == errc::version_mismatch;
+}
+
+std::string text_of_exception(const std::exception_ptr& exception) {
+  try {
+    std::rethrow_exception(exception);
+  } catch (const std::exception& error) {
+    return error.what();
+  } catch (...) {
+    return "an exception of unknown type";
+  }
+}
+
+}  // namespace peerq::detail

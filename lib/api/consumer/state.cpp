@@ -1,0 +1,161 @@
+#include "api/consumer/state.hpp"
+
+#include <algorithm>
+#include <new>
+#include <string>
+#include <utility>
+
+#include "api/arguments.hpp"
+#include "node/completion.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+constexpr std::uint32_t concurrency_max = 1'024;
+/// The longest wait on a thread that the consumer itself may need in order to finish.
+constexpr auto short_wait = std::chrono::seconds(5);
+/// How often a wait checks that the coroutines' executor is still running.
+constexpr auto executor_poll = std::chrono::milliseconds(50);
+
+Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
+  if (options.concurrency < 1 || options.concurrency > concurrency_max) {
+    return engine::out_of_range("concurrency", options.concurrency, 1, 1024);
+  }
+  if (options.prefetch > limits::receive_messages_max) {
+    return engine::out_of_range("prefetch", options.prefetch, 0, 1000);
+  }
+  if (Access::handle(queue)->origin != engine::Origin{}) {
+    return {errc::invalid_argument, "a consumer cannot use a handle made for a single request of a session"};
+  }
+  if (Access::handle(queue)->node->forked()) return errc::forked;
+  return check_receive({.visibility_timeout = options.visibility_timeout});
+}
+
+}  // namespace
+
+ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
+                             std::shared_ptr<HandlerRunner> runner)
+    : node_(Access::handle(queue)->node),
+      host_(runner->host()),
+      errors_(std::make_shared<ErrorReporter>(node_, key_, std::exchange(options.on_error, nullptr))),
+      start_error_(check_consumer(queue, options)) {
+  if (start_error_.code == errc::ok) {
+    Task loop = host_ == nullptr ? Task() : host_->start(options.executor);
+    const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
+    start_error_ = threads_->start(threads);
+    can_start_ = threads == 0 || !threads_->empty();
+    if (loop) threads_->post(std::move(loop));
+  }
+  pipeline_ = std::make_shared<ConsumerPipeline>(
+      PipelineDependencies{queue, std::move(options), key_, host_, threads_, errors_}, std::move(runner));
+}
+
+void ConsumerState::start() {
+  if (!can_start_ && !node_->forked()) pipeline_->stop(start_error_);
+  if (start_error_.code != errc::ok) errors_->report_now(start_error_);
+  if (!can_start_) return;
+  node_->add(shared_from_this());
+  pipeline_->start();
+}
+
+void ConsumerState::begin_stop() { pipeline_->stop(); }
+
+/// False if the handlers may need the calling thread in order to finish.
+bool ConsumerState::may_block(const ConsumerWait& wait) const {
+  const port::Executor& executor = node_->core().executor();
+  return !wait.is_circular() && !executor.runs_caller() && !node::completes_here(executor) && can_resume();
+}
+
+SteadyTime ConsumerState::short_deadline() const { return now() + short_wait; }
+
+/// Does not wait for a handler on the calling thread. False at `until`, or when coroutines cannot resume.
+bool ConsumerState::wait_for_handlers(SteadyTime until) {
+  const std::size_t own = UserCode::count(key_, UserCode::Kind::handler);
+  const auto have_ended = [own](const ConsumerActivity& activity) { return activity.handlers <= own; };
+  while (host_ != nullptr && now() + executor_poll < until) {
+    if (!can_resume()) return pipeline_->wait(now(), have_ended);
+    if (pipeline_->wait(now() + executor_poll, have_ended)) return true;
+  }
+  return pipeline_->wait(until, have_ended);
+}
+
+void ConsumerState::wait_for_requests(SteadyTime until) {
+  // A `RunOn::any_thread` callback may be on the very thread that would complete them.
+  if (node::completes_here(node_->core().executor())) return;
+  const std::size_t own = UserCode::count(key_, UserCode::Kind::executor);
+  pipeline_->wait(until, [own](const ConsumerActivity& activity) {
+    return activity.requests == 0 && activity.executor_calls <= own;
+  });
+}
+
+void ConsumerState::stop(SteadyTime until) {
+  if (node_->forked()) return;
+  const ConsumerWait wait(key_);
+  const bool blocks = may_block(wait);
+  pipeline_->stop();
+  if (!blocks) {
+    pipeline_->interrupt_handlers_at(until);
+    return wait_for_requests(short_deadline());
+  }
+  if (!wait_for_handlers(until)) {
+    pipeline_->interrupt_handlers();
+    if (!wait_for_handlers(SteadyTime::never())) return wait_for_requests(short_deadline());
+  }
+  wait_for_requests(SteadyTime::never());
+  errors_->flush();
+  threads_->join();
+}
+
+void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer) {
+  if (node_->forked()) return answer(errc::forked);
+  // `answer` may destroy the consumer before this returns.
+  const auto pipeline = pipeline_;
+  pipeline->stop();
+  pipeline->interrupt_handlers_at(until);
+  pipeline->when_idle([answer = std::move(answer)]() mutable { answer({}); });
+}
+
+void ConsumerState::end_for_node(SteadyTime until) {
+  if (wait_for_handlers(until)) wait_for_requests(until);
+  pipeline_->interrupt_handlers();
+  // Closing the core waits for these releases as long as there is time.
+  pipeline_->abandon_handlers();
+}
+
+void ConsumerState::destroy(std::shared_ptr<ConsumerState> consumer) {
+  if (consumer == nullptr) return;
+  if (!consumer->node_->forked()) return consumer->shut_down();
+  // The threads belong to the parent and may have left locks held, so the state is leaked.
+  new (std::nothrow) std::shared_ptr<ConsumerState>(std::move(consumer));
+}
+
+void ConsumerState::shut_down() {
+  const ConsumerWait wait(key_);
+  const bool blocks = may_block(wait);
+  pipeline_->stop();
+  pipeline_->interrupt_handlers();
+  const bool have_ended = wait_for_handlers(blocks ? SteadyTime::never() : short_deadline());
+  if (!have_ended && !can_resume()) {
+    pipeline_->abandon_handlers();
+  } else if (!have_ended) {
+    node_->core().observer().log(
+        LogLevel::warning,
+        "a consumer was destroyed from a callback or handler, and other handlers are "
+        "still running; call stop_async first");
+  }
+  wait_for_requests(blocks && have_ended ? SteadyTime::never() : short_deadline());
+  if (blocks) errors_->flush();
+  errors_->close(short_wait);
+  have_ended ? threads_->join() : threads_->detach();
+  pipeline_->drop_handler();
+}
+
+Result<void> ConsumerState::status() const { return node_->forked() ? errc::forked : pipeline_->status(); }
+
+ConsumerStatistics ConsumerState::statistics() const {
+  return node_->forked() ? ConsumerStatistics() : pipeline_->statistics();
+}
+
+}  // namespace peerq::detail

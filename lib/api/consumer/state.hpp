@@ -1,0 +1,51 @@
+#pragma once
+// The lifetime of a Consumer: starting its pipeline, and the ways of stopping it and waiting for it.
+
+#include <memory>
+
+#include "api/consumer/pipeline.hpp"
+
+namespace peerq::detail {
+
+/// **Thread** any.
+class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
+ public:
+  ConsumerState(const Queue& queue, ConsumerOptions options, std::shared_ptr<HandlerRunner> runner);
+
+  void start();
+  /// Stops receiving and releases the messages that no handler has.
+  void begin_stop();
+  /// See `Consumer::stop`; the handlers' tokens are stopped at `until`.
+  void stop(SteadyTime until);
+  void stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer);
+  /// After `begin_stop`, for a node that is closing: waits until `until`, then releases the messages of the
+  /// handlers still running and waits for neither.
+  void end_for_node(SteadyTime until);
+  /// See `Consumer::~Consumer`.
+  static void destroy(std::shared_ptr<ConsumerState> consumer);
+
+  ConsumerStatistics statistics() const;
+  Result<void> status() const;
+  SteadyTime now() const noexcept { return node_->core().clock().steady(); }
+
+ private:
+  void shut_down();
+  bool can_resume() const { return host_ == nullptr || host_->can_resume(); }
+  bool may_block(const ConsumerWait& wait) const;
+  SteadyTime short_deadline() const;
+  bool wait_for_handlers(SteadyTime until);
+  void wait_for_requests(SteadyTime until);
+
+  const std::shared_ptr<NodeState> node_;
+  const std::shared_ptr<CoroutineHost> host_;
+  const std::shared_ptr<HandlerThreads> threads_ = std::make_shared<HandlerThreads>();
+  /// Its address is the consumer's key: it lives as long as any user code of the consumer runs.
+  const ConsumerKey key_ = threads_.get();
+  const std::shared_ptr<ErrorReporter> errors_;
+  std::shared_ptr<ConsumerPipeline> pipeline_;
+  /// Invalid options, or too few threads.
+  Error start_error_;
+  bool can_start_ = false;
+};
+
+}  // namespace peerq::detail

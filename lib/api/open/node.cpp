@@ -1,0 +1,253 @@
+// The composition root: which implementation stands behind each port in a real process.
+
+#include <array>
+#include <filesystem>
+#include <string>
+
+#include "api/arguments.hpp"
+#include "api/open/make_executor.hpp"
+#include "api/node_state.hpp"
+#include "api/open/node_dependencies.hpp"
+#include "api/open/peer.hpp"
+#include "calendar/system_calendar.hpp"
+#include "node/core.hpp"
+#include "os/resource_limits.hpp"
+#include "peerq/base/input.hpp"
+#include "peerq/engine/wording.hpp"
+#include "peerq/node.hpp"
+#include "replication/configuration.hpp"
+#include "replication/raft_factory.hpp"
+#include "replication/single_replicator.hpp"
+#include "runtime/system_clock.hpp"
+#include "security/body_digest.hpp"
+#include "security/receipt_sealer.hpp"
+#include "security/system_entropy.hpp"
+#include "storage/founder.hpp"
+#include "storage/lmdb_version.hpp"
+#include "storage/open_store.hpp"
+#include "storage/system_file_system.hpp"
+#include "wire/codec.hpp"
+
+namespace peerq {
+
+namespace {
+
+/// What the store and the executor refer to, for as long as the node lives.
+struct Surroundings {
+  storage::SystemFileSystem file_system;
+  std::shared_ptr<HostExecutor> host;
+};
+
+/// Files are opened later too, when the process may have gone to another directory.
+std::string absolute_path(const std::string& path) {
+  std::error_code failed;
+  auto absolute = std::filesystem::absolute(path, failed).string();
+  return failed ? path : absolute;
+}
+
+constexpr std::uint64_t max_disk_bytes_min = 1024 * 1024;
+
+Error check(const NodeOptions& options) {
+  if (options.data_dir.empty())
+    return {errc::invalid_argument, "data_dir is empty; it must name a directory"};
+  if (options.max_disk_bytes != 0 && options.max_disk_bytes < max_disk_bytes_min) {
+    return {errc::invalid_argument, "max_disk_bytes is " + engine::size_text(options.max_disk_bytes) +
+                                        ", but must be 0 (no limit) or at least " +
+                                        engine::size_text(max_disk_bytes_min)};
+  }
+  if (options.memory_budget < limits::memory_budget_min) {
+    return {errc::invalid_argument, "memory_budget is " + engine::size_text(options.memory_budget) +
+                                        ", but must be at least " +
+                                        engine::size_text(limits::memory_budget_min)};
+  }
+  if (options.max_waiting_bytes < limits::max_waiting_bytes_min) {
+    return {errc::invalid_argument, "max_waiting_bytes is " + engine::size_text(options.max_waiting_bytes) +
+                                        ", but must be at least " +
+                                        engine::size_text(limits::max_waiting_bytes_min)};
+  }
+  return detail::check_timeout(options.call_timeout);
+}
+
+Result<void> open_directory(const port::StoreOptions& options, detail::OpenParts& parts,
+                            const std::shared_ptr<Surroundings>& surroundings) {
+  auto store = storage::open_store(options, surroundings->file_system, *parts.entropy, *parts.observer);
+  if (!store) return std::move(store).error();
+  parts.store = std::move(*store);
+  parts.keep_alive = surroundings;
+  return {};
+}
+
+ClusterOptions with_standard_addresses(ClusterOptions options) {
+  const auto standard = [uses_tls = !options.tls.certificate_file.empty()](const std::string& address) {
+    return detail::input::standard_address(address, uses_tls);
+  };
+  options.address = standard(options.address);
+  options.listen = standard(options.listen);
+  for (std::string& peer : options.peers) peer = standard(peer);
+  for (const auto& [address, local] : std::exchange(options.local_addresses, {}))
+    options.local_addresses.emplace(standard(address), standard(local));
+  return options;
+}
+
+Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
+                       detail::OpenParts& parts, const std::shared_ptr<Surroundings>& surroundings) {
+  if (auto supported = replication::check_raft(); !supported) return supported.error();
+  if (auto supported = storage::check_lmdb_version(); !supported) return supported.error();
+  store_options.opens_damaged = true;
+  auto peer = detail::PeerOpening::begin(options);
+  if (!peer) return std::move(peer).error();
+  if (auto found = peer->found(parts, store_options); !found) return found.error();
+  if (auto opened = open_directory(store_options, parts, surroundings); !opened) return opened.error();
+  storage::forget_founder_id(store_options.directory);
+  if (auto prepared = peer->prepare(*parts.store); !prepared) return prepared.error();
+  if (auto joined = peer->join(parts); !joined) return joined.error();
+  auto node = detail::assemble(std::move(parts));
+  if (!node) return node;
+  if (auto serving = os::catch_shortage([&] { return peer->serve(); }); !serving) return serving.error();
+  return node;
+}
+
+Result<void> start_threads(detail::OpenParts& parts, const Surroundings& surroundings) {
+  auto executor = detail::make_executor(surroundings.host, parts.observer);
+  if (!executor) return std::move(executor).error();
+  parts.executor = std::move(*executor);
+  return {};
+}
+
+/// Threads begin when the directory is known to be free: a fork of its process could not even have any.
+Result<Node> open_alone(const port::StoreOptions& options, detail::OpenParts parts,
+                        const std::shared_ptr<Surroundings>& surroundings) {
+  if (auto opened = open_directory(options, parts, surroundings); !opened) return opened.error();
+  const auto members = detail::members_of(parts.store->log());
+  if (!members) return members.error();
+  if (members->damage.code != errc::ok) return members->damage;
+  if (members->is_empty || (!members->peers.empty() && !members->are_one())) {
+    return Error(errc::invalid_argument,
+                 options.directory +
+                     " belongs to a peer of a cluster and cannot be opened as a single node; "
+                     "connect to the running peer, or open it with NodeOptions::cluster");
+  }
+  if (auto started = start_threads(parts, *surroundings); !started) return started.error();
+  return detail::assemble(std::move(parts));
+}
+
+/// What is damaged is neither served nor rebuilt in place: what to do instead.
+Error with_way_out(Error error, const std::string& address) {
+  if (error.code != errc::corrupt) return error;
+  error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " + address +
+                  "\" against one of them, then start this one as a new peer on an empty directory";
+  return error;
+}
+
+}  // namespace
+
+namespace detail {
+
+/// Of a shard that other peers have too. One with a damaged log is there to be rebuilt.
+Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entropy, std::size_t cache_bytes) {
+  const port::StateMachine& machine =
+      id == catalog_shard ? static_cast<port::StateMachine&>(core.store->catalog()) : core.store->queues(id);
+  const replication::RaftOptions options{.shard = id,
+                                         .self = core.store->identity().peer,
+                                         .seed = static_cast<std::uint32_t>(entropy.number()),
+                                         .election_timeout = core.handover_time,
+                                         .cache_bytes_max = cache_bytes,
+                                         // Each peer goes by its own copy for logins and rights.
+                                         .announces_commits = id == catalog_shard,
+                                         .applied = machine.applied()};
+  node::GroupPart& group = core.groups[id.value] = {};
+  auto opened = replication::open_raft(core.store->log(), options, core.clock->steady(), group.begun);
+  group.damage = std::move(opened.error);
+  if (opened.replica == nullptr) return group.damage;
+  group.consensus = opened.replica.get();
+  core.replicators[id.value] = std::move(opened.replica);
+  return {};
+}
+
+Result<void> make_replicators(node::CoreParts& core) {
+  for (const ShardId id : {catalog_shard, data_shard, interval_shard}) {
+    if (core.network != nullptr && id != interval_shard) {
+      if (auto opened = core.open_group(core, id); !opened) return opened;
+      continue;
+    }
+    auto found = core.store->log().state(id);
+    if (!found) return std::move(found).error();
+    core.replicators[id.value] = replication::make_single_replicator(
+        *found, {.shard = id, .acknowledge_before_durable = id == interval_shard, .volatile_log = false});
+  }
+  core.replicators[memory_shard.value] = replication::make_single_replicator(
+      {}, {.shard = memory_shard, .acknowledge_before_durable = false, .volatile_log = true});
+  return {};
+}
+
+SharedBytes initial_configuration() {
+  return replication::encode_configuration(
+      {{.id = PeerId(1), .address = std::string(alone_address), .role = replication::ServerRole::voter}});
+}
+
+Result<Node> assemble(OpenParts parts) {
+  const port::Identity identity = parts.store->identity();
+  auto sealer = security::make_receipt_sealer(identity.receipt_key);
+  node::CoreParts core_parts;
+  core_parts.clock = std::move(parts.clock);
+  core_parts.executor = parts.executor;
+  core_parts.codec = wire::make_codec();
+  core_parts.digest = security::make_body_digest();
+  core_parts.calendar = parts.calendar ? parts.calendar : calendar::make_calendar();
+  core_parts.observer = std::move(parts.observer);
+  core_parts.store = std::move(parts.store);
+  core_parts.max_waiting_bytes = parts.max_waiting_bytes;
+  core_parts.network = std::move(parts.network);
+  core_parts.handover_time = parts.election_timeout;
+  core_parts.entry_versions = parts.entry_versions;
+  core_parts.open_group = [entropy = parts.entropy, cache = parts.log_cache_bytes](auto& core, ShardId id) {
+    return open_group(core, id, *entropy, cache);
+  };
+  if (auto made = make_replicators(core_parts); !made) return std::move(made).error();
+  auto core = std::make_shared<node::Core>(std::move(core_parts));
+  std::shared_ptr<node::Service> service = core;
+  if (parts.introduce) service = parts.introduce(core);
+  auto recovered = core->recover();
+  auto state = std::make_shared<NodeState>(NodeParts{.core = std::move(service),
+                                                     .executor = std::move(parts.executor),
+                                                     .sealer = std::move(sealer),
+                                                     .entropy = std::move(parts.entropy),
+                                                     .keep_alive = std::move(parts.keep_alive),
+                                                     .real_time = parts.real_time,
+                                                     .identity = identity,
+                                                     .call_timeout = parts.call_timeout});
+  if (!recovered) {
+    state->discard();
+    return std::move(recovered).error();
+  }
+  return Access::node(std::move(state));
+}
+
+}  // namespace detail
+
+Result<Node> Node::open(const NodeOptions& options) {
+  if (Error error = check(options); error.code != errc::ok) return error;
+  detail::OpenParts parts;
+  parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
+  parts.clock = runtime::make_system_clock();
+  parts.entropy = security::make_system_entropy();
+  auto surroundings = std::make_shared<Surroundings>();
+  surroundings->host = options.executor;
+  port::StoreOptions store_options{.directory = absolute_path(options.data_dir),
+                                   .max_disk_bytes = options.max_disk_bytes,
+                                   .memory_budget = options.memory_budget,
+                                   .initial_configuration = detail::initial_configuration()};
+  parts.max_waiting_bytes = options.max_waiting_bytes;
+  parts.real_time = true;
+  parts.call_timeout = options.call_timeout;
+  if (!options.cluster) return open_alone(store_options, std::move(parts), surroundings);
+  if (auto started = start_threads(parts, *surroundings); !started) return started.error();
+  const ClusterOptions cluster = with_standard_addresses(*options.cluster);
+  auto peer = open_peer(cluster, std::move(store_options), parts, surroundings);
+  // No node took the executor over. A task of it may hold the last other reference, and cannot join itself.
+  if (!peer && parts.executor != nullptr) parts.executor->stop();
+  if (!peer) return with_way_out(std::move(peer).error(), cluster.address);
+  return peer;
+}
+
+}  // namespace peerq

@@ -1,0 +1,408 @@
+#include "api/open/peer.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "api/deadline.hpp"
+#include "api/open/authenticator.hpp"
+#include "api/open/bootstrap.hpp"
+#include "api/open/local_transport.hpp"
+#include "calendar/system_calendar.hpp"
+#include "peerq/engine/wording.hpp"
+#include "remote/guest_executor.hpp"
+#include "remote/joining.hpp"
+#include "remote/peer_certificate.hpp"
+#include "remote/transport_for.hpp"
+#include "replication/configuration.hpp"
+#include "security/body_digest.hpp"
+#include "security/credentials.hpp"
+#include "security/login_key.hpp"
+#include "security/receipt_sealer.hpp"
+#include "storage/founder.hpp"
+#include "wire/codec.hpp"
+#include "wire/protocol.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+constexpr Milliseconds election_timeout_min{250};
+constexpr Milliseconds election_timeout_max{60'000};
+
+/// The id under which founders meet: who names others is none of them.
+ClusterId founding_id(const std::vector<std::string>& addresses) {
+  std::string text = "peerq founding 1";
+  for (const auto& address : addresses) text.append(1, '\0').append(address);
+  const port::Digest::Value digest = security::make_body_digest()->of(as_bytes(text));
+  ClusterId out;
+  std::copy_n(digest.begin(), out.bytes.size(), out.bytes.begin());
+  return out;
+}
+
+std::vector<std::string> sorted(std::vector<std::string> addresses) {
+  std::sort(addresses.begin(), addresses.end());
+  return addresses;
+}
+
+Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
+
+}  // namespace
+
+Result<LogMembers> members_of(port::Log& log) {
+  auto state = log.state(catalog_shard);
+  if (!state) return std::move(state).error();
+  auto found = replication::configurations_in(log, catalog_shard, *state);
+  if (!found) return std::move(found).error();
+  LogMembers out{.peers = {},
+                 .founders = {},
+                 .is_empty = state->last == LogIndex(0),
+                 .damage = std::move(found->damage)};
+  for (const port::LogRecord& record : found->records) {
+    auto decoded = replication::decode_configuration(record.body.bytes());
+    if (!decoded) return std::move(decoded).error();
+    if (record.index == LogIndex(1)) out.founders = *decoded;
+    out.peers = std::move(*decoded);
+  }
+  return out;
+}
+
+struct PeerOpening::Joined {
+  port::Identity identity;
+  /// Of sends that wait for another peer, as of those that wait here.
+  std::uint64_t max_waiting_bytes = 0;
+  std::shared_ptr<port::Entropy> entropy;
+  std::shared_ptr<remote::KnownPeers> known = std::make_shared<remote::KnownPeers>();
+  std::shared_ptr<const remote::PeerAuthenticator> authenticator;
+  std::shared_ptr<const remote::Founders> founders;
+  std::shared_ptr<const remote::Joining> joining;
+  std::shared_ptr<remote::GuestExecutor> links_timer;
+  std::shared_ptr<remote::PeerLinks> links;
+  std::shared_ptr<node::Core> core;
+  std::shared_ptr<remote::Router> router;
+};
+
+Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
+  PeerOpening out(options);
+  out.transports_ = options.transports;
+  if (out.transports_.empty()) {
+    const bool plain = options.plain_tcp || options.insecure;
+    out.transports_ = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
+  }
+  if (Error error = out.check(); error.code != errc::ok) return error;
+  if (!options.local_addresses.empty()) {
+    out.transports_ = {std::make_shared<LocalTransport>(std::move(out.transports_), options.local_addresses)};
+  }
+  if (!options.key_file.empty()) {
+    auto key = security::read_key_file(options.key_file);
+    if (!key) return std::move(key).error();
+    out.key_ = std::move(*key);
+  }
+  out.credentials_ = security::make_credentials();
+  out.protocol_ = wire::make_protocol_codec();
+  return out;
+}
+
+Error PeerOpening::check() const {
+  const auto& peers = options_.peers;
+  if (options_.address.empty())
+    return invalid("address is empty; set it to the address at which the other peers reach this one");
+  if (peers.empty()) return invalid("peers is empty; list the initial or existing members");
+  auto in_order = sorted(peers);
+  const auto twice = std::adjacent_find(in_order.begin(), in_order.end());
+  if (twice != in_order.end()) return invalid("peers lists " + *twice + " twice");
+  if (joins()) in_order.push_back(options_.address);
+  for (const auto& [address, local] : options_.local_addresses) in_order.push_back(local);
+  for (const std::string& address : in_order) {
+    if (remote::transport_for(transports_, address) == nullptr)
+      return invalid(remote::no_transport_text(address));
+    const bool is_open = address.starts_with("tcp://") && options_.key_file.empty() && !options_.insecure;
+    if (is_open)
+      return {errc::config_insecure,
+              "cluster: tcp:// needs a key_file to authenticate the peers; set one, or use tls://"};
+    if (address.starts_with("tls://") && options_.transports.empty() && options_.tls.authority_file.empty())
+      return invalid(
+          "tls:// needs tls.authority_file (--client-ca-file), "
+          "the authority that signs the peers' certificates");
+  }
+  if (options_.election_timeout < election_timeout_min || options_.election_timeout > election_timeout_max)
+    return engine::out_of_range("election_timeout", options_.election_timeout, election_timeout_min,
+                                election_timeout_max);
+  return {};
+}
+
+/// The others would turn this peer away without saying why.
+Result<void> PeerOpening::check_certificate(PeerId self) const {
+  std::vector<std::string> addresses = options_.peers;
+  addresses.push_back(options_.address);
+  for (const std::string& address : addresses) {
+    const auto shown = remote::transport_for(transports_, address)->own_identity(address);
+    if (!shown) return shown.error();
+    Error error = remote::check_certified_id(*shown, self);
+    if (error.code == errc::ok) error = remote::check_certified_host(*shown, options_.address);
+    if (error.code == errc::ok) continue;
+    return invalid(
+        fmt::format("this directory is peer {}, but {}; it needs a certificate for "
+                    "the host of its address, with the alternative name URI:{}",
+                    self.value, error.detail, remote::uri_of(self)));
+  }
+  return {};
+}
+
+bool PeerOpening::joins() const {
+  const auto& peers = options_.peers;
+  return std::find(peers.begin(), peers.end(), options_.address) == peers.end();
+}
+
+Result<void> PeerOpening::listen(remote::Server& server) const {
+  std::vector<std::string> places{options_.listen.empty() ? options_.address : options_.listen};
+  const auto local = options_.local_addresses.find(options_.address);
+  if (local != options_.local_addresses.end()) places.push_back(local->second);
+  for (const std::string& place : places) {
+    const auto transport = remote::transport_for(transports_, place);
+    if (transport == nullptr) return invalid(remote::no_transport_text(place));
+    if (auto at = server.listen(transport, place); !at) return std::move(at).error();
+  }
+  return {};
+}
+
+remote::PeerRules PeerOpening::rules(ClusterId cluster, PeerId self) const {
+  return {.cluster = cluster,
+          .self = self,
+          .uid = ::geteuid(),
+          .key = key_,
+          .credentials = credentials_,
+          .insecure = options_.insecure};
+}
+
+remote::PeerRules PeerOpening::guest_rules(ClusterId cluster, PeerId place) const {
+  remote::PeerRules out = rules(cluster, place);
+  out.ids_are_places = true;
+  return out;
+}
+
+std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding answer) const {
+  const auto addresses = sorted(options_.peers);
+  std::vector<port::Server> places;
+  PeerId own;
+  for (const std::string& address : addresses) {
+    places.push_back({PeerId(places.size() + 1), address, port::ServerRole::voter});
+    if (address == options_.address) own = places.back().id;
+  }
+  auto known = std::make_shared<remote::KnownPeers>();
+  known->agree(places);
+  auto authenticator =
+      std::make_shared<remote::PeerAuthenticator>(guest_rules(founding_id(addresses), own), std::move(known));
+  return std::make_shared<remote::Founders>(std::move(authenticator), std::move(answer));
+}
+
+remote::FoundingParts PeerOpening::founding_parts(const OpenParts& parts,
+                                                  std::shared_ptr<const remote::Founders> founders) const {
+  return {.clock = parts.clock,
+          .executor = parts.executor,
+          .entropy = parts.entropy,
+          .protocol = protocol_,
+          .transports = transports_,
+          .founders = std::move(founders)};
+}
+
+/// Only founders are answered meanwhile.
+Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId self) const {
+  const auto founders = this->founders({.peer = self});
+  const auto nobody = std::make_shared<remote::Client>(node::Surroundings{.clock = parts.clock,
+                                                                          .executor = parts.executor,
+                                                                          .codec = wire::make_codec(),
+                                                                          .digest = nullptr,
+                                                                          .calendar = nullptr,
+                                                                          .observer = parts.observer},
+                                                       remote::ClientParts{.protocol = protocol_,
+                                                                           .entropy = parts.entropy,
+                                                                           .identification = nullptr,
+                                                                           .transports = {},
+                                                                           .addresses = {}});
+  const auto server = std::make_shared<remote::Server>(remote::ServerParts{.service = nobody,
+                                                                           .protocol = protocol_,
+                                                                           .sealer = nullptr,
+                                                                           .entropy = parts.entropy,
+                                                                           .doorkeeper = nullptr,
+                                                                           .cluster = {},
+                                                                           .peer = self,
+                                                                           .founders = founders});
+  server->retire();
+  auto founding = [&]() -> Result<port::Founding> {
+    if (auto listening = listen(*server); !listening) return listening.error();
+    parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
+    return remote::find_founding(founding_parts(parts, founders),
+                                 deadline_after(parts.clock->steady(), options_.forming_timeout));
+  }();
+  server->abandon();
+  nobody->shut();
+  return founding;
+}
+
+/// Asks a cluster that is there to be let in.
+Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) const {
+  auto known = std::make_shared<remote::KnownPeers>();
+  known->agree(remote::places_of(options_.peers));
+  auto authenticator = std::make_shared<remote::PeerAuthenticator>(
+      guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
+  parts.observer->log(LogLevel::info, "waiting to join the cluster; an administrator must add this peer at " +
+                                          options_.address);
+  return remote::find_entrance(
+      founding_parts(
+          parts, std::make_shared<remote::Founders>(std::move(authenticator), port::Founding{.peer = self})),
+      deadline_after(parts.clock->steady(), options_.forming_timeout));
+}
+
+Result<void> PeerOpening::found(const OpenParts& parts, port::StoreOptions& store) {
+  if (storage::is_data_directory(store.directory)) return {};
+  const auto id = storage::founder_id(store.directory, *parts.entropy);
+  if (!id) return id.error();
+  if (auto certified = check_certificate(*id); !certified) return certified;
+  auto founding = joins() ? knock(parts, *id) : find_others(parts, *id);
+  if (!founding) return std::move(founding).error();
+  store.identity = founding->identity;
+  store.identity->peer = *id;
+  if (joins()) {
+    store.initial_configuration =
+        replication::encode_configuration({{*id, std::string(newcomer_address), port::ServerRole::standby}});
+    entrance_ = std::move(*founding);
+  } else {
+    store.initial_configuration = replication::encode_configuration(founding->members);
+  }
+  return {};
+}
+
+Result<void> PeerOpening::prepare(port::Store& store) const {
+  if (auto certified = check_certificate(store.identity().peer); !certified) return certified;
+  const auto members = members_of(store.log());
+  if (!members) return members.error();
+  // A newcomer may have got just so far in the log of the peer that began the cluster.
+  if (members->peers.empty() || members->peers.front().id != store.identity().peer) return {};
+  if (members->are_restored()) {
+    return invalid(
+        "this directory was restored from a peer's backup and cannot rejoin "
+        "its cluster. If the cluster still exists, replace the peer with an "
+        "empty one. If it is lost, `peerq cluster recover` "
+        "(recover_from_lost_majority) starts a new cluster from this directory");
+  }
+  if (!members->are_new() && !members->are_one()) return {};
+  for (const Error& damage : {members->damage, store.catalog().damage(), store.queues(data_shard).damage()}) {
+    if (damage.code != errc::ok) return damage;
+  }
+  if (members->are_new()) return begin_empty(store.log());
+  if (options_.peers.size() != 1 || joins()) {
+    return invalid(
+        "this directory holds the queues of a single node, so it can only be the first peer of a "
+        "new cluster; list only its own address in peers, and add the others afterwards");
+  }
+  return begin_cluster(store, options_.address);
+}
+
+Result<void> PeerOpening::join(OpenParts& parts) {
+  joined_ = std::make_shared<Joined>();
+  Joined& joined = *joined_;
+  joined.identity = parts.store->identity();
+  joined.max_waiting_bytes = parts.max_waiting_bytes;
+  joined.entropy = parts.entropy;
+  auto members = members_of(parts.store->log());
+  if (!members) return std::move(members).error();
+  if (members->is_empty && !entrance_) {
+    auto entrance = knock(parts, joined.identity.peer);
+    if (!entrance) return std::move(entrance).error();
+    entrance_ = std::move(*entrance);
+  }
+  if (entrance_) joined.known->hear(entrance_->peer, entrance_->members);
+  for (const auto& member : members->peers) {
+    if (member.id == joined.identity.peer && member.address != options_.address)
+      return invalid("this directory belongs to the peer at " + member.address +
+                     ", but the configured address is " + options_.address);
+  }
+  // Also when the log has forgotten who began it: founders who hear of no cluster make a second one.
+  port::Founding answer{
+      .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->founders)};
+  if (!joins()) joined.founders = founders(std::move(answer));
+  auto newcomers = std::make_shared<remote::KnownPeers>();
+  joined.joining = std::make_shared<remote::Joining>(remote::Joining{
+      .authenticator = std::make_shared<remote::PeerAuthenticator>(
+          guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), newcomers),
+      .identity = joined.identity});
+  joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
+      rules(joined.identity.cluster, joined.identity.peer), joined.known);
+  joined.links_timer = std::make_shared<remote::GuestExecutor>(parts.executor);
+  joined.links = std::make_shared<remote::PeerLinks>(
+      remote::PeerLinksParts{.link = {.clock = parts.clock,
+                                      .entropy = parts.entropy,
+                                      .observer = parts.observer,
+                                      .protocol = protocol_,
+                                      .authenticator = joined.authenticator},
+                             .executor = joined.links_timer,
+                             .transports = transports_,
+                             .newcomers = std::move(newcomers)});
+  parts.network = joined.links;
+  parts.election_timeout = options_.election_timeout;
+  parts.introduce = [this](const std::shared_ptr<node::Core>& core) { return stand_before(core); };
+  return {};
+}
+
+/// What the core does not serve is passed on by clients of its own: to who leads, and to peers that alone
+/// have a queue.
+std::shared_ptr<node::Service> PeerOpening::stand_before(const std::shared_ptr<node::Core>& core) {
+  Joined& joined = *joined_;
+  joined.core = core;
+  joined.links_timer->start(core);
+  remote::ClientParts parts{.protocol = protocol_,
+                            .entropy = joined.entropy,
+                            .identification = remote::make_peer_identification(joined.authenticator),
+                            .passes_on = true,
+                            .transports = transports_,
+                            .addresses = {},
+                            .max_waiting_bytes = joined.max_waiting_bytes};
+  const auto make_client = [core](remote::ClientParts own) {
+    node::Surroundings surroundings = core->surroundings();
+    auto timer = std::make_shared<remote::GuestExecutor>(std::move(surroundings.executor));
+    timer->start(core);
+    surroundings.executor = std::move(timer);
+    return std::make_shared<remote::Client>(std::move(surroundings), std::move(own));
+  };
+  auto others = make_client(parts);
+  auto make_way = [make_client, parts](PeerId home) {
+    remote::ClientParts own = parts;
+    own.numbers_calls = false;
+    own.missing =
+        "the queue is stored only on peer " + std::to_string(home.value) + ", which does not answer";
+    return make_client(std::move(own));
+  };
+  joined.router = std::make_shared<remote::Router>(remote::RouterParts{.core = core,
+                                                                       .others = std::move(others),
+                                                                       .make_way = std::move(make_way),
+                                                                       .known = joined.known,
+                                                                       .links = joined.links,
+                                                                       .transports = transports_});
+  core->set_elsewhere(joined.router);
+  return joined.router;
+}
+
+Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticator) {
+  const Joined& joined = *joined_;
+  const port::Identity& identity = joined.identity;
+  const bool trusts_all = options_.insecure && key_ == nullptr;
+  auto server = std::make_shared<remote::Server>(
+      remote::ServerParts{.service = joined.router,
+                          .protocol = protocol_,
+                          .sealer = security::make_receipt_sealer(identity.receipt_key),
+                          .entropy = joined.entropy,
+                          .doorkeeper = make_doorkeeper(joined.router, trusts_all, std::move(authenticator)),
+                          .cluster = identity.cluster,
+                          .peer = identity.peer,
+                          .peers = joined.authenticator,
+                          .peer_listener = joined.core,
+                          .founders = joined.founders,
+                          .joining = joined.joining});
+  joined.router->serve(server);
+  return listen(*server);
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,86 @@
+// The composition root of a server.
+
+#include "peerq/server.hpp"
+
+#include <utility>
+
+#include "api/open/authenticator.hpp"
+#include "api/node_state.hpp"
+#include "os/resource_limits.hpp"
+#include "peerq/base/input.hpp"
+#include "remote/server.hpp"
+#include "remote/transport_for.hpp"
+#include "security/system_entropy.hpp"
+#include "wire/protocol.hpp"
+
+namespace peerq {
+
+namespace detail {
+
+class ServerState {
+ public:
+  ServerState(std::shared_ptr<NodeState> node, std::shared_ptr<remote::Server> server,
+              std::vector<std::shared_ptr<port::Transport>> transports)
+      : node_(std::move(node)), transports_(std::move(transports)), server_(std::move(server)) {}
+  ~ServerState() { server_->close(); }
+
+  Result<void> listen(const std::string& address) {
+    const auto transport = remote::transport_for(transports_, address);
+    if (transport == nullptr) return Error(errc::invalid_argument, remote::no_transport_text(address));
+    auto at = server_->listen(transport, address);
+    if (!at) return std::move(at).error();
+    addresses_.push_back(std::move(*at));
+    return {};
+  }
+
+  const std::vector<std::string>& addresses() const noexcept { return addresses_; }
+  remote::Server& server() const noexcept { return *server_; }
+
+ private:
+  /// Receipts are sealed with its key.
+  const std::shared_ptr<NodeState> node_;
+  const std::vector<std::shared_ptr<port::Transport>> transports_;
+  const std::shared_ptr<remote::Server> server_;
+  std::vector<std::string> addresses_;
+};
+
+}  // namespace detail
+
+Result<Server> Server::start_over(const Node& node, const std::vector<std::string>& addresses,
+                                  const ServerOptions& options) {
+  if (addresses.empty())
+    return Error(errc::invalid_argument, "the server needs at least one address to listen on");
+  const auto& state = detail::Access::state(node);
+  const port::Identity* identity = state->identity();
+  if (identity == nullptr) return Error(errc::closed);
+  auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::Doorkeeper>> {
+    return detail::make_doorkeeper(state->service(), options.insecure);
+  });
+  if (!doorkeeper) return std::move(doorkeeper).error();
+  auto server = std::make_shared<remote::Server>(
+      remote::ServerParts{.service = state->service(),
+                          .protocol = wire::make_protocol_codec(),
+                          .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
+                          .entropy = security::make_system_entropy(),
+                          .doorkeeper = std::move(*doorkeeper),
+                          .cluster = identity->cluster,
+                          .peer = identity->peer});
+  auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);
+  for (const std::string& address : addresses) {
+    const std::string standard =
+        detail::input::standard_address(address, !options.tls.certificate_file.empty());
+    if (auto listening = started->listen(standard); !listening) return std::move(listening).error();
+  }
+  return Server(std::move(started));
+}
+
+Server::Server(std::shared_ptr<detail::ServerState> state) noexcept : state_(std::move(state)) {}
+Server::Server(Server&&) noexcept = default;
+Server& Server::operator=(Server&&) noexcept = default;
+Server::~Server() = default;
+
+const std::vector<std::string>& Server::addresses() const noexcept { return state_->addresses(); }
+std::size_t Server::connections() const { return state_->server().connections(); }
+void Server::close() { state_->server().close(); }
+
+}  // namespace peerq

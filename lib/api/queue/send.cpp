@@ -1,0 +1,187 @@
+// Queue: sending.
+
+#include <fmt/format.h>
+
+#include <map>
+
+#include "api/arguments.hpp"
+#include "api/node_state.hpp"
+#include "api/queue/outgoing.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq {
+
+namespace {
+
+using detail::QueueHandle;
+using node::SendRequest;
+
+std::shared_ptr<SendRequest> new_request(const QueueHandle& queue, std::size_t messages) {
+  auto request = std::make_shared<SendRequest>();
+  detail::reserve(*request, messages);
+  detail::address_once(*request, queue);
+  return request;
+}
+
+Result<std::shared_ptr<SendRequest>> make_single(const QueueHandle& queue, std::string_view body,
+                                                 const SendOptions& options) {
+  if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
+  if (Error error = detail::check_message(queue, body, options); error.code != errc::ok) return error;
+  auto request = new_request(queue, 1);
+  detail::add_message(queue, body, options, *request);
+  return request;
+}
+
+/// A batch, and which of its messages were refused before anything was sent.
+struct Batch {
+  /// Of the others; null when there are none.
+  std::shared_ptr<SendRequest> request;
+  /// One for each message of the caller; empty when none was refused.
+  std::vector<Error> refused = {};
+};
+
+/// What is wrong with each message. In a FIFO queue, those of a group after a refused one of it are refused
+/// with its code: sent, they would overtake it when it is sent again (S14).
+std::vector<Error> check_each(const QueueHandle& queue, std::span<const Message> messages) {
+  std::vector<Error> refused(messages.size());
+  std::map<std::string_view, std::size_t> first_refused;
+  for (std::size_t i = 0; i < messages.size(); ++i) {
+    const auto& [body, options] = messages[i];
+    if (const auto before = first_refused.find(options.group_id); before != first_refused.end()) {
+      refused[i] = {
+          refused[before->second].code,
+          fmt::format("message {}: not sent because message {} of its group failed", i, before->second)};
+      continue;
+    }
+    Error error = detail::check_message(queue, body, options);
+    if (error.code == errc::ok) continue;
+    refused[i] = {error.code, fmt::format("message {}: {}", i, error.detail)};
+    if (queue.fifo && !options.group_id.empty()) first_refused.emplace(options.group_id, i);
+  }
+  return refused;
+}
+
+Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> messages,
+                         const BatchOptions& options) {
+  if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
+  if (Error error = detail::check_batch(messages.size(), "messages"); error.code != errc::ok) return error;
+  Batch batch{.request = nullptr, .refused = check_each(queue, messages)};
+  std::size_t bytes = 0;
+  std::size_t good = 0;
+  for (std::size_t i = 0; i < messages.size(); ++i) {
+    const bool is_good = batch.refused[i].code == errc::ok;
+    if (!is_good && options.atomic) return std::move(batch.refused[i]);
+    if (is_good) bytes += detail::size_of(messages[i].body, messages[i].options.attributes);
+    good += is_good ? 1 : 0;
+  }
+  if (bytes > limits::send_bytes_max) {
+    return Error(errc::batch_too_large,
+                 fmt::format("the batch has {}, but the limit is {}; split it", engine::size_text(bytes),
+                             engine::size_text(limits::send_bytes_max)));
+  }
+  if (good == 0) return batch;
+  batch.request = new_request(queue, good);
+  batch.request->atomic = options.atomic;
+  for (std::size_t i = 0; i < messages.size(); ++i) {
+    if (batch.refused[i].code == errc::ok)
+      detail::add_message(queue, messages[i].body, messages[i].options, *batch.request);
+  }
+  if (good == messages.size()) batch.refused.clear();
+  return batch;
+}
+
+/// The whole failed; atomic batches fail with the code of a message.
+Error whole_error(const QueueHandle& queue, const node::Request& request) {
+  if (request.error.code != errc::queue_full || !request.error.detail.empty()) return request.error;
+  return detail::full_error(queue);
+}
+
+Result<Sent> single_result(const QueueHandle& queue, const node::Request& request) {
+  const auto& send = static_cast<const SendRequest&>(request);
+  detail::note_options(queue, send);
+  if (request.error.code != errc::ok) return whole_error(queue, request);
+  PEERQ_ASSERT(request.reply.items.size() == 1);
+  return detail::sent_of(queue, send, 0, request.reply.items[0]);
+}
+
+/// Of the messages that were sent.
+Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const SendRequest& send) {
+  detail::note_options(queue, send);
+  // The gate refuses a message that is alone in its request as a whole.
+  const bool alone = !send.atomic && send.items.size() == 1 && send.error.code == errc::message_too_large;
+  if (alone) return std::vector<Result<Sent>>{send.error};
+  if (send.error.code != errc::ok) return whole_error(queue, send);
+  std::vector<Result<Sent>> out;
+  out.reserve(send.reply.items.size());
+  for (std::size_t i = 0; i < send.reply.items.size(); ++i) {
+    out.push_back(detail::sent_of(queue, send, i, send.reply.items[i]));
+  }
+  return out;
+}
+
+/// A result for each message of the caller.
+Result<std::vector<Result<Sent>>> batch_result(const QueueHandle& queue, const SendRequest* send,
+                                               std::vector<Error>&& refused) {
+  Result<std::vector<Result<Sent>>> sent{std::vector<Result<Sent>>()};
+  if (send != nullptr) sent = results_of(queue, *send);
+  if (!sent || refused.empty()) return sent;
+  std::vector<Result<Sent>> out;
+  out.reserve(refused.size());
+  auto next = sent->begin();
+  for (Error& error : refused) {
+    if (error.code != errc::ok) {
+      out.emplace_back(std::move(error));
+    } else {
+      out.push_back(std::move(*next++));
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<Sent> Queue::send(std::string_view body, const SendOptions& options) const {
+  auto request = make_single(*handle_, body, options);
+  if (!request) return std::move(request).error();
+  handle_->node->call(*request, options.timeout.value_or(handle_->timeout));
+  return single_result(*handle_, **request);
+}
+
+Result<std::vector<Result<Sent>>> Queue::send(std::span<const Message> messages,
+                                              const BatchOptions& options) const {
+  auto batch = make_batch(*handle_, messages, options);
+  if (!batch) return std::move(batch).error();
+  if (batch->request != nullptr)
+    handle_->node->call(batch->request, options.timeout.value_or(handle_->timeout));
+  return batch_result(*handle_, batch->request.get(), std::move(batch->refused));
+}
+
+void Queue::send_async(std::string_view body, const SendOptions& options,
+                       UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
+  auto request = make_single(*handle_, body, options);
+  if (!request) return handle_->node->refuse(std::move(answer), std::move(request).error(), where);
+  (*request)->on_done = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
+    answer(single_result(*queue, r));
+  };
+  handle_->node->submit(std::move(*request), options.timeout.value_or(handle_->timeout), where);
+}
+
+void Queue::send_async(std::span<const Message> messages, const BatchOptions& options,
+                       UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer, RunOn where) const {
+  auto batch = make_batch(*handle_, messages, options);
+  if (!batch) return handle_->node->refuse(std::move(answer), std::move(batch).error(), where);
+  auto ended = [queue = handle_, refused = std::move(batch->refused),
+                answer = std::move(answer)](const SendRequest* send) mutable {
+    answer(batch_result(*queue, send, std::move(refused)));
+  };
+  if (batch->request == nullptr) {
+    auto now = [ended = std::move(ended)](node::Request&) mutable { ended(nullptr); };
+    return handle_->node->call_at(SteadyTime{}, std::move(now), where);
+  }
+  batch->request->on_done = [ended = std::move(ended)](node::Request& r) mutable {
+    ended(static_cast<const SendRequest*>(&r));
+  };
+  handle_->node->submit(std::move(batch->request), options.timeout.value_or(handle_->timeout), where);
+}
+
+}  // namespace peerq

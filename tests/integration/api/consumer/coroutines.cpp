@@ -1,0 +1,160 @@
+// Asio coroutines as a consumer's handlers.
+
+#include <atomic>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/deferred.hpp>
+#include <boost/asio/thread_pool.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/use_future.hpp>
+#include <catch2/catch_test_macros.hpp>
+#include <optional>
+#include <set>
+#include <thread>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/asio.hpp"
+#include "peerq/peerq.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+namespace asio = boost::asio;
+
+asio::awaitable<void> suspend_for(Milliseconds time) {
+  asio::steady_timer timer(co_await asio::this_coro::executor, time);
+  co_await timer.async_wait(asio::use_awaitable);
+}
+
+TEST_CASE("a coroutine handler is run and awaited", "[api][consumer][asio][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs", {.retry = {.base = 1h}}).value();
+  auto results = opened.node.create_queue("results").value();
+  for (const char* body : {"good", "retry", "throw", "reject"}) REQUIRE(queue.send(body));
+  Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& delivery) -> asio::awaitable<Outcome> {
+    const SendOptions options;
+    const std::string body(delivery.body());
+    (co_await async_send(results, body, options, asio::use_awaitable)).value();
+    if (delivery.body() == "throw") throw std::runtime_error("boom");
+    if (delivery.body() == "retry") co_return retry();
+    if (delivery.body() == "reject") co_return reject();
+    co_return done;
+  });
+  REQUIRE(eventually([&] { return consumer.statistics().handled == 4; }));
+  CHECK(async_stop(consumer, 1min, asio::use_future).get());
+  const auto statistics = queue.statistics().value();
+  CHECK(statistics.deleted == 1);
+  CHECK(statistics.delayed == 2);
+  CHECK(statistics.parked == 1);
+  CHECK(results.statistics().value().ready == 4);
+}
+
+TEST_CASE("typed coroutine handlers overlap on one bound thread, which runs until they are stopped",
+          "[api][consumer][asio][ways]") {
+  Opened opened;
+  const TypedQueue<std::string, StringCodec> names(
+      opened.node.create_queue("names", {.retry = {.base = 1h}}).value());
+  const std::string good(100, 'g');
+  for (const auto& name : {good, good, std::string("bad")}) REQUIRE(names.send(name));
+  asio::io_context io;
+  std::set<std::thread::id> threads;
+  int begun = 0;
+  bool stopped = false;
+  std::optional<Consumer> consumer;
+  const auto handler = [&](const std::string& name) -> asio::awaitable<bool> {
+    if (++begun == 3) {
+      async_stop(*consumer, 1min, asio::bind_executor(io, [&](const Result<void>& r) { stopped = bool(r); }));
+    }
+    do {
+      co_await suspend_for(1ms);
+    } while (begun < 3);
+    threads.insert(std::this_thread::get_id());
+    co_return name == good;
+  };
+  consumer.emplace(names.consume({.concurrency = 3}, asio::bind_executor(io, handler)));
+  io.run();
+  CHECK(stopped);
+  CHECK(threads == std::set{std::this_thread::get_id()});
+  CHECK(names.queue().statistics().value().deleted == 2);
+  CHECK(names.queue().statistics().value().delayed == 1);
+}
+
+TEST_CASE("a coroutine handler runs on the consumer's executor", "[api][consumer][asio]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  asio::thread_pool pool(1);
+  std::atomic<bool> on_pool = false;
+  const Consumer consumer(queue, {.executor = [&](Task task) { asio::post(pool, std::move(task)); }},
+                          [&](const Delivery&) -> asio::awaitable<void> {
+                            co_await suspend_for(1ms);
+                            on_pool = pool.get_executor().running_in_this_thread();
+                          });
+  REQUIRE(eventually([&] { return queue.statistics().value().deleted == 1; }));
+  CHECK(on_pool);
+}
+
+TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and keeps its message",
+          "[api][consumer][asio][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::atomic<bool> begun = false;
+  Consumer consumer(queue, [&](const Delivery&) -> asio::awaitable<void> {
+    begun = true;
+    co_await suspend_for(1h);
+  });
+  REQUIRE(eventually([&] { return begun.load(); }));
+  CHECK(async_stop(consumer, 10ms, asio::use_future).get());
+  const auto again = queue.receive().value();
+  REQUIRE(again.size() == 1);
+  CHECK(again.front().receive_count() == 1);
+  CHECK(async_stop(consumer, 10ms, asio::use_future).get());
+}
+
+TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][consumer][asio][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  asio::io_context io;
+  std::optional<Consumer> consumer;
+  std::function<void()> meanwhile = [&] { io.stop(); };
+  const auto handler = [&](const Delivery&) -> asio::awaitable<void> {
+    asio::post(io, meanwhile);
+    co_await suspend_for(1h);
+  };
+  consumer.emplace(queue, asio::bind_executor(io, handler));
+  SECTION("on the executor's thread") {
+    meanwhile = [&] { consumer.reset(); };
+    io.run();
+  }
+  SECTION("after the executor was stopped") {
+    std::thread([&] { io.run(); }).join();
+    consumer->stop();
+    consumer.reset();
+  }
+  const auto again = queue.receive({.wait = 10s}).value();
+  REQUIRE(again.size() == 1);
+  CHECK(again.front().receive_count() == 1);
+}
+
+TEST_CASE("a consumer of coroutines with invalid options says so and can be stopped",
+          "[api][consumer][asio]") {
+  Opened opened;
+  Consumer consumer(opened.node.create_queue("jobs").value(), {.concurrency = 0},
+                    [](const Delivery&) { return suspend_for(1ms); });
+  CHECK(consumer.status().error() == errc::invalid_argument);
+  CHECK(async_stop(consumer, 1min, asio::use_future).get());
+}
+
+TEST_CASE("Asio's other lazy types do not compile as a handler's result", "[api][consumer][asio]") {
+  using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::deferred));
+  using Nested = asio::awaitable<asio::awaitable<void>>;
+  CHECK(std::is_constructible_v<Consumer, Queue, asio::awaitable<Result<void>> (*)(const Delivery&)>);
+  CHECK_FALSE(std::is_constructible_v<Consumer, Queue, Deferred (*)(const Delivery&)>);
+  CHECK_FALSE(std::is_constructible_v<Consumer, Queue, Nested (*)(const Delivery&)>);
+}
+
+}  // namespace
+}  // namespace peerq::test

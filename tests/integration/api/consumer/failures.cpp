@@ -1,0 +1,79 @@
+// A handler that fails: its message backs off, and the failure is logged.
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <mutex>
+#include <vector>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/peerq.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("a failing message backs off on a queue without a retry policy", "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("bad"));
+  for (int i = 0; i < 10; ++i) REQUIRE(queue.send("good"));
+  std::vector<std::chrono::steady_clock::time_point> attempts;
+  std::atomic<int> failures = 0;
+  Consumer consumer(queue, [&](const Delivery& delivery) {
+    if (delivery.body() == "good") return;
+    attempts.push_back(std::chrono::steady_clock::now());
+    ++failures;
+    throw std::runtime_error("boom");
+  });
+  CHECK(eventually([&] { return queue.statistics().value().deleted == 10 && failures >= 3; }));
+  consumer.stop();
+  // 100 ms and 200 ms, less up to a fifth of jitter and the rounding of timestamps.
+  REQUIRE(attempts.size() >= 3);
+  CHECK(attempts[1] - attempts[0] >= 75ms);
+  CHECK(attempts[2] - attempts[1] >= 155ms);
+}
+
+TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  Consumer consumer(queue, [](const Delivery&) { return retry(); });
+  REQUIRE(opened.node.update_queue("jobs", {.retry = {.base = 1h, .cap = 1h}}));
+  REQUIRE(queue.send("bad"));
+  REQUIRE(eventually([&] { return consumer.statistics().failed == 1; }));
+  consumer.stop();
+  CHECK(queue.receive({.wait = 300ms}).value().empty());
+}
+
+struct CollectedWarnings final : Observer {
+  void log(LogLevel level, std::string_view line) noexcept override {
+    const std::lock_guard lock(mutex);
+    if (level >= LogLevel::warning) lines.append(line).append("\n");
+  }
+  std::string text() {
+    const std::lock_guard lock(mutex);
+    return lines;
+  }
+
+  std::mutex mutex;
+  std::string lines;
+};
+
+TEST_CASE("a handler's failure is logged", "[api][consumer]") {
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<CollectedWarnings>();
+  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  auto queue = node.create_queue("jobs").value();
+  const MessageId id = queue.send("bad").value().id;
+  Consumer consumer(queue, [](const Delivery&) { throw std::runtime_error("boom"); });
+  REQUIRE(eventually([&] { return consumer.statistics().failed >= 1; }));
+  consumer.stop();
+  CHECK_THAT(log->text(),
+             Catch::Matchers::ContainsSubstring("queue jobs: the handler failed on attempt 1 of message " +
+                                                to_string(id) + ": boom"));
+}
+
+}  // namespace
+}  // namespace peerq::test

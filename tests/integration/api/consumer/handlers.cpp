@@ -1,0 +1,247 @@
+// A consumer deletes a message only if its handler succeeded.
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <coroutine>
+#include <functional>
+#include <future>
+#include <map>
+#include <mutex>
+#include <thread>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/peerq.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Runs `handler` on one message of a new queue, and stops the consumer after the first attempt.
+template <class F>
+Queue after_one_attempt(Opened& opened, QueueOptions options, F handler) {
+  const std::size_t queues = opened.node.list_queues().value().size();
+  options.retry.base = 1h;
+  auto queue = opened.node.create_queue("jobs" + std::to_string(queues), options).value();
+  REQUIRE(queue.send("job"));
+  Consumer consumer(queue, [&](const Delivery& delivery) { return handler(queue, delivery); });
+  REQUIRE(eventually([&] { return consumer.statistics().handled >= 1; }));
+  consumer.stop();
+  return queue;
+}
+
+/// "deleted", or the reason with which a handler that calls `result` leaves its message to be retried.
+template <class F>
+std::string fate_after(Opened& opened, F result) {
+  const auto queue = after_one_attempt(opened, {}, [&](const Queue&, const Delivery&) { return result(); });
+  if (queue.statistics().value().deleted == 1) return "deleted";
+  return queue.list({.status = MessageStatus::delayed}).value().messages.at(0).failure.last_error;
+}
+
+using OwnCall = std::function<void(const Queue&, const Delivery&)>;
+
+TEST_CASE("a handler's own nack stands, however it is made", "[api][consumer][ways]") {
+  const NackOptions later{.delay = 60s};
+  const auto ignore = [](const auto&) {};
+  const std::map<std::string, OwnCall> calls{
+      {"delivery", [&](const Queue&, const Delivery& d) { (void)d.nack(later); }},
+      {"batch", [&](const Queue& q, const Delivery& d) { (void)q.nack(std::span(&d, 1), later); }},
+      {"receipt", [&](const Queue& q, const Delivery& d) { (void)q.nack(d.receipt(), later); }},
+      {"async", [&](const Queue& q, const Delivery& d) { q.nack_async(d, later, ignore); }},
+      {"async batch",
+       [&](const Queue& q, const Delivery& d) { q.nack_async(std::span(&d, 1), later, ignore); }},
+      {"refused by receipt",
+       [&](const Queue& q, const Delivery& d) { (void)q.nack(d.receipt(), {.delay = -1s}); }},
+      {"refused", [&](const Queue&, const Delivery& d) { (void)d.nack({.delay = -1s}); }}};
+  Opened opened;
+  for (const auto& entry : calls) {
+    INFO(entry.first);
+    const auto then_done = [&](const Queue& q, const Delivery& d) { return entry.second(q, d), done; };
+    for (const auto& queue :
+         {after_one_attempt(opened, {}, entry.second), after_one_attempt(opened, {}, then_done)}) {
+      CHECK(queue.statistics().value().deleted == 0);
+      CHECK(queue.statistics().value().delayed == 1);
+    }
+  }
+}
+
+TEST_CASE("a handler's own release, reject or extend(0) stands", "[api][consumer][ways]") {
+  // Paused, so that the message is not delivered again.
+  const std::map<std::string, OwnCall> calls{
+      {"release", [](const Queue& q, const Delivery& d) { (void)q.pause(), (void)d.release(); }},
+      {"extend", [](const Queue& q, const Delivery& d) { (void)q.pause(), (void)d.extend(0ms); }},
+      {"reject", [](const Queue&, const Delivery& d) { (void)d.reject("no"); }},
+      {"receipt", [](const Queue& q, const Delivery& d) { (void)q.reject(d.receipt(), "no"); }}};
+  Opened opened;
+  for (const auto& [name, call] : calls) {
+    INFO(name);
+    const auto statistics = after_one_attempt(opened, {}, call).statistics().value();
+    CHECK(statistics.deleted == 0);
+    CHECK((name == "release" || name == "extend" ? statistics.ready : statistics.parked) == 1);
+  }
+}
+
+TEST_CASE("reading the receipt or extending the lease does not keep a message", "[api][consumer][ways]") {
+  Opened opened;
+  const auto handler = [](const Queue& q, const Delivery& d) {
+    (void)q.extend(d.receipt(), 1min), (void)d.extend(1min);
+  };
+  CHECK(after_one_attempt(opened, {}, handler).statistics().value().deleted == 1);
+}
+
+TEST_CASE("a handler that read the receipt and outlived its lease still deletes its message (S32)",
+          "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs", {.visibility_timeout = 100ms}).value();
+  REQUIRE(queue.send("job"));
+  const auto handler = [&](const Delivery& delivery) {
+    (void)queue.pause();  // so that the message is not delivered again
+    const bool has_receipt = !delivery.receipt().empty();
+    return has_receipt && eventually([&] { return queue.statistics().value().ready == 1; });
+  };
+  Consumer consumer(queue, {.extend = false}, handler);
+  CHECK(eventually([&] { return queue.statistics().value().deleted == 1; }));
+}
+
+TEST_CASE("a handler's failed transaction keeps the message unless it returns done",
+          "[api][consumer][ways]") {
+  Opened opened;
+  auto full = opened.node.create_queue("full", {.max_messages = 1}).value();
+  const auto forward = [&](const Queue&, const Delivery& delivery) {
+    Transaction transaction;
+    transaction.erase(delivery);
+    transaction.send(full, "result");
+    (void)opened.node.transact(transaction);
+  };
+  CHECK(after_one_attempt(opened, {}, forward).statistics().value().deleted == 1);
+  CHECK(after_one_attempt(opened, {}, forward).statistics().value().delayed == 1);
+  const auto then_done = [&](const Queue& q, const Delivery& d) { return forward(q, d), done; };
+  CHECK(after_one_attempt(opened, {}, then_done).statistics().value().deleted == 1);
+}
+
+TEST_CASE("a handler's own nack keeps the order of a FIFO group (S44)", "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("line", {.type = QueueType::fifo}).value();
+  for (const char* body : {"1", "2", "3", "4"}) REQUIRE(queue.send(body, {.group_id = "g"}));
+  std::string order;
+  std::atomic<int> errors = 0;
+  Consumer consumer(queue, {.prefetch = 8, .on_error = [&](const Error&) { ++errors; }},
+                    [&](const Delivery& d) {
+                      order += d.body();
+                      if (d.receive_count() > 1) return;
+                      if (d.body() == "2") (void)d.nack({.delay = 20ms});
+                      if (d.body() == "3") (void)queue.nack(d.receipt(), {.delay = 20ms});
+                    });
+  REQUIRE(eventually([&] { return queue.statistics().value().deleted == 4; }));
+  consumer.stop();
+  CHECK(order == "122334");
+  CHECK(errors == 0);
+}
+
+struct HandlerStatus {
+  bool good = false;
+  bool ok() const { return good; }
+};
+
+TEST_CASE("a return value that means failure is a retry", "[api][consumer]") {
+  Opened opened;
+  const Error full(errc::queue_full, "results");
+  const auto refused = std::make_error_code(std::errc::connection_refused);
+  CHECK(fate_after(opened, [] { return false; }) == "the handler returned false");
+  CHECK(fate_after(opened, [&] { return Result<void>(full); }) == full.text());
+  CHECK(fate_after(opened, [&] { return Result<Sent>(full); }) == full.text());
+  CHECK(fate_after(opened, [] { return Result<Outcome>(retry("inner")); }) == "inner");
+  CHECK(fate_after(opened, [&] { return Error(full); }) == full.text());
+  CHECK(fate_after(opened, [] { return errc::timeout; }) == Error(errc::timeout).text());
+  CHECK(fate_after(opened, [&] { return refused; }) == refused.message());
+  CHECK(fate_after(opened, [] { return std::errc::connection_refused; }) == refused.message());
+  CHECK(fate_after(opened, [&] { return std::optional(full); }) == full.text());
+  CHECK(fate_after(opened, [] { return std::optional<int>(); }) == "the handler returned no value");
+  CHECK(fate_after(opened, [] { return std::make_exception_ptr(std::runtime_error("held")); }) == "held");
+  CHECK(fate_after(opened, [] { return Outcome::Kind::retry; }).empty());
+  CHECK(fate_after(opened, [] { return HandlerStatus{false}; }) ==
+        "the handler returned a status that is not ok");
+  using Batch = std::vector<Result<Sent>>;
+  CHECK(fate_after(opened, [&] { return Result<Batch>(Batch{Sent{}, full}); }) == full.text());
+  CHECK(fate_after(opened, [] { return std::async(std::launch::deferred, [] { return retry("late"); }); }) ==
+        "late");
+  CHECK(fate_after(opened, [] { return std::async([] { throw std::runtime_error("thrown"); }); }) ==
+        "thrown");
+}
+
+TEST_CASE("a return value that means success, or nothing, deletes the message", "[api][consumer]") {
+  Opened opened;
+  CHECK(fate_after(opened, [] { return true; }) == "deleted");
+  CHECK(fate_after(opened, [] { return Result<void>(); }) == "deleted");
+  CHECK(fate_after(opened, [] { return Result<Sent>(Sent{}); }) == "deleted");
+  CHECK(fate_after(opened, [] { return Error(); }) == "deleted");
+  CHECK(fate_after(opened, [] { return std::error_code(); }) == "deleted");
+  CHECK(fate_after(opened, [] { return std::optional<Error>(); }) == "deleted");
+  CHECK(fate_after(opened, [] { return HandlerStatus{true}; }) == "deleted");
+  CHECK(fate_after(opened, [] { return 0; }) == "deleted");
+  CHECK(fate_after(opened, [] { return 7; }) == "deleted");
+  CHECK(fate_after(opened, [] { return std::string("text"); }) == "deleted");
+  CHECK(fate_after(opened, [] { return std::async([] {}); }) == "deleted");
+}
+
+TEST_CASE("a typed handler's failure value is a retry", "[api][typed]") {
+  Opened opened;
+  const TypedQueue<std::string, StringCodec> names(
+      opened.node.create_queue("names", {.retry = {.base = 1h}}).value());
+  for (const char* name : {"good", "bad"}) REQUIRE(names.send(name));
+  const auto consumer = names.consume({}, [](const std::string& name) { return name == "good"; });
+  CHECK(eventually([&] {
+    const auto statistics = names.queue().statistics().value();
+    return statistics.deleted == 1 && statistics.delayed == 1;
+  }));
+}
+
+TEST_CASE("a handler that returns nothing after its token was stopped keeps its message",
+          "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::atomic<bool> begun = false;
+  {
+    const Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
+      begun = true;
+      while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+    });
+    REQUIRE(eventually([&] { return begun.load(); }));
+  }
+  const auto again = queue.receive().value();
+  REQUIRE(again.size() == 1);
+  CHECK(again.front().receive_count() == 1);
+}
+
+struct LazyTask {
+  struct promise_type;  // NOLINT(readability-identifier-naming): the language's name
+};
+struct LazyAwaitable {
+  std::suspend_always operator co_await() const;
+};
+struct LazySender {
+  using sender_concept = void;
+};
+
+template <class R>
+constexpr bool is_handler_result = std::is_constructible_v<Consumer, Queue, R (*)(const Delivery&)>;
+
+TEST_CASE("a handler that returns lazy work does not compile", "[api][consumer]") {
+  CHECK(is_handler_result<void>);
+  CHECK(is_handler_result<const char*>);
+  CHECK(is_handler_result<std::ostream&>);
+  CHECK(is_handler_result<const Outcome&>);
+  CHECK_FALSE(is_handler_result<LazyTask>);
+  CHECK_FALSE(is_handler_result<LazyAwaitable>);
+  CHECK_FALSE(is_handler_result<std::suspend_always>);
+  CHECK_FALSE(is_handler_result<LazySender>);
+  CHECK_FALSE(is_handler_result<std::function<Outcome()>>);
+  CHECK_FALSE(is_handler_result<std::packaged_task<void()>>);
+  CHECK_FALSE(is_handler_result<Result<LazyTask>>);
+}
+
+}  // namespace
+}  // namespace peerq::test

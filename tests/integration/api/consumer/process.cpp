@@ -1,0 +1,190 @@
+// A consumer and its process: crashes, exit(), idle threads and signals.
+
+#include <spawn.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <csignal>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <future>
+#include <latch>
+#include <map>
+#include <optional>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/server.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr int ended_by_user_code = 42;
+
+/// Runs the hidden test case below in a new process, and returns its exit status or -1.
+int run_consumer_child(const std::string& role, const std::string& directory) {
+  std::array<std::string, 4> words{"/proc/self/exe", "[consumer_child]", "PEERQ_TEST_ROLE=" + role,
+                                   "PEERQ_TEST_DIRECTORY=" + directory};
+  std::array<char*, 3> arguments{words[0].data(), words[1].data(), nullptr};
+  std::vector<char*> variables{words[2].data(), words[3].data()};
+  for (char** variable = environ; *variable != nullptr; ++variable) variables.push_back(*variable);
+  variables.push_back(nullptr);
+  pid_t child = 0;
+  REQUIRE(::posix_spawn(&child, arguments[0], nullptr, nullptr, arguments.data(), variables.data()) == 0);
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+}
+
+void consume_until_crash(const std::string& directory) {
+  auto node = Node::open({.data_dir = directory}).value();
+  auto queue = node.open_queue("jobs").value();
+  const Consumer consumer(queue, {.prefetch = 8}, [](const Delivery& delivery) {
+    if (delivery.body() == "poison") ::_exit(ended_by_user_code);
+  });
+  const bool is_drained = eventually([&] {
+    const auto statistics = queue.statistics().value();
+    return statistics.ready + statistics.in_flight == 0;
+  });
+  ::_exit(is_drained ? 0 : 1);
+}
+
+/// Calls exit() from user code, which then destroys a static consumer and node.
+void exit_from(const std::string& place, const std::string& directory) {
+  static Node node = Node::open({.data_dir = directory}).value();
+  static std::optional<Consumer> consumer;
+  static std::latch constructed(1);
+  const auto leave = [](const auto&) {
+    constructed.wait();
+    std::exit(ended_by_user_code);  // NOLINT(concurrency-mt-unsafe)
+  };
+  auto queue = node.create_queue("jobs").value();
+  (void)queue.send("job");
+  consumer.emplace(queue, ConsumerOptions{.concurrency = 2, .on_error = leave},
+                   [=](const Delivery& delivery) {
+                     if (place == "handler") leave(delivery);
+                     return place == "on_error" ? retry_in(Milliseconds::max()) : done;
+                   });
+  if (place == "callback") queue.send_async("more", {}, leave);
+  constructed.count_down();
+  for (;;) ::pause();
+}
+
+TEST_CASE("child process of the consumer tests", "[.][consumer_child]") {
+  const char* const role = std::getenv("PEERQ_TEST_ROLE");            // NOLINT(concurrency-mt-unsafe)
+  const char* const directory = std::getenv("PEERQ_TEST_DIRECTORY");  // NOLINT(concurrency-mt-unsafe)
+  REQUIRE((role != nullptr && directory != nullptr));
+  ::alarm(30);
+  std::string_view(role) == "crash" ? consume_until_crash(directory) : exit_from(role, directory);
+}
+
+TEST_CASE("a message that crashes the process does not take prefetched ones with it", "[api][consumer]") {
+  const std::uint32_t max_receives = GENERATE(1U, 2U);
+  const TemporaryDirectory directory;
+  const std::string data = directory.inside("data");
+  {
+    auto node = Node::open({.data_dir = data}).value();
+    const QueueOptions options{
+        .visibility_timeout = 1s, .max_receives = max_receives, .dead_letter_queue = "dead"};
+    auto queue = node.create_queue("jobs", options).value();
+    REQUIRE(queue.send("poison"));
+    for (int i = 0; i < 8; ++i) REQUIRE(queue.send("good"));
+    REQUIRE(node.close());
+  }
+  for (std::uint32_t i = 0; i < max_receives; ++i)
+    REQUIRE(run_consumer_child("crash", data) == ended_by_user_code);
+  REQUIRE(run_consumer_child("crash", data) == 0);
+  auto node = Node::open({.data_dir = data}).value();
+  CHECK(node.open_queue("jobs").value().statistics().value().deleted == 8);
+  CHECK(node.open_queue("dead").value().statistics().value().ready == 1);
+}
+
+TEST_CASE("a consumer prefetches again after messages on their last attempt", "[api][consumer][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs", {.max_receives = 2}).value();
+  for (int i = 0; i < 3; ++i) REQUIRE(queue.send("last"));
+  REQUIRE(queue.nack(queue.receive({.max_messages = 3}).value()));
+  for (int i = 0; i < 4; ++i) REQUIRE(queue.send("fresh"));
+  std::vector<std::uint64_t> held_with_last;
+  std::latch first_fresh(1);
+  Consumer consumer(queue, {.prefetch = 8}, [&](const Delivery& delivery) {
+    if (delivery.body() == "fresh") return first_fresh.wait();
+    held_with_last.push_back(queue.statistics().value().in_flight);
+  });
+  CHECK(eventually([&] {
+    const auto statistics = queue.statistics().value();
+    return statistics.deleted == 3 && statistics.in_flight == 4;
+  }));
+  first_fresh.count_down();
+  consumer.stop();
+  CHECK(held_with_last == std::vector<std::uint64_t>{1, 1, 1});
+}
+
+TEST_CASE("exit() from a handler, on_error or a callback ends the process", "[api][consumer]") {
+  const std::string place = GENERATE("handler", "on_error", "callback");
+  INFO(place);
+  const TemporaryDirectory directory;
+  CHECK(run_consumer_child(place, directory.inside("data")) == ended_by_user_code);
+}
+
+TEST_CASE("a message does not wake idle handler threads", "[api][consumer]") {
+  constexpr std::uint32_t threads = 200;
+  constexpr std::uint64_t messages = 50;
+  const auto wakeups = [] {
+    rusage usage{};
+    ::getrusage(RUSAGE_SELF, &usage);
+    return static_cast<std::uint64_t>(usage.ru_nvcsw);
+  };
+  Opened opened;
+  auto queue = opened.node.create_queue("jobs", {.durability = Durability::memory}).value();
+  const Consumer consumer(queue, {.concurrency = threads}, [](const Delivery&) {});
+  const std::uint64_t before = wakeups();
+  for (std::uint64_t sent = 1; sent <= messages; ++sent) {
+    REQUIRE(queue.send("job"));
+    REQUIRE(eventually([&] { return queue.statistics().value().deleted == sent; }));
+  }
+  CHECK((wakeups() - before) / messages < threads / 4);
+}
+
+/// Whether each thread of this process blocks SIGTERM, by thread id.
+std::map<std::string, bool> sigterm_blocked_by_thread() {
+  std::map<std::string, bool> out;
+  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::ifstream status(task.path() / "status");
+    for (std::string line; std::getline(status, line);) {
+      if (!line.starts_with("SigBlk:")) continue;
+      out[task.path().filename()] = (std::stoull(line.substr(7), nullptr, 16) >> (SIGTERM - 1) & 1U) != 0;
+    }
+  }
+  return out;
+}
+
+TEST_CASE("the library's threads block signals, except while they run a handler", "[api][consumer]") {
+  const auto others = sigterm_blocked_by_thread();
+  OpenedNode opened;
+  const auto server = Server::start(opened.node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
+  auto queue = opened.node.create_queue("jobs").value();
+  std::promise<bool> blocked_in_handler;
+  const Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery&) {
+    blocked_in_handler.set_value(sigterm_blocked_by_thread().at(std::to_string(::gettid())));
+  });
+  REQUIRE(queue.send("job"));
+  CHECK(blocked_in_handler.get_future().get() == others.at(std::to_string(::gettid())));
+  CHECK(eventually([&] {
+    const auto threads = sigterm_blocked_by_thread();
+    return std::ranges::all_of(threads,
+                               [&](const auto& one) { return one.second || others.contains(one.first); });
+  }));
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,88 @@
+// Concurrent partial updates of a queue's options.
+
+#include <catch2/catch_test_macros.hpp>
+#include <functional>
+#include <future>
+#include <string>
+#include <vector>
+
+#include "integration/support/clustered.hpp"
+#include "integration/support/opened.hpp"
+#include "peerq/peerq.hpp"
+
+namespace peerq::test {
+namespace {
+
+constexpr std::size_t editor_count = 8;
+
+/// Each editor adds a tag of its own and raises a shared counter.
+void edit_concurrently(const std::function<QueueService&(std::size_t)>& service_of) {
+  const Queue queue = service_of(0).create_queue("orders", {.max_in_flight = 3}).value();
+  std::vector<std::future<std::string>> editors;
+  editors.reserve(editor_count);
+  for (std::size_t i = 0; i < editor_count; ++i) {
+    editors.push_back(std::async(std::launch::async, [&service = service_of(i), i] {
+      const auto edit = [i](QueueOptions& options) {
+        if (options.tags.emplace("editor " + std::to_string(i), "x").second) ++options.max_receives;
+      };
+      auto edited = service.edit_queue("orders", edit);
+      // A loaded machine may cause an election.
+      while (!edited && edited.error() == errc::outcome_unknown) edited = service.edit_queue("orders", edit);
+      return edited ? std::string("ok") : edited.error().text();
+    }));
+  }
+  for (auto& editor : editors) CHECK(editor.get() == "ok");
+  const QueueOptions options = queue.options().value();
+  CHECK(options.tags.size() == editor_count);
+  CHECK(options.max_receives == editor_count);
+  CHECK(options.max_in_flight == 3);
+}
+
+TEST_CASE("create_or_update_queue sets the options and keeps the messages", "[api][ways]") {
+  Opened opened;
+  QueueOptions options{.max_receives = 3};
+  const Queue queue = opened.node.create_or_update_queue("orders", options).value();
+  REQUIRE(queue.send("kept"));
+  const auto declare = [&] {
+    CHECK(opened.node.create_or_update_queue("orders", options).value().peek().value().size() == 1);
+    CHECK(queue.options().value() == options);
+  };
+  declare();
+  options.max_receives = 5;
+  declare();
+  options.tags["team"] = "billing";
+  declare();
+  CHECK(opened.node.create_or_update_queue("orders", {.type = QueueType::fifo}).error() ==
+        errc::invalid_argument);
+  CHECK(queue.options().value() == options);
+}
+
+TEST_CASE("concurrent edits of a queue all survive (S9)", "[api][ways]") {
+  Opened opened;
+  edit_concurrently([&](std::size_t) -> QueueService& { return opened.node; });
+}
+
+TEST_CASE("concurrent edits of a queue at different peers all survive (S9)", "[cluster]") {
+  Clustered cluster;
+  cluster.open();
+  edit_concurrently([&](std::size_t i) -> QueueService& { return cluster.node(i % 3); });
+}
+
+TEST_CASE("edit_queue refuses what update_queue refuses, and changes nothing then (S9)", "[api][ways]") {
+  Opened opened;
+  const Queue queue = opened.node.create_queue("orders").value();
+  const auto code_of = [&](std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
+    const auto edited = opened.node.edit_queue(name, std::move(edit));
+    return edited ? errc::ok : edited.error().code;
+  };
+  CHECK(code_of("missing", [](QueueOptions&) {}) == errc::queue_not_found);
+  CHECK(code_of("bad name", [](QueueOptions&) {}) == errc::invalid_name);
+  CHECK(code_of("orders", {}) == errc::invalid_argument);
+  CHECK(code_of("orders", [](QueueOptions& to) { to.type = QueueType::fifo; }) == errc::invalid_argument);
+  CHECK(code_of("orders", [](QueueOptions& to) { to.max_message_size = 0; }) == errc::invalid_argument);
+  CHECK(code_of("orders", [](QueueOptions&) {}) == errc::ok);
+  CHECK(queue.options().value() == QueueOptions());
+}
+
+}  // namespace
+}  // namespace peerq::test

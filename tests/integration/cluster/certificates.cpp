@@ -1,0 +1,119 @@
+// Over TLS a peer is who its certificate says, from the first word of a founder or a newcomer on.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <filesystem>
+#include <future>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "integration/support/clustered.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Catch::Matchers::ContainsSubstring;
+
+/// TLS of somebody who does not look at his own certificate: it is up to the others to refuse him.
+class ImpostorTransport final : public port::Transport {
+ public:
+  explicit ImpostorTransport(const TlsOptions& tls) : real_(make_tcp_transport({.tls = tls})) {}
+
+  bool has_scheme(std::string_view scheme) const noexcept override { return real_->has_scheme(scheme); }
+  Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
+                                                 const port::ListenOptions& options,
+                                                 port::Acceptor acceptor) override {
+    return real_->listen(address, options, std::move(acceptor));
+  }
+  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
+                                         std::shared_ptr<port::ConnectionHandler> handler) override {
+    return real_->dial(address, options, std::move(handler));
+  }
+
+ private:
+  const std::shared_ptr<port::Transport> real_;
+};
+
+NodeOptions with_certificate(const Clustered& cluster, std::size_t peer, const CertificateWishes& wishes) {
+  NodeOptions options = cluster.options(peer);
+  const auto files = cluster.authority().issue("other", wishes);
+  options.cluster->tls = {files.certificate, files.key, cluster.authority().file()};
+  options.cluster->forming_timeout = 2s;
+  return options;
+}
+
+NodeOptions as_impostor(NodeOptions options) {
+  options.cluster->transports = {std::make_shared<ImpostorTransport>(options.cluster->tls)};
+  return options;
+}
+
+std::string refusal_of(const NodeOptions& options) {
+  const auto node = Node::open(options);
+  return node ? std::string("opened") : node.error().text();
+}
+
+}  // namespace
+
+TEST_CASE(
+    "certificates of peers: the id is known before the first open, and lasts as long as the directory") {
+  Clustered cluster(1, 1, "tls");
+  const std::uint64_t id = peer_id_of(cluster.directory_of(0)).value();
+  const NodeOptions options = cluster.options(0);
+  cluster.open();
+  CHECK(cluster.id_at(0, 0) == id);
+  CHECK(peer_id_of(cluster.directory_of(0)).value() == id);
+  cluster.close(0);
+  std::filesystem::remove_all(cluster.directory_of(0));
+  CHECK_THAT(refusal_of(options),
+             ContainsSubstring("names urn:peerq:peer:" + std::to_string(id) + ", not peer"));
+  CHECK(peer_id_of(cluster.authority().file() + "/below").error() == errc::data_dir_unsupported);
+}
+
+TEST_CASE("certificates of peers: who has a wrong one does not open, and says which one it needs") {
+  Clustered cluster(1, 1, "tls");
+  const bool was_open = GENERATE(false, true);
+  if (was_open) {
+    cluster.open();
+    cluster.close(0);
+  }
+  const std::uint64_t id = peer_id_of(cluster.directory_of(0)).value();
+  for (const auto& wrong : {CertificateWishes(), of_peer(id + 1), of_peer(id, "elsewhere.test")}) {
+    CHECK_THAT(refusal_of(with_certificate(cluster, 0, wrong)),
+               ContainsSubstring("invalid_argument") &&
+                   ContainsSubstring("URI:urn:peerq:peer:" + std::to_string(id)));
+  }
+  NodeOptions trusts_nobody = cluster.options(0);
+  trusts_nobody.cluster->tls.authority_file.clear();
+  CHECK_THAT(refusal_of(trusts_nobody), ContainsSubstring("needs tls.authority_file"));
+  CHECK(cluster.open(0));
+}
+
+TEST_CASE("certificates of peers: a client or another peer of the host cannot take a newcomer's place") {
+  Clustered cluster(2, 1, "tls");
+  cluster.open();
+  REQUIRE(cluster.node(0).add_peer(cluster.address(1)));
+  for (const auto& wrong : {CertificateWishes(), of_peer(cluster.id_at(0, 0))}) {
+    CHECK_THAT(refusal_of(as_impostor(with_certificate(cluster, 1, wrong))), ContainsSubstring("timeout"));
+    CHECK(cluster.id_at(0, 1) == 0);
+  }
+  CHECK(cluster.open(1));
+}
+
+TEST_CASE("certificates of peers: no cluster is formed with a founder under another's id") {
+  Clustered cluster(2, 2, "tls");
+  // The first by address makes the cluster of what the other one answers.
+  const std::size_t first = cluster.address(0) < cluster.address(1) ? 0 : 1;
+  auto impostor = std::async(std::launch::async, refusal_of,
+                             as_impostor(with_certificate(cluster, 1 - first, of_peer(7))));
+  NodeOptions honest = cluster.options(first);
+  honest.cluster->forming_timeout = 2s;
+  CHECK_THAT(refusal_of(honest), ContainsSubstring("the cluster is not formed yet"));
+  CHECK_THAT(impostor.get(), ContainsSubstring("the cluster is not formed yet"));
+  cluster.open();
+}
+
+}  // namespace peerq::test

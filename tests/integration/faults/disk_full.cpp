@@ -1,0 +1,635 @@
+// A full disk: a real file system of 4 MiB, full to the last block, and the limit of the options.
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/mount.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <thread>
+
+#include "integration/support/eventually.hpp"
+#include "peerq/backup.hpp"
+#include "peerq/node.hpp"
+#include "support/history/body.hpp"
+#include "support/storage/page_size.hpp"
+#include "integration/support/temporary_directory.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+void run_command(const std::string& command) {
+  INFO(command);
+  REQUIRE(std::system(command.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
+}
+
+/// A file system of this size, mounted for one test.
+class SmallDisk {
+ public:
+  /// A tmpfs.
+  explicit SmallDisk(const std::string& size) {
+    const int done = ::mount("tmpfs", directory_.path().c_str(), "tmpfs", 0, ("size=" + size).c_str());
+    INFO("mounting a tmpfs (the tests run as root): " << std::strerror(errno));
+    REQUIRE(done == 0);
+  }
+  /// What the command `mkfs` makes, on a loop device.
+  SmallDisk(const std::string& size, const std::string& mkfs) {
+    run_command(
+        fmt::format("cd '{}' && truncate -s {} image && {} image >/dev/null && mount -o loop image \"$PWD\"",
+                    directory_.path(), size, mkfs));
+  }
+  ~SmallDisk() { ::umount2(directory_.path().c_str(), MNT_DETACH); }
+  SmallDisk(const SmallDisk&) = delete;
+  SmallDisk& operator=(const SmallDisk&) = delete;
+
+  std::string data() const { return directory_.inside("data"); }
+  std::uint64_t free_bytes() const {
+    struct statvfs facts {};
+    REQUIRE(::statvfs(directory_.path().c_str(), &facts) == 0);
+    return std::uint64_t{facts.f_bavail} * facts.f_frsize;
+  }
+
+  /// Somebody else takes all that is left.
+  void fill() {
+    const std::string path = directory_.inside("filler");
+    const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    REQUIRE(file >= 0);
+    const std::string block(4096, 'x');
+    while (::write(file, block.data(), block.size()) > 0) {
+    }
+    ::close(file);
+    REQUIRE(free_bytes() == 0);
+  }
+  /// Somebody else takes all but about `left` bytes, without writing them.
+  void take_all_but(std::uint64_t left, const std::string& name) {
+    const int file = ::open(directory_.inside(name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    REQUIRE(file >= 0);
+    off_t size = 0;
+    for (off_t step = 64 << 20; step >= 4096; step /= 4) {
+      // btrfs updates its free space only when it commits.
+      while (::syncfs(file) == 0 && free_bytes() >= left + static_cast<std::uint64_t>(step) &&
+             ::fallocate(file, 0, size, step) == 0)
+        size += step;
+    }
+    ::close(file);
+  }
+  void empty() { ::unlink(directory_.inside("filler").c_str()); }
+
+ private:
+  TemporaryDirectory directory_;
+};
+
+/// Sends until it is refused; what was acknowledged.
+std::set<std::uint64_t> send_until_full(const Queue& queue, std::uint64_t first, std::size_t size = 1'000) {
+  std::set<std::uint64_t> sent;
+  for (std::uint64_t number = first; sent.size() < 100'000; ++number) {
+    const auto result = queue.send(history::make_body({1, number}, size), {.timeout = 20s});
+    if (!result) {
+      INFO(result.error().text());
+      CHECK(result.error() == errc::storage_full);
+      return sent;
+    }
+    sent.insert(number);
+  }
+  return sent;
+}
+
+/// Receives and deletes up to `most` messages; takes them out of `sent`.
+void take_out(const Queue& queue, std::set<std::uint64_t>& sent, std::size_t most) {
+  while (most > 0) {
+    const auto count = static_cast<std::uint32_t>(std::min<std::size_t>(most, 50));
+    const auto received = queue.receive({.max_messages = count});
+    if (!received) FAIL(received.error().text());
+    if (received->empty()) return;
+    for (const auto& delivery : *received) {
+      const auto tag = history::read_body(delivery.bytes());
+      REQUIRE(tag);
+      CHECK(sent.erase(tag->number) == 1);
+      const auto erased = delivery.erase();
+      INFO((erased ? std::string() : erased.error().text()));
+      REQUIRE(erased);
+    }
+    most -= received->size();
+  }
+}
+
+/// A node that was destroyed without a close may still be letting go of the directory.
+Node open_soon(const NodeOptions& options) {
+  for (int tries = 0;; ++tries) {
+    auto node = Node::open(options);
+    if (node) return std::move(*node);
+    INFO(node.error().text());
+    REQUIRE((node.error() == errc::data_dir_locked && tries < 200));
+    std::this_thread::sleep_for(20ms);
+  }
+}
+
+void close(Node& node) {
+  const auto closed = node.close();
+  INFO((closed ? std::string() : closed.error().text()));
+  REQUIRE(closed);
+}
+
+/// Room comes with the checkpoint that follows the deletes.
+bool accepts_soon(const Queue& queue, std::uint64_t number) {
+  for (int tries = 0; tries < 200; ++tries) {
+    if (queue.send(history::make_body({1, number}, 1'000))) return true;
+    std::this_thread::sleep_for(20ms);
+  }
+  return false;
+}
+
+/// Whether the node says that it is full, which a checkpoint takes back when it has made room inside the
+/// files.
+bool says_full(Node& node, const Queue& queue, std::set<std::uint64_t>& sent) {
+  for (std::uint64_t tries = 1; tries <= 20; ++tries) {
+    if (!node.statistics().value().accepts_sends) return true;
+    sent.merge(send_until_full(queue, tries * 1'000'000));
+  }
+  return false;
+}
+
+TEST_CASE("api node: on a disk that is full to the last block, receives and deletes go on (S54)", "[disk]") {
+  SmallDisk disk("4m");
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  const auto queue = node.create_queue("orders").value();
+  const auto marks = node.create_queue("marks", {.max_receives = 1}).value();
+  REQUIRE(marks.send("parked soon"));
+  auto sent = send_until_full(queue, 1);
+  CHECK(sent.size() > 100);
+  CHECK(says_full(node, queue, sent));
+
+  disk.fill();
+  sent.merge(send_until_full(queue, 200'000));  // a checkpoint may have made room inside the files
+  const auto held = queue.receive({.max_messages = 3}).value();
+  REQUIRE(held.size() == 3);
+  CHECK(held[0].extend(5s));
+  CHECK(held[0].release());
+  CHECK(held[1].nack({.delay = 0ms, .reason = "full"}));
+  CHECK(held[2].nack());
+  for (const auto& delivery : marks.receive().value()) CHECK(delivery.reject("full"));
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  CHECK(queue.receive().value().empty());
+
+  disk.empty();
+  CHECK(accepts_soon(queue, 900'000));
+  CHECK(node.statistics().value().accepts_sends);
+  close(node);
+  node = Node::open({.data_dir = disk.data()}).value();
+  CHECK(node.open_queue("orders").value().statistics().value().ready == 1);
+  CHECK(node.open_queue("marks").value().statistics().value().parked == 1);
+}
+
+TEST_CASE("api node: a full disk fills and empties again and again without losing a message (S54)",
+          "[disk]") {
+  SmallDisk disk("4m");
+  std::set<std::uint64_t> sent;
+  std::uint64_t number = 1;
+  for (int round = 0; round < 4; ++round) {
+    auto node = open_soon({.data_dir = disk.data(), .memory_budget = limits::memory_budget_min});
+    const auto queue = node.create_queue("orders").value();
+    REQUIRE(accepts_soon(queue, number));
+    sent.insert(number++);
+    const auto more = send_until_full(queue, number);
+    number += more.size() + 1;
+    sent.insert(more.begin(), more.end());
+    CHECK(queue.statistics().value().ready == sent.size());
+    if (round % 2 == 0) disk.fill();
+    take_out(queue, sent, sent.size() - 20);
+    disk.empty();
+    if (round % 2 == 1) close(node);
+  }
+  auto node = open_soon({.data_dir = disk.data()});
+  take_out(node.open_queue("orders").value(), sent, 100'000);
+  CHECK(sent.empty());
+}
+
+TEST_CASE("a backup to a full disk ends with storage_full and leaves nothing there (S54)", "[disk][backup]") {
+  SmallDisk disk("1m");
+  TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const auto queue = node.create_queue("orders").value();
+  for (int i = 0; i < 20; ++i) REQUIRE(queue.send(std::string(200'000, 'x')));
+  const std::uint64_t free = disk.free_bytes();
+  CHECK(node.backup(disk.data()).error() == errc::storage_full);
+  CHECK(disk.free_bytes() == free);
+  CHECK(queue.send("goes on"));
+  REQUIRE(node.backup(directory.inside("backup")));
+  CHECK(restore(directory.inside("backup"), disk.data()).error() == errc::storage_full);
+  CHECK(disk.free_bytes() == free);
+}
+
+/// Restores onto `disk` a backup whose files are `bytes` long and consist almost entirely of holes.
+void restore_purged(const SmallDisk& disk, std::size_t bytes) {
+  const TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const std::vector<Message> batch(5, Message{.body = std::string(200'000, 'x')});
+  const auto filled = node.create_queue("orders").value();
+  for (std::size_t sent = 0; sent < bytes; sent += 1'000'000) REQUIRE(filled.send(batch));
+  close(node);
+  // Each close writes a checkpoint, and the log is trimmed a part at a time.
+  for (int round = 0; round < 4; ++round) {
+    node = Node::open({.data_dir = directory.inside("data")}).value();
+    REQUIRE(node.open_queue("orders").value().purge());
+    close(node);
+  }
+  REQUIRE(backup(directory.inside("data"), directory.inside("backup")));
+  const auto restored = restore(directory.inside("backup"), disk.data());
+  if (!restored) FAIL(restored.error().text());
+  REQUIRE(std::filesystem::file_size(disk.data() + "/state/data.mdb") > bytes);
+}
+
+TEST_CASE("api node: a restored directory with more holes than the disk has room fills and drains (S54)",
+          "[disk][backup]") {
+  SmallDisk disk("8m");
+  restore_purged(disk, 24 << 20);
+  const std::size_t size = GENERATE(20'000U, 100'000U);
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  for (std::uint64_t round = 1; round <= 4; ++round) {
+    CAPTURE(size, round);
+    std::set<std::uint64_t> sent;
+    // The room of the round before returns with a checkpoint.
+    REQUIRE(eventually([&] {
+      sent.merge(send_until_full(node.open_queue("orders").value(), sent.size(), size));
+      return sent.size() * size > 1 << 20;
+    }));
+    if (round % 2 == 0) close(node);
+    if (round > 2) disk.fill();
+    if (round % 2 == 0) node = Node::open({.data_dir = disk.data()}).value();
+    take_out(node.open_queue("orders").value(), sent, 100'000);
+    CHECK(sent.empty());
+    disk.empty();
+  }
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("api node: holes that the disk has room for are filled before others take the room (S54)",
+          "[disk][backup]") {
+  SmallDisk disk("64m");
+  restore_purged(disk, 6 << 20);
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  CHECK_FALSE(std::filesystem::exists(disk.data() + "/RESERVE"));
+  const auto queue = node.open_queue("orders").value();
+  std::set<std::uint64_t> sent{0};
+  REQUIRE(accepts_soon(queue, 0));
+  disk.fill();
+  sent.merge(send_until_full(queue, 1, 6'000));
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  close(node);
+}
+
+TEST_CASE("api node: a full disk is drained where overwriting a page needs a new block (S54)",
+          "[disk][loop_device]") {
+  const bool reflinked = GENERATE(false, true);
+  CAPTURE(reflinked);
+  SmallDisk disk("300M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q");
+  disk.take_all_but(12 << 20, "others");
+  auto node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  auto queue = node.create_queue("orders").value();
+  std::set<std::uint64_t> sent;
+  for (std::uint64_t number = 1; number <= 60; ++number) {
+    REQUIRE(queue.send(history::make_body({1, number}, 20'000)));
+    sent.insert(number);
+  }
+  close(node);
+  if (reflinked) run_command(fmt::format("cd '{}' && cp -r --reflink=always log state ..", disk.data()));
+  node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  queue = node.open_queue("orders").value();
+  // Sends would unshare the log's pages.
+  if (!reflinked) sent.merge(send_until_full(queue, 1'000, 100'000));
+  disk.take_all_but(0, "filler");
+  take_out(queue, sent, 100'000);
+  CHECK(sent.empty());
+  disk.empty();
+  CHECK(accepts_soon(queue, 1));
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("api node: a directory on a full disk is refused, and opens when there is room", "[disk]") {
+  SmallDisk disk("4m");
+  disk.fill();
+  auto refused = Node::open({.data_dir = disk.data()});
+  REQUIRE_FALSE(refused);
+  INFO(refused.error().text());
+  CHECK(refused.error() == errc::storage_full);
+  disk.empty();
+  auto node = Node::open({.data_dir = disk.data()}).value();
+  CHECK(node.create_queue("orders").value().send("hello"));
+}
+
+TEST_CASE("api node: a full disk still opens what is on it, and it can be drained", "[disk]") {
+  SmallDisk disk("4m");
+  std::set<std::uint64_t> sent;
+  {
+    auto node = Node::open({.data_dir = disk.data()}).value();
+    sent = send_until_full(node.create_queue("orders").value(), 1);
+  }
+  disk.fill();
+  auto node = open_soon({.data_dir = disk.data()});
+  take_out(node.open_queue("orders").value(), sent, 100'000);
+  CHECK(sent.empty());
+  close(node);
+}
+
+TEST_CASE("api node: runs of a schedule are lost while the disk is full, and come when it is not (S54, S79)",
+          "[disk]") {
+  TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20}).value();
+  const auto queue = node.create_queue("orders").value();
+  const auto ticks = node.create_queue("ticks").value();
+  const auto schedule = [&] { return ticks.schedules().value().at(0); };
+  REQUIRE(ticks.put_schedule("s", {.specification = "every 1s", .body = "tick"}));
+  REQUIRE(send_until_full(queue, 1).size() > 100);
+  // A checkpoint may find room again.
+  REQUIRE(eventually([&] { return send_until_full(queue, 1).empty() && schedule().lost >= 2; }));
+  REQUIRE(queue.purge());
+  const auto before = schedule().sent;
+  CHECK(eventually([&] { return schedule().sent >= before + 2; }));
+}
+
+TEST_CASE("api node: a message that can never fit on the disk is refused, others go on (S54)", "[disk]") {
+  TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20}).value();
+  const auto queue = node.create_queue("orders", {.max_message_size = 16 << 20}).value();
+  CHECK(queue.send(std::string(4 << 20, 'x')).error() == errc::storage_full);
+  CHECK(queue.send("small"));
+  CHECK(queue.send(std::string(100'000, 'x')));
+  CHECK(queue.receive({.max_messages = 2}).value().size() == 2);
+  close(node);
+}
+
+TEST_CASE("api node: on a full disk a result is refused, and the delete without it goes on (S54, S77)",
+          "[disk]") {
+  TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20}).value();
+  const auto work = node.create_queue("work").value();
+  work.request_async("question", {.timeout = 1h}, [](const Result<RequestOutcome>&) {});
+  const auto question = work.receive({.wait = 10s}).value().at(0);
+  const auto filler = node.create_queue("filler").value();
+  bool full = false;
+  for (int tries = 0; tries < 50 && !full; ++tries) {  // what is checkpointed leaves room once more
+    send_until_full(filler, 1 + 100'000 * static_cast<std::uint64_t>(tries), 6'000);
+    std::this_thread::sleep_for(100ms);
+    full = !node.statistics().value().accepts_sends;
+  }
+  REQUIRE(full);
+  CHECK(question.done("answer").error() == errc::storage_full);
+  CHECK_FALSE(question.erase().value().already_gone);
+}
+
+TEST_CASE("api node: max_disk_bytes is kept, and sends are accepted again after a drain (S54)", "[disk]") {
+  TemporaryDirectory directory;
+  constexpr std::uint64_t limit = 3 * 1024 * 1024;
+  auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = limit}).value();
+  const auto queue = node.create_queue("orders").value();
+  std::uint64_t number = 1;
+  for (int round = 0; round < 3; ++round) {
+    auto sent = send_until_full(queue, number, 6'000);
+    number += 200'000;
+    CHECK(sent.size() > 20);
+    const auto facts = node.statistics().value();
+    CHECK(facts.log_bytes + facts.state_bytes <= limit);
+    take_out(queue, sent, 100'000);
+    CHECK(sent.empty());
+    REQUIRE(accepts_soon(queue, number));
+    take_out(queue, sent = {number}, 1);
+    ++number;
+  }
+  const auto facts = node.statistics().value();
+  CHECK(facts.log_bytes + facts.state_bytes <= limit);
+}
+
+TEST_CASE("api node: with large pages a full queue is drained and takes messages again (S54)", "[disk]") {
+  const std::uint32_t page_size = GENERATE(16'384U, 32'768U);
+  const std::size_t size = GENERATE(5'000U, 17'000U);
+  CAPTURE(page_size, size);
+  const SmallDisk disk("32m");
+  for (const char* folder : {"/log", "/state"}) create_lmdb_file(disk.data() + folder, page_size);
+  auto node = Node::open({.data_dir = disk.data(), .max_disk_bytes = 1 << 20, .call_timeout = 10s}).value();
+  const auto queue = node.create_queue("orders").value();
+  for (std::uint64_t round = 1; round <= 3; ++round) {
+    std::set<std::uint64_t> sent;
+    REQUIRE(eventually([&] {
+      sent.merge(send_until_full(queue, sent.size(), size));
+      return sent.size() * size > std::size_t{32} * page_size;
+    }));
+    take_out(queue, sent, 100'000);
+    CHECK(sent.empty());
+    const auto facts = node.statistics().value();
+    CHECK(facts.log_bytes + facts.state_bytes <= 256 * page_size);
+  }
+  close(node);
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("api node: a refused send makes the log drop what the last checkpoint holds (S54)", "[disk]") {
+  struct Checkpoints final : Observer {
+    void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+      if (event == NodeEvent::checkpoint_done) ++done;
+    }
+    std::atomic<int> done = 0;
+  };
+  const TemporaryDirectory directory;
+  const auto checkpoints = std::make_shared<Checkpoints>();
+  const std::string data = directory.inside("data");
+  auto node = Node::open({.data_dir = data, .max_disk_bytes = 32 << 20, .observer = checkpoints}).value();
+  const auto queue = node.create_queue("orders", {.max_message_size = 16 << 20}).value();
+  const auto refusal_empties_the_log = [&] {
+    CHECK(queue.send(std::string(15 << 20, 'x')).error() == errc::storage_full);
+    return eventually([&] {
+      const auto found = inspect(data);
+      const auto is_empty = [](const ShardInspection& one) { return one.first_index > one.last_index; };
+      return found && std::ranges::all_of(found->shards, is_empty);
+    });
+  };
+  REQUIRE(refusal_empties_the_log());  // so that the next refusal finds no shard to checkpoint
+  const int before = checkpoints->done;
+  REQUIRE(queue.send(std::string(5 << 20, 'x')));
+  REQUIRE(eventually([&] { return checkpoints->done > before; }));
+  CHECK(refusal_empties_the_log());
+}
+
+TEST_CASE("api node: what expires on a full disk leaves room, also with dead letters (S38, S54)", "[disk]") {
+  TemporaryDirectory directory;
+  const NodeOptions options{
+      .data_dir = directory.inside("data"), .max_disk_bytes = 16 << 20, .call_timeout = 10s};
+  std::optional<Node> node = open_soon(options);
+  REQUIRE(node->create_queue("dead"));
+  Queue queue = node->create_queue("orders", {.time_to_live = 2s, .dead_letter_queue = "dead"}).value();
+  const Queue memory =
+      node->create_queue("memory", {.durability = Durability::memory, .time_to_live = 3s}).value();
+  const std::vector<Message> batch(100, Message{.body = std::string(50, 'x')});
+  for (auto sent = queue.send(batch); sent; sent = queue.send(batch)) {
+  }
+  REQUIRE(memory.send("takes no disk"));
+  std::this_thread::sleep_for(4s);
+  CHECK(memory.statistics().value().expired == 1);
+  CHECK(queue.receive().has_value());
+  close(*node);
+  node.reset();
+  node = open_soon(options);
+  queue = node->open_queue("orders").value();
+  const auto before = node->statistics().value();
+  CHECK(queue.purge());
+  CHECK(node->open_queue("dead").value().purge());
+  const bool accepts = accepts_soon(queue, 1);
+  const auto after = node->statistics().value();
+  CAPTURE(before.log_bytes, before.state_bytes, after.log_bytes, after.state_bytes);
+  CHECK(accepts);
+}
+
+TEST_CASE("api node: on a full disk what expires makes room, although others make dead letters (S54, S63)",
+          "[disk]") {
+  TemporaryDirectory directory;
+  Node node =
+      Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20, .call_timeout = 10s})
+          .value();
+  const Queue work = node.create_queue("work", {.dead_letter_queue = "dead"}).value();
+  for (int i = 0; i < 10; ++i) REQUIRE(work.send("bad"));
+  const Queue queue = node.create_queue("orders", {.time_to_live = 3s}).value();
+  REQUIRE(send_until_full(queue, 1).size() > 100);
+  for (const auto& delivery : work.receive({.max_messages = 10}).value()) CHECK(delivery.reject("bad"));
+  CHECK(eventually([&] { return queue.statistics().value().ready == 0; }));
+  CHECK(accepts_soon(queue, 900'000));
+}
+
+/// Answers of calls that were made at once, on a disk that has no room for all of them.
+struct Answers {
+  std::atomic<int> good = 0;
+  std::atomic<int> full = 0;
+  std::atomic<int> wrong = 0;
+
+  auto note() {
+    return [this](const auto& result) {
+      ++(result ? good : result.error() == errc::storage_full ? full : wrong);
+    };
+  }
+  /// Some found room, the others did not happen (S57).
+  void check(int calls) {
+    CHECK(eventually([&] { return good + full + wrong == calls; }));
+    CHECK(good > 0);
+    CHECK(full > 0);
+    CHECK(wrong == 0);
+  }
+};
+
+/// 100 times this is three times the disk.
+const std::string large(100'000, 'x');
+
+struct SmallLimit {
+  TemporaryDirectory directory;
+  Node node =
+      Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20, .call_timeout = 10s})
+          .value();
+  Queue queue = node.create_queue("orders").value();
+
+  /// The way out of a full disk.
+  void check_purge() {
+    CHECK(queue.purge());
+    CHECK(accepts_soon(queue, 1));
+    CHECK(eventually([&] { return queue.send(large).has_value(); }));
+  }
+};
+
+TEST_CASE("api node: of many sends at once those are accepted that the disk has room for (S54)", "[disk]") {
+  SmallLimit small;
+  for (int round = 0; round < 3; ++round) {
+    Answers answers;
+    for (int i = 0; i < 100; ++i) small.queue.send_async(large, {.timeout = 10s}, answers.note());
+    answers.check(100);
+    CHECK(small.queue.statistics().value().ready == static_cast<std::uint64_t>(answers.good));
+    small.check_purge();
+    CHECK(small.queue.purge());
+  }
+}
+
+TEST_CASE("api node: of many results and transactions at once those happen that the disk has room for (S54)",
+          "[disk]") {
+  SmallLimit small;
+  const auto work = small.node.create_queue("work").value();
+  for (int i = 0; i < 60; ++i) REQUIRE(work.send_request("question", {.timeout = 1h}));
+  const auto questions = work.receive({.max_messages = 60}).value();
+  REQUIRE(questions.size() == 60);
+  Answers answers;
+  for (const auto& question : questions) {
+    work.done_async(question, large, {}, answers.note());
+    small.node.transact_async(Transaction().send(small.queue, large), {}, answers.note());
+  }
+  answers.check(120);
+  small.check_purge();
+}
+
+TEST_CASE("api node: who waited for room in a queue finds the disk full when his turn comes (S15, S54)",
+          "[disk]") {
+  SmallLimit small;
+  const auto narrow =
+      small.node.create_queue("narrow", {.max_messages = 1, .overflow = Overflow::block}).value();
+  REQUIRE(narrow.send("first"));
+  Answers answers;
+  for (int i = 0; i < 60; ++i) narrow.send_async(large, {.timeout = 20s}, answers.note());
+  REQUIRE(small.queue.send(large));
+  CHECK(answers.good + answers.full + answers.wrong == 0);
+  REQUIRE(small.node.update_queue("narrow", {.max_messages = 1'000, .overflow = Overflow::block}));
+  answers.check(60);
+  CHECK(narrow.purge());
+  small.check_purge();
+}
+
+TEST_CASE("api node: messages that are written later find the room that was promised them (S54, S82)",
+          "[disk]") {
+  SmallDisk disk("4m");
+  Node node = Node::open({.data_dir = disk.data(), .call_timeout = 10s}).value();
+  const auto queue =
+      node.create_queue("later", {.durability = Durability::interval, .sync_interval = 10s}).value();
+  // The least that takes a page of its own.
+  const std::string body(2'100, 'x');
+  for (int round = 0; round < 3; ++round) {
+    Answers answers;
+    for (int i = 0; i < 2'000; ++i) queue.send_async(body, {.timeout = 10s}, answers.note());
+    answers.check(2'000);
+    CHECK(queue.statistics().value().ready == static_cast<std::uint64_t>(answers.good));
+    CHECK(queue.purge());
+    CHECK(accepts_soon(queue, 1));
+    CHECK(queue.purge());
+  }
+}
+
+TEST_CASE("api node: dead letters from memory wait until the disk has room for them (S41, S54)", "[disk]") {
+  SmallLimit small;
+  const auto work =
+      small.node
+          .create_queue("work",
+                        {.durability = Durability::memory, .max_receives = 1, .dead_letter_queue = "orders"})
+          .value();
+  for (int i = 0; i < 60; ++i) REQUIRE(work.send(large));
+  for (const auto& delivery : work.receive({.max_messages = 60, .max_bytes = 60 << 20}).value())
+    REQUIRE(delivery.reject("bad"));
+  bool sent = false;
+  std::size_t arrived = 0;
+  CHECK(eventually([&] {
+    // The dead letters may have taken the last of the room already.
+    sent = sent || small.queue.send("beside them").has_value();
+    arrived += small.queue.receive_and_delete({.max_messages = 5}).value().size();
+    return arrived == 61;
+  }));
+  small.check_purge();
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,91 @@
+// The surroundings of a data directory: its parent, its file system, and its removal while it is open.
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <filesystem>
+#include <string>
+
+#include "integration/support/child_process.hpp"
+#include "integration/support/interposed.hpp"
+#include "peerq/peerq.hpp"
+#include "integration/support/temporary_directory.hpp"
+#include "integration/support/warning_log.hpp"
+
+namespace peerq::test {
+namespace {
+
+using Catch::Matchers::ContainsSubstring;
+
+TEST_CASE("process: directories can be created below a parent that cannot be listed", "[process]") {
+  constexpr uid_t nobody = 65'534;
+  const bool is_root = ::geteuid() == 0;
+  // Searchable only: the directories were prepared by an administrator. Also writable: peerq creates them.
+  const bool is_prepared = GENERATE(true, false);
+  CAPTURE(is_prepared);
+  const TemporaryDirectory parent;
+  for (const char* name : {"data", "copy", "restored", "peer"}) {
+    if (!is_prepared) break;
+    REQUIRE(std::filesystem::create_directory(parent.inside(name)));
+    if (is_root) REQUIRE(::chown(parent.inside(name).c_str(), nobody, nobody) == 0);
+  }
+  REQUIRE(::chmod(parent.path().c_str(), is_prepared ? 0111 : 0333) == 0);
+  const std::string body = in_child([&] {
+    if (is_root && (::setgid(nobody) != 0 || ::setuid(nobody) != 0)) return std::string("setuid failed");
+    auto node = Node::open({.data_dir = parent.inside("data")}).value();
+    (void)node.create_queue("orders").value().send("kept").value();
+    (void)node.backup(parent.inside("copy")).value();
+    (void)restore(parent.inside("copy"), parent.inside("restored")).value();
+    (void)peer_id_of(parent.inside(is_prepared ? "peer" : "peer/below")).value();
+    auto restored = Node::open({.data_dir = parent.inside("restored")}).value();
+    return std::string(restored.open_queue("orders").value().receive().value().at(0).body());
+  });
+  REQUIRE(::chmod(parent.path().c_str(), 0700) == 0);
+  CHECK(body == "kept");
+}
+
+TEST_CASE("process: no send is acknowledged after the data files were removed", "[process]") {
+  const std::string removed = GENERATE("data", "data/log/data.mdb", "data/state");
+  CAPTURE(removed);
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<WarningLog>();
+  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  const auto queue = node.create_queue("orders").value();
+  REQUIRE(queue.send("before"));
+  std::filesystem::remove_all(directory.inside(removed));
+  const auto sent = queue.send("after");
+  REQUIRE_FALSE(sent);
+  CHECK(sent.error() == errc::node_failed);
+  CHECK_THAT(sent.error().detail, ContainsSubstring("data.mdb was removed"));
+  CHECK_THAT(log->warnings(), ContainsSubstring("data.mdb was removed"));
+}
+
+TEST_CASE("process: a directory that is renamed while open keeps working", "[process]") {
+  const TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const auto queue = node.create_queue("orders").value();
+  std::filesystem::rename(directory.inside("data"), directory.inside("moved"));
+  REQUIRE(queue.send("kept"));
+  REQUIRE(node.close());
+  node = Node::open({.data_dir = directory.inside("moved")}).value();
+  CHECK(node.open_queue("orders").value().receive().value().at(0).body() == "kept");
+}
+
+TEST_CASE("process: a directory on FUSE opens with a warning", "[process]") {
+  constexpr long fuse = 0x65735546;
+  const FaultsUntilEnd end;
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<WarningLog>();
+  const NodeOptions options{.data_dir = directory.inside("data"), .observer = log};
+  REQUIRE(Node::open(options).value().close());
+  CHECK_THAT(log->warnings(), !ContainsSubstring("FUSE"));
+  faults().file_system_type = fuse;
+  REQUIRE(Node::open(options).value().close());
+  CHECK_THAT(log->warnings(), ContainsSubstring("FUSE") && ContainsSubstring(options.data_dir));
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,284 @@
+// peerq under the resource limits of its process: it takes a bounded share, and errors name the limit.
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <netinet/in.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <array>
+#include <bit>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <cerrno>
+#include <cstddef>
+#include <filesystem>
+#include <string>
+
+#include "integration/support/child_process.hpp"
+#include "integration/support/eventually.hpp"
+#include "integration/support/interposed.hpp"
+#include "peerq/client.hpp"
+#include "peerq/peerq.hpp"
+#include "peerq/server.hpp"
+#include "storage/files.hpp"
+#include "support/net/process_facts.hpp"
+#include "integration/support/temporary_directory.hpp"
+#include "integration/support/warning_log.hpp"
+
+namespace peerq::test {
+namespace {
+
+using Catch::Matchers::ContainsSubstring;
+using Catch::Matchers::StartsWith;
+
+constexpr std::size_t one_mib = std::size_t{1} << 20;
+
+void set_soft_limit(decltype(RLIMIT_AS) resource, rlim_t value) {
+  rlimit limit{};
+  ::getrlimit(resource, &limit);
+  limit.rlim_cur = std::min(value, limit.rlim_max);
+  if (::setrlimit(resource, &limit) != 0) throw std::runtime_error("setrlimit failed");
+}
+
+void leave_address_space(std::size_t bytes) { set_soft_limit(RLIMIT_AS, size_in_status("VmSize") + bytes); }
+
+/// The address space that the maps of the data files take.
+std::size_t mapped_data_bytes() {
+  std::size_t bytes = 0;
+  std::ifstream maps("/proc/self/maps");
+  for (std::string line; std::getline(maps, line);) {
+    if (!line.ends_with("/data.mdb")) continue;
+    bytes += std::stoull(line.substr(line.find('-') + 1), nullptr, 16) - std::stoull(line, nullptr, 16);
+  }
+  return bytes;
+}
+
+/// Calls `set_limit` before each open. Sends until the node is full, reopens it, drains it and sends again.
+/// Returns the error that refused the sends, or what went wrong.
+std::string fill_and_drain(const NodeOptions& options, std::size_t bytes_min, void (*set_limit)()) {
+  const std::string body(200'000, 'x');
+  std::size_t sent = 0;
+  Error refusal;
+  {
+    set_limit();
+    auto node = Node::open(options).value();
+    const auto queue = node.create_queue("orders").value();
+    // A refusal may be followed by a checkpoint that makes room.
+    const bool is_filled = eventually([&] {
+      auto result = queue.send(body);
+      for (; result; result = queue.send(body)) ++sent;
+      refusal = result.error();
+      return refusal.code != errc::storage_full || sent * body.size() >= bytes_min;
+    });
+    if (!is_filled) return fmt::format("only {} bytes were stored", sent * body.size());
+    node.close().value();
+  }
+  set_limit();
+  auto node = Node::open(options).value();
+  const auto queue = node.open_queue("orders").value();
+  while (sent > 0) {
+    const auto received = queue.receive_and_delete({.max_messages = 10}).value();
+    if (received.empty()) return fmt::format("{} messages are missing", sent);
+    sent -= received.size();
+  }
+  if (!eventually([&] { return queue.send(body).has_value(); })) return "still full after it was drained";
+  return refusal.text();
+}
+
+TEST_CASE("process: the maps take at most half of a limited address space", "[process]") {
+  const TemporaryDirectory directory;
+  CHECK_THAT(in_child([&] {
+               const auto log = std::make_shared<WarningLog>();
+               leave_address_space(2048 * one_mib);
+               auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+               const std::size_t mapped = mapped_data_bytes() / one_mib;
+               if (mapped < 900 || mapped > 1024 + 2) return fmt::format("{} MiB are mapped", mapped);
+               return log->warnings();
+             }),
+             ContainsSubstring("ulimit -v is"));
+}
+
+TEST_CASE("process: a full map is storage_full, names ulimit -v, and can be drained", "[process]") {
+  const TemporaryDirectory directory;
+  // The limit is lifted at the first log line, when the maps exist: a sanitizer needs much more to run.
+  struct Lifter final : Observer {
+    void log(LogLevel, std::string_view) noexcept override { set_soft_limit(RLIMIT_AS, RLIM_INFINITY); }
+  };
+  const std::string refusal = in_child([&] {
+    return fill_and_drain({.data_dir = directory.inside("data"), .observer = std::make_shared<Lifter>()},
+                          16 * one_mib, [] { leave_address_space(160 * one_mib); });
+  });
+  CHECK_THAT(refusal, StartsWith("storage_full") && ContainsSubstring("ulimit -v is"));
+}
+
+TEST_CASE("process: ulimit -f is storage_full, not SIGXFSZ", "[process]") {
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  CHECK_THAT(in_child([&] {
+               return fill_and_drain(options, 8 * one_mib,
+                                     [] { set_soft_limit(RLIMIT_FSIZE, 16 * one_mib); });
+             }),
+             StartsWith("storage_full") && ContainsSubstring("ulimit -f is 16384 KiB"));
+  CHECK_THAT(in_child([&] {
+               set_soft_limit(RLIMIT_FSIZE, 2 * one_mib);
+               return Node::open(options).error().text();
+             }),
+             StartsWith("limit_exceeded") && ContainsSubstring("ulimit -f is 2048 KiB"));
+}
+
+TEST_CASE("process: a directory that does not fit the address space names ulimit -v", "[process]") {
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  REQUIRE(Node::open(options).value().close());
+  std::filesystem::resize_file(directory.inside("data/state/data.mdb"), 4096 * one_mib);
+  CHECK_THAT(in_child([&] {
+               leave_address_space(1024 * one_mib);
+               return Node::open(options).error().text();
+             }),
+             StartsWith("limit_exceeded") && ContainsSubstring("ulimit -v is"));
+}
+
+/// Makes `mmap` of 32 GiB or more fail with EINVAL, as valgrind does. Sanitizers use MAP_FIXED, which passes.
+void refuse_large_maps() {
+  constexpr unsigned high_half = std::endian::native == std::endian::little ? 4 : 0;
+  std::array<sock_filter, 8> filter{{
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_mmap, 0, 5),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[3]) + (4 - high_half)),
+      BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, MAP_FIXED, 3, 0),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, args[1]) + high_half),
+      BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, 8, 0, 1),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
+      BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+  }};
+  const sock_fprog program{filter.size(), filter.data()};
+  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
+    throw std::runtime_error("seccomp is not available");
+}
+
+TEST_CASE("process: a node and a backup work where large maps are refused, as under valgrind", "[process]") {
+  const TemporaryDirectory directory;
+  CHECK(in_child([&] {
+          refuse_large_maps();
+          auto node = Node::open({.data_dir = directory.inside("data")}).value();
+          (void)node.create_queue("orders").value().send("kept").value();
+          node.close().value();
+          (void)backup(directory.inside("data"), directory.inside("copy")).value();
+          (void)restore(directory.inside("copy"), directory.inside("restored")).value();
+          node = Node::open({.data_dir = directory.inside("restored")}).value();
+          return std::string(node.open_queue("orders").value().receive().value().at(0).body());
+        }) == "kept");
+}
+
+/// Runs `attempt` with 0, 1, 2, ... free descriptors until it succeeds. Returns the errors that do not name
+/// the limit.
+template <class Attempt>
+std::string errors_with_few_descriptors(Attempt attempt) {
+  std::string wrong;
+  for (rlim_t spare = 0; spare < 40; ++spare) {
+    const std::string outcome = in_child([&] {
+      const int lowest_free = ::dup(0);
+      ::close(lowest_free);
+      set_soft_limit(RLIMIT_NOFILE, static_cast<rlim_t>(lowest_free) + spare);
+      const auto result = attempt();
+      return result ? std::string() : result.error().text();
+    });
+    if (outcome.empty()) return spare == 0 ? "it needs no descriptor" : wrong;
+    if (outcome.starts_with("exception") || outcome.find("ulimit -n is") == std::string::npos)
+      wrong += fmt::format("with {}: {}\n", spare, outcome);
+  }
+  return wrong + "it never succeeded";
+}
+
+TEST_CASE("process: a shortage of descriptors is named, and is not taken for damage",
+          "[process][no_descriptors]") {
+  const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  CHECK(errors_with_few_descriptors([&] { return Node::open(options); }) == "");
+  {
+    auto node = Node::open(options).value();
+    REQUIRE(node.create_queue("orders").value().send("kept"));
+    REQUIRE(node.close());
+  }
+  CHECK(errors_with_few_descriptors([&] { return Node::open(options); }) == "");
+  CHECK(errors_with_few_descriptors([&]() -> Result<void> {
+          const auto found = inspect(options.data_dir, {.check = true});
+          if (!found) return found.error();
+          return found->damage_count == 0 ? Error() : Error(errc::corrupt, "damage was reported");
+        }) == "");
+  const auto fresh = [&] { return directory.inside(std::to_string(::getpid())); };
+  CHECK(errors_with_few_descriptors([&] { return backup(options.data_dir, fresh()); }) == "");
+  REQUIRE(backup(options.data_dir, directory.inside("copy")));
+  CHECK(errors_with_few_descriptors([&] { return restore(directory.inside("copy"), fresh()); }) == "");
+  auto node = Node::open(options).value();
+  CHECK(node.open_queue("orders").value().receive().value().at(0).body() == "kept");
+}
+
+TEST_CASE("process: servers and clients name a shortage of descriptors instead of throwing",
+          "[process][no_descriptors]") {
+  const std::string scheme = GENERATE("shm", "tcp");
+  CAPTURE(scheme);
+  const TemporaryDirectory directory;
+  const std::string address = scheme == "shm" ? "shm://" + directory.inside("socket") : "tcp://127.0.0.1:0";
+  CHECK(errors_with_few_descriptors([&]() -> Result<void> {
+          auto node = Node::open({.data_dir = directory.inside("data")});
+          if (!node) return node.error();
+          const auto server = Server::start(*node, {address});
+          return server ? Error() : server.error();
+        }) == "");
+  // The port is bound but nobody listens, so a client that has its descriptors gets as far as that.
+  const storage::Descriptor bound(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  sockaddr_in name{
+      .sin_family = AF_INET, .sin_port = 0, .sin_addr = {htonl(INADDR_LOOPBACK)}, .sin_zero = {}};
+  socklen_t size = sizeof name;
+  REQUIRE(::bind(bound.number(), reinterpret_cast<sockaddr*>(&name), size) == 0);
+  REQUIRE(::getsockname(bound.number(), reinterpret_cast<sockaddr*>(&name), &size) == 0);
+  const std::string unheard =
+      scheme == "shm" ? address : fmt::format("tcp://127.0.0.1:{}", ntohs(name.sin_port));
+  CHECK(errors_with_few_descriptors([&]() -> Result<void> {
+          const Error error = Client::connect({unheard}).error();
+          const bool has_dialled = error.detail.find("no server is listening") != std::string::npos ||
+                                   error.detail.find("refused") != std::string::npos;
+          return has_dialled ? Error() : error;
+        }) == "");
+}
+
+TEST_CASE("process: nodes, servers and clients name a shortage of threads instead of throwing", "[process]") {
+  const std::string scheme = GENERATE("shm", "tcp");
+  CAPTURE(scheme);
+  const FaultsUntilEnd end;
+  const TemporaryDirectory directory;
+  const std::string address = scheme == "shm" ? "shm://" + directory.inside("socket") : "tcp://127.0.0.1:0";
+  const auto with_fewest_threads = [](const auto& attempt) {
+    for (int threads = 0;; ++threads) {
+      faults().threads_left = threads;
+      auto result = attempt();
+      faults().threads_left = -1;
+      if (result) return std::move(result).value();
+      REQUIRE_THAT(result.error().text(),
+                   StartsWith("limit_exceeded") && ContainsSubstring("cannot create more threads"));
+    }
+  };
+  const auto log = std::make_shared<WarningLog>();
+  auto node = with_fewest_threads(
+      [&] { return Node::open({.data_dir = directory.inside("data"), .observer = log}); });
+  const auto queue = node.create_queue("orders").value();
+  faults().threads_left = 0;  // the thread for callbacks starts on first use
+  queue.send_async("x", {}, [](const Result<Sent>&) {});
+  CHECK(eventually([&] { return log->warnings().find("cannot create more threads") != std::string::npos; }));
+  const auto server = with_fewest_threads([&] { return Server::start(node, {address}, {.insecure = true}); });
+  auto client = with_fewest_threads([&] { return Client::connect(server.addresses()); });
+  CHECK(client.open_queue("orders"));
+}
+
+}  // namespace
+}  // namespace peerq::test

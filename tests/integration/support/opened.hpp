@@ -1,0 +1,51 @@
+#pragma once
+// Queues on a directory of their own, reached in the way that PEERQ_TEST_WAY names: `node` (the default), or
+// as a client of it over `inproc`, `shm`, `tcp` or `tls`. Tests that are tagged [ways] run in each of them.
+
+#include <catch2/catch_test_macros.hpp>
+#include <memory>
+#include <utility>
+
+#include "peerq/node.hpp"
+#include "peerq/queue_service.hpp"
+#include "integration/support/temporary_directory.hpp"
+
+namespace peerq::test {
+
+/// A node or a client: what the two have in common.
+class Reached : public QueueService {
+ public:
+  Reached(QueueService&& service) noexcept  // NOLINT(google-explicit-constructor): it is one
+      : QueueService(std::move(service)) {}
+};
+
+/// What stands behind a client: node and server. Null for a node.
+class Behind {
+ public:
+  virtual ~Behind() = default;
+};
+
+struct Opened {
+  TemporaryDirectory directory;
+  std::shared_ptr<Behind> behind;
+  Reached node = enter();
+
+  /// Closes everything and opens it again.
+  void reopen() {
+    leave();
+    node = enter();
+  }
+  /// Closes everything: the directory is free.
+  void leave();
+
+ private:
+  Reached enter();
+};
+
+/// A node, for what only a node can do.
+struct OpenedNode {
+  TemporaryDirectory directory;
+  Node node = Node::open({.data_dir = directory.inside("data")}).value();
+};
+
+}  // namespace peerq::test

@@ -1,0 +1,115 @@
+// Clients of other versions at a server of this one. What the first version wrote is kept byte for byte in
+// tests/unit/wire/golden/protocol_1.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <condition_variable>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "integration/support/opened.hpp"
+#include "peerq/server.hpp"
+#include "peerq/transports/inproc.hpp"
+#include "support/joined.hpp"
+#include "unit/wire/golden.hpp"
+#include "wire/protocol.hpp"
+
+namespace peerq::test {
+namespace {
+
+/// Keeps what the server says.
+class Heard final : public port::ConnectionHandler {
+ public:
+  void on_open() override {}
+  void on_frame(SharedBytes frame) override { add(std::move(frame)); }
+  void on_end(const Error&) override { add({}); }
+
+  /// Empty: the connection has ended.
+  SharedBytes next() {
+    std::unique_lock lock(mutex_);
+    REQUIRE(changed_.wait_for(lock, std::chrono::seconds(30), [&] { return !frames_.empty(); }));
+    SharedBytes first = std::move(frames_.front());
+    frames_.pop_front();
+    return first;
+  }
+
+ private:
+  void add(SharedBytes frame) {
+    const std::lock_guard lock(mutex_);
+    frames_.push_back(std::move(frame));
+    changed_.notify_all();
+  }
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<SharedBytes> frames_;
+};
+
+/// A server, and a client that says what it is told.
+struct Conversation {
+  void say(const port::ProtocolMessage& message) { say(joined(codec->encode(message))); }
+  void say(const SharedBytes& frame) { connection->send(std::span(&frame, 1)).value(); }
+
+  template <class Message>
+  Message hear() {
+    const SharedBytes frame = heard->next();
+    REQUIRE_FALSE(frame.empty());
+    auto* const message = decoder->decode(frame).value().message;
+    REQUIRE(std::holds_alternative<Message>(*message));
+    return std::move(std::get<Message>(*message));
+  }
+
+  OpenedNode opened;
+  std::shared_ptr<port::Transport> transport = make_inproc_transport();
+  Server server = Server::start(opened.node, {"inproc://here"}, {.transports = {transport}}).value();
+  std::unique_ptr<port::ProtocolCodec> codec = wire::make_protocol_codec();
+  std::unique_ptr<port::FrameDecoder> decoder = codec->make_decoder();
+  std::shared_ptr<Heard> heard = std::make_shared<Heard>();
+  std::shared_ptr<port::Connection> connection =
+      transport->dial("inproc://here", {.limits = {.frame_bytes_max = 1024 * 1024}}, heard);
+};
+
+TEST_CASE("protocol: what the first version wrote is understood by a server of this one") {
+  Conversation with;
+  with.say(port::Hello{.version_min = 1, .version_max = 1, .features = 0, .cluster = {}, .nonce = {}});
+  CHECK(with.hear<port::Greeting>().version == 1);
+  with.say(port::Login());
+  with.hear<port::Welcome>();
+  for (const char* kept : {"ask", "call_send", "call_receive", "call_settle"}) {
+    CAPTURE(kept);
+    const SharedBytes frame = from_hex(std::string("protocol_1/") + kept + ".hex");
+    const auto reader = with.codec->make_decoder();
+    const auto number = std::get<port::Call>(*reader->decode(frame).value().message).number;
+    with.say(frame);
+    const auto answer = with.hear<port::Answer>();
+    CHECK(answer.number == number);
+    // Its queue is none of this server's, and its proofs are not either.
+    CHECK(answer.error.code != errc::ok);
+    CHECK(answer.error.code != errc::frame_invalid);
+  }
+  with.say(from_hex("protocol_1/cancel_call.hex"));
+  with.say(from_hex("protocol_1/ping.hex"));
+  with.hear<port::Pong>();
+}
+
+TEST_CASE("protocol: a newer client and this server speak what both know, or part in clear words") {
+  {
+    Conversation with;
+    with.say(port::Hello{.version_min = 1, .version_max = 9, .features = ~0ULL, .cluster = {}, .nonce = {}});
+    const auto greeting = with.hear<port::Greeting>();
+    CHECK(greeting.version == port::protocol_version_max);
+    CHECK(greeting.features == port::feature_guarded_calls);
+  }
+  Conversation with;
+  with.say(port::Hello{.version_min = 8, .version_max = 9, .features = 0, .cluster = {}, .nonce = {}});
+  const Error why = with.hear<port::Refusal>().error;
+  CHECK(why.code == errc::version_mismatch);
+  CHECK(why.detail == "the client speaks versions 8 to 9, this server 1 to 1");
+  CHECK(with.heard->next().empty());
+}
+
+}  // namespace
+}  // namespace peerq::test

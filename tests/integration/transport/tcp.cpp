@@ -1,0 +1,222 @@
+// What only TCP has: names, several addresses, silence, descriptors. All else:
+// tests/conformance/transport_tcp.cpp.
+#include "peerq/transports/tcp.hpp"
+
+#include <arpa/inet.h>
+#include <linux/filter.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <future>
+#include <latch>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/recorder.hpp"
+#include "peerq/port/framing.hpp"
+#include "support/raw_socket.hpp"
+
+namespace peerq::test {
+
+namespace {
+
+using Catch::Matchers::ContainsSubstring;
+using Clock = std::chrono::steady_clock;
+
+using Found = Result<std::vector<std::string>>;
+
+/// A port of one loopback address where the system answers nobody: its queue of connections is full.
+class BlackHole {
+ public:
+  explicit BlackHole(const char* host, const std::string& port) {
+    sockaddr_in at{};
+    at.sin_family = AF_INET;
+    ::inet_pton(AF_INET, host, &at.sin_addr);
+    at.sin_port = ::htons(static_cast<std::uint16_t>(std::stoi(port)));
+    REQUIRE(::bind(listening_, reinterpret_cast<const sockaddr*>(&at), sizeof at) == 0);
+    REQUIRE(::listen(listening_, 0) == 0);
+    // Not all get in: that is what fills it.
+    for (const int filler : fillers_)
+      static_cast<void>(::connect(filler, reinterpret_cast<const sockaddr*>(&at), sizeof at));
+  }
+  BlackHole(const BlackHole&) = delete;
+  BlackHole& operator=(const BlackHole&) = delete;
+  ~BlackHole() {
+    for (const int filler : fillers_) ::close(filler);
+    ::close(listening_);
+  }
+
+ private:
+  static int make_socket() { return ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
+
+  const int listening_ = make_socket();
+  const std::array<int, 4> fillers_{make_socket(), make_socket(), make_socket(), make_socket()};
+};
+
+std::string port_of(const std::string& address) { return address.substr(address.rfind(':') + 1); }
+
+TcpOptions finding(const std::vector<std::string>& addresses) {
+  return {.look_up = [addresses](const std::string&) { return Found(addresses); }};
+}
+
+std::chrono::nanoseconds processor_time() {
+  timespec now{};
+  ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
+  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
+}
+
+}  // namespace
+
+TEST_CASE("an address that is none is refused with what one looks like") {
+  const auto transport = make_tcp_transport();
+  for (const char* const address :
+       {"tcp://", "tcp://127.0.0.1", "tcp://127.0.0.1:", "tcp://127.0.0.1:65536", "tcp://:7400",
+        "tcp://::1:7400", "tcp://127.0.0.1:7400/queue", "tcp://user@127.0.0.1:7400", "tcp://127.0.0.1:7400?a",
+        "127.0.0.1:7400"}) {
+    INFO(address);
+    const auto listener = transport->listen(address, {}, [](const auto&) { return nullptr; });
+    REQUIRE(!listener);
+    CHECK(listener.error() == errc::invalid_argument);
+    CHECK_THAT(listener.error().detail, ContainsSubstring("tcp://host:port"));
+    CHECK(dial(*transport, address).recorder->end() == errc::invalid_argument);
+  }
+  CHECK(!transport->listen("tcp://example.org:7400", {}, [](const auto&) { return nullptr; }));
+}
+
+TEST_CASE("a listener takes IPv4, IPv6 and localhost") {
+  const auto transport = make_tcp_transport();
+  for (const char* const address : {"tcp://127.0.0.1:0", "tcp://[::1]:0", "tcp://localhost:0"}) {
+    INFO(address);
+    RecordingHost host(*transport, address);
+    CHECK(dial(*transport, host.address()).recorder->opens());
+    CHECK(dial(*transport, "tcp://localhost:" + port_of(host.address())).recorder->opens());
+  }
+}
+
+TEST_CASE("tcp:// listens for other machines only when that is called insecure") {
+  const auto accept = [](const auto&) { return nullptr; };
+  for (const char* const address : {"tcp://0.0.0.0:0", "tcp://[::]:0"}) {
+    const auto refused = make_tcp_transport()->listen(address, {}, accept);
+    REQUIRE(!refused);
+    CHECK(refused.error() == errc::config_insecure);
+    CHECK_THAT(refused.error().detail, ContainsSubstring("use tls://"));
+    CHECK(make_tcp_transport({.insecure = true})->listen(address, {}, accept));
+  }
+}
+
+TEST_CASE("who connects and says nothing is dropped") {
+  const auto transport = make_tcp_transport({.first_byte_time = std::chrono::milliseconds(100)});
+  RecordingHost host(*transport, "tcp://127.0.0.1:0");
+  const auto silent = dial(*transport, host.address());
+  const auto talking = dial(*transport, host.address());
+  REQUIRE(send_text(*talking.connection, "hello"));
+  CHECK(silent.recorder->end() == errc::closed);
+  std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  CHECK(!talking.recorder->has_ended());
+}
+
+TEST_CASE("a peer that vanished without a word is noticed") {
+  const auto transport = make_tcp_transport({.keepalive_time = std::chrono::seconds(1)});
+  RecordingHost host(*transport, "tcp://127.0.0.1:0");
+  RawSocket peer(host.address());
+  REQUIRE(peer.write(port::frame_head(8)));
+  // From now on nothing reaches the peer's socket, which therefore answers nothing.
+  sock_filter drop{BPF_RET, 0, 0, 0};
+  const sock_fprog everything{1, &drop};
+  REQUIRE(::setsockopt(peer.handle(), SOL_SOCKET, SO_ATTACH_FILTER, &everything, sizeof everything) == 0);
+  CHECK(host.accepted(0).recorder->end() == errc::timeout);
+}
+
+TEST_CASE("of several addresses the first that answers is used") {
+  const auto listening = make_tcp_transport();
+  RecordingHost host(*listening, "tcp://127.0.0.1:0");
+  const std::string port = port_of(host.address());
+  const std::string name = "tcp://several:" + port;
+  const BlackHole silent("127.0.0.2", port);
+
+  SECTION("a silent one holds up the next for a quarter of a second") {
+    const auto dialling = make_tcp_transport(finding({"127.0.0.2", "127.0.0.1"}));
+    const auto begin = Clock::now();
+    const auto connection = dial(*dialling, name);
+    REQUIRE(connection.recorder->opens());
+    CHECK(Clock::now() - begin >= std::chrono::milliseconds(250));
+    CHECK(Clock::now() - begin < std::chrono::milliseconds(900));  // its first packet is repeated after 1 s
+  }
+  SECTION("one that refuses does not hold up the next") {
+    const auto dialling = make_tcp_transport(finding({"127.0.0.3", "::1", "127.0.0.1"}));
+    const auto begin = Clock::now();
+    REQUIRE(dial(*dialling, name).recorder->opens());
+    CHECK(Clock::now() - begin < std::chrono::milliseconds(250));
+  }
+  SECTION("all are named when none answers") {
+    host.stop();
+    const auto dialling = make_tcp_transport(finding({"127.0.0.3", "127.0.0.1"}));
+    const Error why = dial(*dialling, name).recorder->end();
+    CHECK(why == errc::unreachable);
+    CHECK_THAT(why.detail,
+               ContainsSubstring(name + ": 127.0.0.3: Connection refused; 127.0.0.1: Connection refused"));
+  }
+  SECTION("the dial's time is for all of them") {
+    const auto dialling = make_tcp_transport(finding({"127.0.0.2"}));
+    const auto begin = Clock::now();
+    const Error why = dial(*dialling, name, {.timeout = std::chrono::milliseconds(300)}).recorder->end();
+    CHECK(why == errc::timeout);
+    CHECK_THAT(why.detail, ContainsSubstring(name + ": no connection in time"));
+    CHECK(Clock::now() - begin < std::chrono::seconds(1));
+  }
+}
+
+TEST_CASE("a slow look-up holds up nobody, not even the end of the transport") {
+  auto asked = std::make_shared<std::latch>(1);
+  auto answer = std::make_shared<std::promise<void>>();
+  auto transport =
+      make_tcp_transport({.look_up = [=, answered = answer->get_future().share()](const std::string&) {
+        asked->count_down();
+        answered.wait();
+        return Found(std::vector<std::string>{"127.0.0.1"});
+      }});
+  RecordingHost host(*transport, "tcp://127.0.0.1:0");
+  const auto slow = dial(*transport, "tcp://slow:" + port_of(host.address()));
+  asked->wait();
+  CHECK(dial(*transport, host.address()).recorder->opens());
+  const auto late = dial(*transport, "tcp://slow:1", {.timeout = std::chrono::milliseconds(50)});
+  CHECK_THAT(late.recorder->end().detail, ContainsSubstring("the host name was not resolved in time"));
+  transport.reset();
+  CHECK(slow.recorder->end() == errc::closed);
+  answer->set_value();
+}
+
+TEST_CASE("accepting pauses while descriptors are used up") {
+  const auto listening = make_tcp_transport({.first_byte_time = {}});
+  RecordingHost host(*listening, "tcp://127.0.0.1:0");
+  const auto first = dial(*listening, host.address());
+  REQUIRE(first.recorder->opens());
+  // Once it reads, the transport's thread is past its next try to accept, which holds a descriptor meanwhile.
+  REQUIRE(send_text(*first.connection, "served"));
+  REQUIRE(host.accepted(0).recorder->frame(0) == "served");
+
+  // One descriptor is left, for the side that dials.
+  rlimit before{};
+  ::getrlimit(RLIMIT_NOFILE, &before);
+  const int next_free = ::dup(0);
+  ::close(next_free);
+  const rlimit tight{static_cast<rlim_t>(next_free) + 1, before.rlim_max};
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &tight) == 0);
+  const RawSocket waiting(host.address());
+  const auto processor_before = processor_time();
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  const auto processor_used = processor_time() - processor_before;
+  const std::size_t accepted = host.accepted_count();
+  REQUIRE(::setrlimit(RLIMIT_NOFILE, &before) == 0);
+
+  CHECK(accepted == 1);
+  CHECK(processor_used < std::chrono::milliseconds(100));
+  REQUIRE(send_text(*first.connection, "still served"));
+  CHECK(host.accepted(0).recorder->frame(1) == "still served");
+  CHECK(host.accepted(1).recorder->opens());
+}
+
+}  // namespace peerq::test

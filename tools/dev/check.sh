@@ -1,0 +1,40 @@
+# ./run check; sourced by run. Prints findings, then one line "check: N files, N findings".
+
+cd "$root"
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+findings=$work/findings
+: >"$findings"
+
+# Every file of the project that exists, also what is not yet committed.
+git -c safe.directory="$root" ls-files -co --exclude-standard |
+  while IFS= read -r file; do [ ! -f "$file" ] || echo "$file"; done | sort -u >"$work/all"
+grep -E '\.(hpp|ipp|cpp|c)$' "$work/all" >"$work/sources"
+
+tool() { command -v "$1-16" || command -v "$1"; }
+
+progress() { [ ! -t 2 ] || echo "check: $*" >&2; }
+
+progress formatting
+xargs -P "$jobs" -n 16 "$(tool clang-format || echo clang-format)" --dry-run --Werror --ferror-limit=1 \
+  <"$work/sources" >&2 || echo "clang-format failed; tools/dev/format.sh formats the sources" >>"$findings"
+
+progress layers and text
+xargs awk -f tools/dev/check_layers.awk "$work/all" <"$work/sources" >>"$findings"
+tools/dev/check_text.sh "$work/all" >>"$findings"
+
+# The lint tree gives clang-tidy its translation units and the generated headers.
+progress headers
+if (build lint peerq_wire_generated peerq_headers_public); then
+  progress lint
+  # Beside the compiler's cache: for all trees and clones, too.
+  tidy_cache=${XDG_CACHE_HOME:-${HOME:-$builds}/.cache}/peerq/tidy
+  tidy=$(tool clang-tidy || echo clang-tidy)
+  tools/dev/check_tidy.sh "$root" "$(tree_of lint)" "$tidy" "$tidy_cache" "$jobs" >>"$findings"
+else
+  echo "a header does not compile (messages are above), so clang-tidy did not run" >>"$findings"
+fi
+
+cat "$findings"
+echo "check: $(wc -l <"$work/sources") files, $(wc -l <"$findings") findings"
+[ ! -s "$findings" ]

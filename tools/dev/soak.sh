@@ -1,0 +1,167 @@
+# ./run soak; sourced by run. Programs and how much of each is done: tests/soak/programs.txt.
+
+soak_table=$root/tests/soak/programs.txt
+
+soak_names() { sed -n 's/^\([a-z]*\) *|.*/\1/p' "$soak_table"; }
+
+# The tree that a program is built in.
+soak_preset() { if [ "$1" = fuzz ]; then echo fuzz; else preset_for release; fi; }
+
+# soak_amount NAME COLUMN: the options of the long (2) or the short (3) programme.
+soak_amount() { awk -F'|' -v name="$1" -v column="$2" '$1 ~ "^" name " *$" { print $column }' "$soak_table"; }
+
+# The given options, and those of the programme that are not among them.
+soak_options() {
+  given=$1
+  set -- $2
+  while [ $# -gt 1 ]; do
+    case " $given " in *" $1 "*) ;; *) given="$given $1 $2" ;; esac
+    shift 2
+  done
+  echo "$given"
+}
+
+# The programs that soak_upgrade starts: those of this tree, and those of the released commit.
+build_both_versions() {
+  build release peerq_peerq compatibility
+  echo "run: building the released commit" >&2
+  export PEERQ_RELEASED="$builds/released"
+  logged "$PEERQ_RELEASED.log" flock "$PEERQ_RELEASED.lock" \
+    "$root/tests/compatibility/build_release.sh" "$PEERQ_RELEASED"
+}
+
+run_soak() {
+  only= && quick= && options=
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --only) [ $# -ge 2 ] || wrong_usage "--only needs a name"; only=$2; shift ;;
+      --quick) quick=1 ;;
+      --faults)
+        case ${2:-} in '' | *[!a-z_,]*) wrong_usage "--faults needs names, separated by commas" ;; esac
+        options="$options $1 $2"
+        shift
+        ;;
+      --cycles | --images | --steps | --runs | --seeds | --seed | --gib | --minutes | --peers)
+        case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
+        options="$options $1 $2"
+        shift
+        ;;
+      *) wrong_usage "soak: unknown $1" ;;
+    esac
+    shift
+  done
+  case $only in
+    '') [ -z "$options" ] || wrong_usage "these options need --only" ;;
+    steady) wrong_usage "this version has no soak $only" ;;
+    planted) [ -z "$plant$options" ] || wrong_usage "--only planted tries every bug, without options" ;;
+    matrix | separate) [ -z "$plant$options$quick" ] || wrong_usage "--only $only takes no options" ;;
+    *) soak_names | grep -qxF -- "$only" || wrong_usage "soak: unknown name $only" ;;
+  esac
+  [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
+  [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
+  case "$only: $options " in
+    partition:*) ;;
+    *" --faults "*) wrong_usage "only partition takes --faults" ;;
+    kill:* | sim:*) ;;
+    *" --peers "*) wrong_usage "only kill, sim and partition take --peers" ;;
+  esac
+  need build test
+  case $only in planted | matrix | separate) "soak_$only"; exit ;; esac
+  if [ -n "$only" ]; then soak_only; fi
+  if [ -n "$quick" ]; then soak_quick; else soak_long; fi
+}
+
+soak_only() {
+  preset=$(soak_preset "$only")
+  column=2
+  [ -z "$quick" ] || column=3
+  [ "$only" != fuzz ] || need clang
+  [ "$only" != partition ] || need network
+  build "$preset" "soak_$only" peerq_preloads
+  [ "$only" != upgrade ] || build_both_versions
+  options=$(soak_options "$options" "$(soak_amount "$only" $column)")
+  exec "$root/tools/dev/soak_one.sh" "$(bin_dir "$preset")" "$only" $options
+}
+
+soak_planted() {
+  build plants peerq_soak peerq_preloads
+  exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
+}
+
+# The tests that ./run test --all leaves out: every API and cluster test on every transport, and one more
+# build inside another project.
+soak_matrix() {
+  began=$(date +%s)
+  build release
+  tree=$(tree_of release)
+  rm -f "$tree/Testing/Temporary/LastTestsFailed.log"
+  tests=$(ctest --test-dir "$tree" -N -L matrix | sed -n 's/^Total Tests: //p')
+  failed=0
+  run_ctest "$tree" -L matrix || failed=$(wc -l <"$tree/Testing/Temporary/LastTestsFailed.log")
+  echo "matrix: tests $tests violations $failed seed 0 seconds $(($(date +%s) - began))"
+  [ "$failed" -eq 0 ]
+}
+
+# Compiles every source and every header by itself: a unity group can hide a missing include.
+soak_separate() {
+  began=$(date +%s)
+  need bench examples
+  build separate all peerq_soak peerq_headers peerq_other_sources
+  units=$(grep -c '"file":' "$(tree_of separate)/compile_commands.json")
+  echo "separate: units $units violations 0 seed 0 seconds $(($(date +%s) - began))"
+}
+
+# A short run of every program, closed by one ctest summary.
+soak_quick() {
+  [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
+  need network
+  build release peerq_soak peerq_preloads
+  directory=$builds/soak_quick
+  mkdir -p "$directory"
+  for name in $(soak_names); do
+    case $(soak_amount "$name" 3) in *--*) ;; *) continue ;; esac
+    printf 'add_test("soak %s" "%s" "%s" %s %s)\n' \
+      "$name" "$root/tools/dev/soak_one.sh" "$(bin_dir release)" "$name" "$(soak_amount "$name" 3)"
+    echo "set_tests_properties(\"soak $name\" PROPERTIES LABELS soak TIMEOUT 900 PROCESSORS 2)"
+    # It checks limits on real time.
+    [ "$name" != partition ] || echo 'set_tests_properties("soak partition" PROPERTIES RUN_SERIAL TRUE)'
+  done >"$directory/CTestTestfile.cmake"
+  run_ctest "$directory"
+}
+
+# The long programme, two at a time, and a table of the last lines.
+soak_long() {
+  [ -z "$plant" ] || wrong_usage "with a planted bug, soak needs --only"
+  need clang network
+  build release peerq_soak peerq_preloads
+  build plants peerq_soak peerq_preloads
+  build fuzz soak_fuzz
+  build_both_versions
+  results=$(mktemp -d)
+  {
+    for name in $(soak_names); do
+      programs=$(bin_dir "$(soak_preset "$name")")
+      amount=$(soak_amount "$name" 2)
+      echo "'$root/tools/dev/soak_one.sh' '$programs' $name $amount >'$results/$name' 2>&1"
+    done
+    echo "'$root/tools/dev/planted.sh' '$root' '$(bin_dir plants)'" $(plants_of_this_version) \
+      ">'$results/planted' 2>&1"
+  } | tr '\n' '\0' | xargs -0 -P 2 -I '{}' sh -c '{}' && status=0 || status=1
+  for name in $(soak_names) planted; do
+    last=$(tail -n 1 "$results/$name")
+    verdict=FAILED
+    case $last in
+      *" violations 0 "*) verdict=held ;;
+      "planted: "*) [ "${last##* of }" != "$(echo "$last" | cut -d ' ' -f 2)" ] || verdict=held ;;
+    esac
+    [ $verdict = held ] || { status=1; cp "$results/$name" "$builds/soak_$name.log"; }
+    printf '%-9s %-7s %s\n' "$name" $verdict "$last"
+  done
+  for name in matrix separate; do
+    verdict=held
+    "$root/run" soak --only $name >"$builds/soak_$name.log" 2>&1 || { verdict=FAILED; status=1; }
+    printf '%-9s %-7s %s\n' "$name" $verdict "$(tail -n 1 "$builds/soak_$name.log")"
+  done
+  rm -rf "$results"
+  exit $status
+}

@@ -1,0 +1,160 @@
+// The library's messages name its option fields. A user of the tool knows them as flags.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+#include <map>
+
+#include "tools/peerq/cli/command_line.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+/// Advice that takes more than a new name.
+constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
+    {"open it with NodeOptions::cluster to", "restart it with peerq serve --peer to"},
+    {"open it with NodeOptions::cluster", "start it with peerq serve --peer"},
+    {"certificate_file on every peer", "--cert-file on every peer"},
+    {"delete with force", "delete with --force"},
+    {"set insecure", "set --insecure"},
+    {" (TcpOptions::insecure for your own transport)", ""},
+    {" (recover_from_lost_majority)", ""},
+    {"tls.authority_file (--client-ca-file)", "--client-ca-file"},
+    {"max_disk_bytes (--max-disk)", "--max-disk"}};
+
+/// The nested fields of `QueueOptions`. Longer names come first.
+constexpr std::pair<std::string_view, std::string_view> nested_fields[] = {
+    {"group_rate.per_second_thousandths", "--group-rate"},
+    {"rate.per_second_thousandths", "--rate"},
+    {"group_rate.burst", "--group-burst"},
+    {"rate.burst", "--burst"},
+    {"retry.base", "--retry-base"},
+    {"retry.cap", "--retry-cap"},
+    {"retry.factor_thousandths", "--retry-factor"},
+    {"retry.jitter_thousandths", "--retry-jitter"}};
+
+/// Rewrites "retry.factor_thousandths is 1500, not 2000" as "--retry-factor is 1.5, not 2".
+void rename_nested_field(std::string& text) {
+  for (const auto& [field, flag] : nested_fields) {
+    std::size_t at = text.find(fmt::format("{} is ", field));
+    if (at == std::string::npos) continue;
+    text.replace(at, field.size(), flag);
+    while (field.ends_with("_thousandths") && (at = text.find_first_of("0123456789", at)) != text.npos) {
+      std::size_t length = 0;
+      const std::string number = fmt::format("{}", std::stod(text.substr(at, 20), &length) / 1'000);
+      text.replace(at, length, number);
+      at += number.size();
+    }
+  }
+}
+
+bool is_field_character(char c) { return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_'; }
+
+class FlagNames {
+ public:
+  FlagNames(const CLI::App& command, std::string_view text) : command_(command), text_(text) {
+    for (const CLI::App* owner = &command; owner != nullptr; owner = owner->get_parent()) {
+      for (const CLI::Option* option : owner->get_options()) {
+        for (const std::string& value : option->results()) typed_.emplace(value, option->get_name());
+      }
+      program_ = owner;
+    }
+  }
+
+  /// The flag for the word at `at`, or the word itself.
+  std::string replacement(std::size_t at, const std::string& word) const {
+    const bool in_name = at > 0 && std::string_view("\"'/-").find(text_[at - 1]) != std::string_view::npos;
+    if (in_name || was_typed(word)) return word;
+    if (word == "key_file") return key_file_flag();
+    if (std::string flag = renamed_flag(word); !flag.empty()) return flag;
+    // A plain word such as "rate" names an option only as the subject of "rate must be ...".
+    const std::string_view rest = text_.substr(at + word.size());
+    const bool is_subject =
+        text_.substr(0, at) == "invalid_argument: " &&
+        (rest.starts_with(" is ") || rest.starts_with(" must ") || rest.starts_with(" has "));
+    if (word.find('_') == std::string::npos && !is_subject) return word;
+    if (path_of(command_) == "peerq import") return word;  // a key of the file
+    std::string flag = "--" + word;
+    std::replace(flag.begin(), flag.end(), '_', '-');
+    const CLI::App* queue_options = program_->get_subcommand("queue")->get_subcommand("create");
+    return has(command_, flag) || has(*queue_options, flag) ? flag : word;
+  }
+
+ private:
+  static bool has(const CLI::App& command, const std::string& flag) {
+    return command.get_option_no_throw(flag) != nullptr;
+  }
+  bool serves() const { return path_of(command_) == "peerq serve"; }
+
+  /// A queue or a file may be named like a field.
+  bool was_typed(const std::string& word) const {
+    return std::any_of(typed_.begin(), typed_.end(), [&](const auto& value) {
+      return value.first.find(word) != std::string::npos && text_.find(value.first) != std::string_view::npos;
+    });
+  }
+
+  /// Credentials, TLS and the cluster each have a `key_file`.
+  std::string key_file_flag() const {
+    for (const auto& [value, flag] : typed_) {
+      if (flag.ends_with("key-file") && text_.find("key_file " + value) != std::string_view::npos)
+        return flag;
+    }
+    if (text_.find("certificate_file") != std::string_view::npos)
+      return serves() ? "--cert-key-file" : "--client-cert-key-file";
+    return serves() || text_.find("peer") != std::string_view::npos ? "--cluster-key-file" : "--key-file";
+  }
+
+  /// Empty unless the flag differs from the field by more than its dashes.
+  std::string renamed_flag(const std::string& field) const {
+    static const std::map<std::string, std::pair<std::string, std::string>> of_client_and_server{
+        {"certificate_file", {"--client-cert-file", "--cert-file"}},
+        {"authority_file", {"--ca-file", "--client-ca-file"}},
+        {"allowed_uids", {"--server-uid", "--allow-uid"}}};
+    static const std::map<std::string, std::string> of_all{
+        {"data_dir", "--dir"},          {"max_disk_bytes", "--max-disk"},
+        {"memory_budget", "--memory"},  {"max_waiting_bytes", "--max-waiting"},
+        {"local_addresses", "--local"}, {"require_client_certificate", "--require-client-cert"},
+        {"call_timeout", "--timeout"},  {"connect_timeout", "--timeout"}};
+    if (const auto found = of_all.find(field); found != of_all.end()) return found->second;
+    if (const auto found = of_client_and_server.find(field); found != of_client_and_server.end())
+      return serves() ? found->second.second : found->second.first;
+    if (field == "group_id" && has(command_, "--group")) return "--group";
+    if (field == "deliver_at" && has(command_, "--at")) return "--at";
+    const bool is_count = field == "max_messages" && text_.starts_with("invalid_argument");
+    return is_count && has(command_, "--count") ? "--count" : "";
+  }
+
+  const CLI::App& command_;
+  const CLI::App* program_ = nullptr;
+  std::string_view text_;
+  /// Each value on the command line or in the configuration file, and its option.
+  std::multimap<std::string, std::string> typed_;
+};
+
+}  // namespace
+
+std::string with_flag_names(std::string_view message, const CLI::App& command) {
+  std::string text(message);
+  for (const auto& [library, flags] : advice_in_flags) {
+    if (const std::size_t at = text.find(library); at != std::string::npos)
+      text.replace(at, library.size(), flags);
+  }
+  rename_nested_field(text);
+  const FlagNames names(command, text);
+  std::string out;
+  for (std::size_t at = 0; at < text.size();) {
+    std::size_t end = at;
+    while (end < text.size() && is_field_character(text[end])) ++end;
+    if (end == at) {
+      out += text[at++];
+      continue;
+    }
+    out += names.replacement(at, text.substr(at, end - at));
+    at = end;
+  }
+  return out;
+}
+
+}  // namespace peerq::tool

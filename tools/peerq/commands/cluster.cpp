@@ -1,0 +1,363 @@
+// peerq cluster: changes to the members and the leader of a cluster.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "tools/peerq/commands/cluster_status.hpp"
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct PeerRequest {
+  std::string peer;
+  std::string address;
+  std::string directory;
+  std::int64_t wait_ms = 0;
+  bool learner = false;
+  bool ends_drain = false;
+  /// The peers to be removed, promoted and drained, as they were before the change.
+  std::optional<PeerStatus> leaver;
+  std::uint64_t promoted = 0;
+  std::uint64_t drained = 0;
+  /// The id of `peer`; 0 if it has not joined yet.
+  std::uint64_t peer_id = 0;
+  /// Why the command succeeded without changing anything.
+  std::string notice;
+};
+
+/// `name` is an id or an address.
+std::optional<PeerStatus> find_peer(const ClusterStatus& status, const std::string& name) {
+  for (const PeerStatus& peer : status.peers) {
+    if (peer.address == name || (peer.id != 0 && std::to_string(peer.id) == name)) return peer;
+  }
+  return {};
+}
+
+/// Spells an address as the cluster stores it, so that it can be compared with those of the members.
+void standardise_address(QueueService& service, std::string& address) {
+  if (standard_address(address, false) == address) return;
+  const ClusterStatus status = need(service.cluster_status());
+  if (find_peer(status, address)) return;
+  const auto uses_tls = [](const PeerStatus& peer) { return peer.address.starts_with("tls://"); };
+  address = standard_address(address, std::ranges::any_of(status.peers, uses_tls));
+}
+
+/// Finds `wanted.peer` and notes its id.
+PeerStatus resolve_peer(QueueService& service, PeerRequest& wanted) {
+  auto peer = find_peer(need(service.cluster_status()), wanted.peer);
+  if (!peer) refuse_usage("there is no peer " + wanted.peer + "; peerq cluster status lists them");
+  wanted.peer_id = peer->id;
+  return std::move(*peer);
+}
+
+/// True if a server answers at the address, even with a refusal.
+bool answers_at(const std::string& address, Common common) {
+  common.servers = {address};
+  common.timeout = std::chrono::seconds(3);
+  try {
+    reach(common);
+    return true;
+  } catch (const Failure& failure) {
+    return failure.error.code != errc::unreachable && failure.error.code != errc::timeout;
+  }
+}
+
+/// A peer that is unreachable from here may still be heard by the cluster. The attempt to connect takes long
+/// enough for a peer that has just stopped to count as silent.
+bool runs_at(QueueService& service, const std::string& address, const Common& common) {
+  if (answers_at(address, common)) return true;
+  const auto peer = find_peer(need(service.cluster_status()), address);
+  return peer && (peer->is_this || (peer->silent_for && *peer->silent_for < std::chrono::seconds(2)));
+}
+
+/// The command may be a repeat. The old peer may then be gone, and the new one may have its address.
+void replace_peer(QueueService& service, PeerRequest& wanted, const Common& common) {
+  const ClusterStatus status = need(service.cluster_status());
+  const auto there = find_peer(status, wanted.address);
+  const bool is_joining = there && there->stage != PeerStage::member && there->stage != PeerStage::damaged &&
+                          there->stage != PeerStage::leaving;
+  if (!find_peer(status, wanted.peer) && there && (is_joining || runs_at(service, there->address, common))) {
+    wanted.notice =
+        fmt::format("nothing is changed: {} is not a member, and another peer already has the address {}",
+                    wanted.peer, wanted.address);
+    return;
+  }
+  const PeerStatus old = resolve_peer(service, wanted);
+  if (wanted.peer == wanted.address && old.stage != PeerStage::leaving) {
+    if (old.id == 0) return;
+    if (runs_at(service, old.address, common)) {
+      if (is_joining) return;
+      refuse_usage(fmt::format(
+          "peer {} is running at {} and may be the new one already; to replace it, stop it or name its id",
+          old.id, old.address));
+    }
+  }
+  wanted.leaver = old;
+  need(service.replace_peer(old.id, wanted.address));
+}
+
+/// True if no peer is joining or leaving, and the status shows the requested change. The peer that was asked
+/// may learn of it a moment late.
+bool is_done(const ClusterStatus& status, const PeerRequest& wanted) {
+  const auto has = [&status](const auto& is_it) {
+    return std::any_of(status.peers.begin(), status.peers.end(), is_it);
+  };
+  const auto is_leaver = [&](const PeerStatus& peer) {
+    return wanted.leaver && peer.id == wanted.leaver->id && peer.address == wanted.leaver->address;
+  };
+  const auto is_added = [&](const PeerStatus& peer) { return peer.address == wanted.address; };
+  const auto lacks_vote = [&](const PeerStatus& peer) {
+    return peer.id != 0 && peer.id == wanted.promoted && !peer.votes;
+  };
+  // A peer awaited at another address may never start, and does not block this change.
+  const auto is_changing = [&](const PeerStatus& peer) {
+    if (peer.stage == PeerStage::awaited) return peer.address == wanted.address;
+    return peer.stage != PeerStage::member && peer.stage != PeerStage::damaged;
+  };
+  if (wanted.drained != 0)
+    return has([&](const PeerStatus& peer) { return peer.serves && peer.id != wanted.drained; });
+  return !has(is_changing) && !has(is_leaver) && !has(lacks_vote) &&
+         (wanted.address.empty() || has(is_added));
+}
+
+/// A removed peer receives no more updates, but answers with `peer_rejected`.
+bool has_left(const Error& error, const PeerRequest& wanted) {
+  return error.code == errc::peer_rejected && wanted.leaver && wanted.leaver->is_this;
+}
+
+/// The progress of joining and leaving peers, and the voters that block them.
+std::string text_of_changes(const ClusterStatus& status) {
+  constexpr Milliseconds long_silence = std::chrono::seconds(3);
+  std::vector<std::string> parts;
+  for (const PeerStatus& peer : status.peers) {
+    if (peer.stage != PeerStage::member) {
+      std::string text = fmt::format("{}: {}", peer.address, stage_text(peer));
+      if (peer.lag) text += fmt::format(", {} entries behind", *peer.lag);
+      if (peer.lag_bytes) text += fmt::format(" ({} MiB)", *peer.lag_bytes >> 20);
+      parts.push_back(std::move(text));
+    } else if (peer.drained && peer.serves) {
+      parts.push_back(peer.address + ": still the leader");
+    } else if (peer.votes && peer.silent_for > long_silence) {
+      parts.push_back(peer.address + " is down and may block the change: restart, remove or replace it");
+    }
+  }
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
+/// Polls one server at a time, with a short timeout. A client with all addresses would wait long for a server
+/// that is down, and would not report that another one has been removed.
+class StatusWatch {
+ public:
+  explicit StatusWatch(Common common) : common_(std::move(common)), servers_(common_.servers) {
+    constexpr Milliseconds longest = std::chrono::seconds(2);
+    common_.timeout = std::min(common_.timeout.value_or(longest), longest);
+  }
+
+  Result<ClusterStatus> status() {
+    Error error(errc::unreachable);
+    for (std::size_t tried = 0; tried < servers_.size(); ++tried) {
+      try {
+        common_.servers = {servers_[at_]};
+        if (!server_) server_.emplace(common_);
+        return need(server_->service.cluster_status());
+      } catch (const Failure& failure) {
+        if (error.code != errc::peer_rejected) error = failure.error;
+      }
+      server_.reset();
+      at_ = (at_ + 1) % servers_.size();
+    }
+    return error;
+  }
+
+ private:
+  /// A `Reached` cannot be moved.
+  struct Connected {
+    explicit Connected(const Common& common) : service(reach(common)) {}
+    Reached service;
+  };
+
+  Common common_;
+  const std::vector<std::string> servers_;
+  std::size_t at_ = 0;
+  std::optional<Connected> server_;
+};
+
+void wait_until_done(const Common& common, const PeerRequest& wanted) {
+  StatusWatch watch(common);
+  using std::chrono::steady_clock;
+  const auto until = steady_clock::now() + Milliseconds(wanted.wait_ms);
+  while (wanted.wait_ms > 0) {
+    // There may be no answer during an election.
+    const auto status = watch.status();
+    if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) break;
+    if (!status && status.error().code == errc::peer_rejected) throw Failure{status.error()};
+    std::string text = "no answer";
+    if (status) text = text_of_changes(*status);
+    show_progress(text);
+    if (steady_clock::now() >= until)
+      throw Failure{{errc::timeout, "the change is recorded and continues, but is not done yet: " + text}};
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  }
+  end_progress();
+}
+
+CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, const Common& common,
+                     const std::shared_ptr<PeerRequest>& wanted,
+                     std::function<void(QueueService&, PeerRequest&)> change) {
+  auto* command = cluster.add_subcommand(name, what);
+  command->callback([wanted, &common, change = std::move(change), name] {
+    Reached service = reach(common);
+    standardise_address(service, wanted->peer);
+    standardise_address(service, wanted->address);
+    change(service, *wanted);
+    wait_until_done(common, *wanted);
+    const std::string& peer = wanted->peer.empty() ? wanted->address : wanted->peer;
+    Json result{{name, peer}};
+    if (!wanted->notice.empty()) result["notice"] = wanted->notice;
+    if (wanted->peer_id != 0) result["peer_id"] = wanted->peer_id;
+    say(common, fmt::format("{}: {}", name, wanted->notice.empty() ? peer : wanted->notice), result);
+  });
+  return command;
+}
+
+void add_wait(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
+  take_time(command.add_option("--wait", wanted->wait_ms,
+                               "Wait up to this long for the change to finish, and show its progress"));
+}
+
+void add_peer_option(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
+  command.add_option("peer", wanted->peer, "The peer's id or address")->required();
+}
+
+void remove_member(QueueService& service, PeerRequest& wanted, const Common& common) {
+  const PeerStatus& peer = wanted.leaver.emplace(resolve_peer(service, wanted));
+  if (peer.id == 0) return need(service.remove_peer(peer.address));
+  confirm(common, fmt::format("Remove peer {} at {} permanently?", peer.id, peer.address));
+  need(service.remove_peer(peer.id));
+}
+
+void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* add = add_change(cluster, "add",
+                         "Add a peer. Start it before or afterwards, with --peer naming existing members",
+                         common, wanted, [](QueueService& service, const PeerRequest& of) {
+                           need(service.add_peer(of.address, {.votes = !of.learner}));
+                         });
+  add->add_option("address", wanted->address, "The new peer's address")->required();
+  add->add_flag("--learner", wanted->learner, "The peer replicates, but does not vote until it is promoted");
+  add_wait(*add, wanted);
+  examples(add, {"peerq cluster add tls://d.example:7400 --wait 10m"});
+
+  auto* promote = add_change(cluster, "promote", "Make a learner a voter", common, wanted,
+                             [](QueueService& service, PeerRequest& of) {
+                               of.promoted = resolve_peer(service, of).id;
+                               need(service.promote_peer(of.promoted));
+                             });
+  add_peer_option(*promote, wanted);
+  add_wait(*promote, wanted);
+  examples(promote, {"peerq cluster promote tls://d.example:7400"});
+
+  auto* remove =
+      add_change(cluster, "remove", "Remove a peer permanently", common, wanted,
+                 [&common](QueueService& service, PeerRequest& of) { remove_member(service, of, common); });
+  add_peer_option(*remove, wanted);
+  add_wait(*remove, wanted);
+  examples(remove, {"peerq cluster remove tls://c.example:7400 --wait 1m"});
+
+  auto* replace = add_change(
+      cluster, "replace", "Replace a peer with a new one. The old peer leaves once the new one has caught up",
+      common, wanted,
+      [&common](QueueService& service, PeerRequest& of) { replace_peer(service, of, common); });
+  add_peer_option(*replace, wanted);
+  replace->add_option("address", wanted->address, "The new peer's address, which may be the old one")
+      ->required();
+  add_wait(*replace, wanted);
+  examples(replace, {"peerq cluster replace tls://c.example:7400 tls://d.example:7400 --wait 10m"});
+}
+
+void add_leadership(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* transfer = add_change(cluster, "transfer", "Make a peer the leader", common, wanted,
+                              [](QueueService& service, PeerRequest& of) {
+                                need(service.transfer_leadership(resolve_peer(service, of).id));
+                              });
+  add_peer_option(*transfer, wanted);
+  examples(transfer, {"peerq cluster transfer tls://b.example:7400"});
+
+  auto* drain = add_change(cluster, "drain", "Keep leadership away from a peer, before maintenance", common,
+                           wanted, [](QueueService& service, PeerRequest& of) {
+                             const std::uint64_t peer = resolve_peer(service, of).id;
+                             need(service.drain_peer(peer, !of.ends_drain));
+                             if (!of.ends_drain) of.drained = peer;
+                           });
+  add_peer_option(*drain, wanted);
+  drain->add_flag("--end", wanted->ends_drain, "End the drain, so that the peer may lead again");
+  add_wait(*drain, wanted);
+  examples(drain, {"peerq cluster drain tls://a.example:7400 --wait 1m",
+                   "peerq cluster drain tls://a.example:7400 --end"});
+}
+
+void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* command =
+      cluster.add_subcommand("id",
+                             "Show or generate the peer id of a data directory. For tls://, the "
+                             "peer's certificate needs the alternative name URI:urn:peerq:peer:ID");
+  command->add_option("directory", wanted->directory, "The data directory; created if missing")->required();
+  examples(command, {"peerq cluster id /var/lib/peerq"});
+  command->callback([wanted, &common] {
+    const std::uint64_t id = need(peer_id_of(wanted->directory));
+    say(common, std::to_string(id), {{"peer", id}});
+  });
+}
+
+void recover(const Common& common, const PeerRequest& wanted) {
+  confirm(common, fmt::format("Start a new cluster from {}, and lose what only the other peers have?",
+                              wanted.directory));
+  show_progress("recovering " + wanted.directory);
+  const auto done = need(recover_from_lost_majority(wanted.directory, {.address = wanted.address}));
+  end_progress();
+  say(common, done.warning);
+  Json row{{"directory", wanted.directory},
+           {"cluster", done.cluster_id},
+           {"lost_peers", fmt::format("{}", fmt::join(done.lost_peers, " "))}};
+  if (common.json) row["warning"] = done.warning;
+  print(common, row);
+}
+
+void add_recover(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
+  auto* command = cluster.add_subcommand(
+      "recover",
+      "Recover from the permanent loss of a majority. A stopped peer becomes the only member of a new "
+      "cluster. Whatever only the other peers had is lost");
+  command->add_option("directory", wanted->directory, "The surviving peer's data directory")->required();
+  command->add_option("--address", wanted->address, "The peer's new address, if it changes");
+  examples(command, {"peerq cluster recover /var/lib/peerq"});
+  command->callback([wanted, &common] { recover(common, *wanted); });
+}
+
+}  // namespace
+
+void add_cluster_commands(CLI::App& app, const Common& common) {
+  auto& cluster = *app.add_subcommand("cluster", "Show and change the members of a cluster");
+  cluster.require_subcommand(1);
+  const auto wanted = std::make_shared<PeerRequest>();
+  auto* status =
+      cluster.add_subcommand("status", "Show the peers and their health. Exits with 3 if there is no quorum");
+  examples(status, {"peerq cluster status", "peerq --json cluster status"});
+  status->callback([&common] { show_cluster_status(common); });
+  add_id(cluster, common, wanted);
+  add_members(cluster, common, wanted);
+  add_leadership(cluster, common, wanted);
+  add_recover(cluster, common, wanted);
+  examples(cluster, {"peerq cluster status", "peerq cluster add tls://d.example:7400"});
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,152 @@
+#include "tools/peerq/commands/cluster_status.hpp"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <map>
+#include <thread>
+#include <vector>
+
+namespace peerq::tool {
+
+namespace {
+
+std::string health_text(const PeerStatus& peer) {
+  if (!peer.reachable.value_or(true)) return "unreachable";
+  switch (peer.problem) {
+    case PeerProblem::none: return peer.reachable ? "ok" : "unknown";
+    case PeerProblem::disk_full: return "disk_full";
+    case PeerProblem::disk_stalled: return "disk_stalled";
+    case PeerProblem::disk_full_or_stalled: return "disk_full_or_stalled";
+    case PeerProblem::old_copy: return "old_copy";
+    case PeerProblem::shard_stopped: return "shard_stopped";
+    case PeerProblem::version_too_old: return "version_too_old";
+    case PeerProblem::receiving_snapshot: return "receiving_snapshot";
+    case PeerProblem::not_applying: return "not_applying";
+  }
+  return "unknown";
+}
+
+Json row_of(const PeerStatus& peer) {
+  Json row{{"peer", peer.id},
+           {"address", peer.address},
+           {"role", peer.serves  ? "leader"
+                    : peer.votes ? "voter"
+                                 : "learner"},
+           {"state", stage_text(peer)}};
+  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
+  row["lag_entries"] = or_null(peer.lag);
+  row["lag_bytes"] = or_null(peer.lag_bytes);
+  row["silent_ms"] = peer.silent_for ? Json(peer.silent_for->count()) : Json();
+  row["term"] = or_null(peer.term);
+  row["applied"] = or_null(peer.applied);
+  row["digest"] = or_null(peer.digest);
+  row["health"] = health_text(peer);
+  return row;
+}
+
+Json json_row_of(const PeerStatus& peer, const ClusterStatus& status) {
+  Json row = row_of(peer);
+  const std::string trouble = trouble_of(peer);
+  row["reachable"] = peer.reachable ? Json(*peer.reachable) : Json();
+  row["problem"] = trouble.empty() ? Json() : Json(trouble);
+  row["has_leader"] = status.has_leader;
+  row["has_quorum"] = status.has_quorum;
+  return row;
+}
+
+/// Leaves out what is only remembered of an unreachable peer.
+Json text_row_of(const PeerStatus& peer) {
+  Json row = row_of(peer);
+  if (peer.digest) row["digest"] = peer.digest->substr(0, 8);
+  if (!peer.reachable.value_or(true) && !peer.is_this) row["term"] = row["applied"] = row["digest"] = Json();
+  for (Json& value : row) {
+    if (value.is_null()) value = "-";
+  }
+  return row;
+}
+
+bool digests_agree(const ClusterStatus& status) {
+  std::map<std::uint64_t, std::string> digests;
+  for (const PeerStatus& peer : status.peers) {
+    if (!peer.applied || !peer.digest) continue;
+    if (digests.emplace(*peer.applied, *peer.digest).first->second != *peer.digest) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+std::string trouble_of(const PeerStatus& peer) {
+  const std::string name = fmt::format("peer {} at {}", peer.id, peer.address);
+  if (!peer.reachable.value_or(true)) {
+    if (peer.is_this) return name + " hears the leader, but the leader does not hear it";
+    if (!peer.silent_for) return name + " is unreachable";
+    return fmt::format("{} is unreachable, last heard {:.1f} s ago", name,
+                       std::chrono::duration<double>(*peer.silent_for).count());
+  }
+  return peer.problem == PeerProblem::none ? "" : fmt::format("{} {}", name, explanation_of(peer.problem));
+}
+
+std::string why_no_quorum(const ClusterStatus& status) {
+  std::size_t voters = 0;
+  std::size_t reachable = 0;
+  std::vector<std::string> away;
+  for (const PeerStatus& peer : status.peers) {
+    if (!peer.votes) continue;
+    ++voters;
+    if (peer.reachable.value_or(true)) {
+      ++reachable;
+    } else {
+      away.push_back(peer.address);
+    }
+  }
+  const std::string unreachable = away.empty() ? "" : fmt::format("; unreachable: {}", fmt::join(away, ", "));
+  if (2 * reachable <= voters) {
+    return fmt::format("no quorum: this peer reaches {} of {} voters and needs {}{}", reachable, voters,
+                       voters / 2 + 1, unreachable);
+  }
+  if (status.has_leader) return "no quorum: too few voters can store entries" + unreachable;
+  return "no quorum: this peer knows no leader" + unreachable;
+}
+
+Result<ClusterStatus> settled_status(QueueService& service) {
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(1);
+  for (;;) {
+    auto status = service.cluster_status();
+    if (!status || status->has_quorum || std::chrono::steady_clock::now() >= until) return status;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
+std::string stage_text(const PeerStatus& peer) {
+  switch (peer.stage) {
+    case PeerStage::member: return peer.drained ? "drained" : "member";
+    case PeerStage::awaited: return "awaited";
+    case PeerStage::joining: return "joining";
+    case PeerStage::catching_up: return "catching up";
+    case PeerStage::leaving: return "leaving";
+    case PeerStage::damaged: return "damaged";
+  }
+  return "unknown";
+}
+
+void show_cluster_status(const Common& common) {
+  Reached service = reach(common);
+  const ClusterStatus status = need(settled_status(service));
+  if (status.peers.empty()) return say(common, "this node is not part of a cluster", {{"peers", 0}});
+  std::vector<Json> rows;
+  std::string notes;
+  for (const PeerStatus& peer : status.peers) {
+    rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer));
+    if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
+  }
+  if (!digests_agree(status))
+    notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";
+  print(common, rows);
+  if (!notes.empty()) say(common, notes);
+  if (!status.has_quorum)
+    throw Failure{.error = {errc::no_quorum, why_no_quorum(status)}, .detail_only = true};
+}
+
+}  // namespace peerq::tool

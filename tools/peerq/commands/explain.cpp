@@ -1,0 +1,60 @@
+// peerq explain: why a message is not being delivered.
+
+#include "peerq/explain.hpp"
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+std::string_view hold_word(HoldKind kind) {
+  switch (kind) {
+    case HoldKind::queue_paused: return "queue_paused";
+    case HoldKind::window_closed: return "window_closed";
+    case HoldKind::in_flight_cap: return "in_flight_cap";
+    case HoldKind::rate: return "rate";
+    case HoldKind::delayed: return "delayed";
+    case HoldKind::in_flight: return "in_flight";
+    case HoldKind::parked: return "parked";
+    case HoldKind::expired: return "expired";
+    case HoldKind::group_leased: return "group_leased";
+    case HoldKind::group_delayed: return "group_delayed";
+    case HoldKind::group_cap: return "group_cap";
+    case HoldKind::group_rate: return "group_rate";
+    case HoldKind::group_paused: return "group_paused";
+    case HoldKind::group_parked: return "group_parked";
+    case HoldKind::group_order: return "group_order";
+  }
+  return "unknown";
+}
+
+Json holds_of(const Explanation& explanation) {
+  Json holds = Json::array();
+  for (const Hold& hold : explanation.holds) {
+    Json one{{"kind", hold_word(hold.kind)}};
+    if (hold.until) put_time_point(one, "until", *hold.until);
+    if (!hold.receipt.empty()) one["receipt"] = hold.receipt;
+    holds.push_back(std::move(one));
+  }
+  return holds;
+}
+
+void explain_message(const Common& common, const Queue& queue, const std::string& id) {
+  const Explanation why = need(queue.explain(need(parse_message_id(id))));
+  say(common, printable(to_string(why)),
+      {{"id", id}, {"status", state_word(why.status)}, {"holds", holds_of(why)}, {"text", to_string(why)}});
+}
+
+}  // namespace
+
+void add_explain(CLI::App& app, const Common& common) {
+  const auto id = std::make_shared<std::string>();
+  auto* command =
+      add_queue_command(app, "explain", "Show what keeps a message from being delivered", common,
+                        [id, &common](const Queue& queue) { explain_message(common, queue, *id); });
+  command->add_option("id", *id, "Id of the message")->required();
+  examples(command, {"peerq explain orders ID"});
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,126 @@
+// peerq group: lists, pauses and parks message groups.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct GroupArguments {
+  std::string group;
+  std::string state;
+};
+
+Json group_as_row(const Common& common, const GroupSummary& group) {
+  Json row;
+  if (common.json)
+    put_bytes(row, "group_id", group.group_id);
+  else
+    row["group"] = group.group_id;
+  row.update(Json{{"messages", group.messages},
+                  {"ready", group.ready},
+                  {"in_flight", group.in_flight},
+                  {"paused", group.paused},
+                  {"parked", group.parked},
+                  {"deliverable", group.open}});
+  if (!common.json)
+    row["held_until"] = group.held_until ? text_of(*group.held_until) : "-";
+  else if (group.held_until)
+    put_time_point(row, "held_until", *group.held_until);
+  return row;
+}
+
+void list_message_groups(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  ListGroupsOptions options{.max_groups = limits::page_max};
+  if (!wanted.state.empty())
+    options.state = wanted.state == "parked" ? GroupState::parked : GroupState::paused;
+  std::vector<Json> rows;
+  for (;;) {
+    const GroupPage page = need(queue.list_groups(options));
+    for (const GroupSummary& group : page.groups) rows.push_back(group_as_row(common, group));
+    if (common.json) print(common, std::exchange(rows, {}));
+    if (!page.next) break;
+    options.after = *page.next;
+  }
+  print(common, rows);
+  if (rows.empty()) hint_on_terminal(common, "There are no such groups.");
+}
+
+/// False also if the user may not list groups.
+bool group_is_in_state(const Queue& queue, const std::string& id, GroupState state) {
+  for (ListGroupsOptions options{.state = state, .max_groups = limits::page_max};;) {
+    const auto page = queue.list_groups(options);
+    if (!page) return false;
+    if (std::ranges::count(page->groups, id, &GroupSummary::group_id) != 0) return true;
+    if (!page->next || *page->next > id) return false;
+    options.after = *page->next;
+  }
+}
+
+void report_group_change(const Common& common, const Queue& queue, const std::string& group,
+                         const std::string& verb) {
+  Json json{{"queue", queue.name()}};
+  put_bytes(json, verb, group);
+  say(common, fmt::format("{} group {} of {}", verb, printable(group), queue.name()), json);
+}
+
+void pause_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  need(queue.pause_group(wanted.group));
+  report_group_change(common, queue, wanted.group, "paused");
+}
+
+void resume_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  need(queue.resume_group(wanted.group));
+  report_group_change(common, queue, wanted.group, "resumed");
+  if (group_is_in_state(queue, wanted.group, GroupState::parked))
+    warn(common, "the group is still parked; `peerq group unpark` lets it continue");
+}
+
+void park_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  need(queue.park_group(wanted.group));
+  report_group_change(common, queue, wanted.group, "parked");
+}
+
+void unpark_message_group(const Common& common, const Queue& queue, const GroupArguments& wanted) {
+  need(queue.resume_parked_group(wanted.group));
+  report_group_change(common, queue, wanted.group, "unparked");
+  if (group_is_in_state(queue, wanted.group, GroupState::paused))
+    warn(common, "the group is still paused; `peerq group resume` lets it continue");
+}
+
+}  // namespace
+
+void add_group_commands(CLI::App& app, const Common& common) {
+  auto& parent = *app.add_subcommand("group", "List, pause and park the message groups of a queue");
+  parent.require_subcommand(1);
+  examples(parent, {"peerq group list orders", "peerq group pause orders customer-17"});
+  const auto wanted = std::make_shared<GroupArguments>();
+  using Run = void (*)(const Common&, const Queue&, const GroupArguments&);
+  const auto add = [&](const char* name, const char* description, Run run) {
+    return add_queue_command(parent, name, description, common,
+                             [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
+  };
+  auto* list =
+      add("list", "List the groups that have messages, or are paused or parked", list_message_groups);
+  take_word(list->add_option("--state", wanted->state, "List only the groups in this state"),
+            {"paused", "parked"});
+  examples(list, {"peerq group list orders", "peerq group list orders --state parked"});
+
+  const auto add_change = [&](const char* name, const char* description, Run run) {
+    auto* command = add(name, description, run);
+    command->add_option("group", wanted->group, "Id of the group")->required();
+    examples(command, {fmt::format("peerq group {} orders customer-17", name)});
+  };
+  add_change("pause", "Stop delivering the messages of a group", pause_message_group);
+  add_change("resume", "Deliver the messages of a paused group again", resume_message_group);
+  add_change("park", "Park a FIFO group, as if its first message had used up its attempts",
+             park_message_group);
+  add_change("unpark", "Let a parked group continue, and reset the receive count of its first message",
+             unpark_message_group);
+}
+
+}  // namespace peerq::tool

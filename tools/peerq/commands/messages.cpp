@@ -1,0 +1,207 @@
+// peerq peek, list and get: they show messages without receiving them.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iostream>
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct BrowseArguments {
+  std::uint64_t peek_count = 10;
+  std::optional<std::uint64_t> list_count;
+  std::string state;
+  std::string id;
+  bool stale = false;
+  bool raw = false;
+};
+
+/// The latest failure in a few words; empty if there was none.
+std::string failure_in_brief(const peerq::Failure& failure) {
+  if (failure.history.empty()) return {};
+  const PastFailure& last = failure.history.back();
+  std::string out = fmt::format("{} in {}", name_of(last.cause), last.queue);
+  if (!last.error.empty()) out += ": " + last.error;
+  if (failure.history.size() > 1) out += fmt::format(" ({} failures)", failure.history.size());
+  return out;
+}
+
+Json summary_as_json(const MessageSummary& message, bool stale) {
+  Json out{{"id", to_string(message.id)}, {"state", state_word(message.status)}};
+  put_time_point(out, "sent_at", message.sent_at);
+  if (message.due_at) put_time_point(out, "due_at", *message.due_at);
+  if (message.expires_at) put_time_point(out, "expires_at", *message.expires_at);
+  if (message.status == MessageStatus::in_flight) out["lease_left_ms"] = message.lease_left.count();
+  out["priority"] = message.priority;
+  if (!message.group_id.empty()) put_bytes(out, "group_id", message.group_id);
+  put_attributes(out, message.attributes);
+  if (!message.failure.last_error.empty()) out["last_error"] = message.failure.last_error;
+  out["receives"] = message.receive_count;
+  out["bytes"] = message.size;
+  put_failures(out, message.failure);
+  if (stale) out["applied"] = message.applied;
+  put_bytes(out, "body", message.body);
+  return out;
+}
+
+/// Reads up to `count` messages in pages. Returns the log entry as of which the last page was read.
+std::uint64_t read_message_pages(std::uint64_t count,
+                                 const std::function<Result<ListPage>(std::uint64_t, std::size_t)>& read,
+                                 const std::function<void(const std::vector<MessageSummary>&)>& visit) {
+  if (count == 0) refuse_usage("--count must be at least 1");
+  for (std::uint64_t after = 0;;) {
+    const ListPage page = need(read(after, std::min<std::uint64_t>(count, limits::page_default)));
+    visit(page.messages);
+    count -= page.messages.size();
+    if (count == 0 || !page.next || !std::cout) return page.applied;
+    after = *page.next;
+  }
+}
+
+void peek_messages(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
+  std::vector<Json> rows;
+  const auto read = [&](std::uint64_t after, std::size_t count) {
+    return queue.peek({.after = after, .max_messages = count, .stale_ok = wanted.stale});
+  };
+  const auto applied = read_message_pages(wanted.peek_count, read, [&](const auto& messages) {
+    for (const MessageSummary& message : messages) {
+      rows.push_back(common.json ? summary_as_json(message, wanted.stale)
+                                 : Json{{"id", to_string(message.id)},
+                                        {"sent_at", text_of(message.sent_at)},
+                                        {"receives", message.receive_count},
+                                        {"bytes", message.size},
+                                        {"failed", failure_in_brief(message.failure)},
+                                        {"body", message.body}});
+    }
+  });
+  print(common, rows);
+  if (rows.empty())
+    hint_on_terminal(common, "No message is ready. `peerq list` shows those in other states.");
+  if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
+}
+
+/// Printable text of about `size` bytes at most, cut between characters.
+std::string table_excerpt(std::string_view text, std::size_t size) {
+  if (text.empty()) return "-";
+  if (text.size() <= size) return printable(text);
+  std::size_t end = size - 3;
+  while (end + 6 > size && (static_cast<unsigned char>(text[end]) & 0xc0U) == 0x80U) --end;
+  return printable(text.substr(0, end)) + "...";
+}
+
+/// What an operator wants to know about a message in its state.
+std::string state_detail(const MessageSummary& message) {
+  if (message.status == MessageStatus::delayed && message.due_at) return "due " + text_of(*message.due_at);
+  if (message.status == MessageStatus::in_flight)
+    return fmt::format("lease ends in {}s",
+                       std::chrono::ceil<std::chrono::seconds>(message.lease_left).count());
+  return failure_in_brief(message.failure);
+}
+
+/// A table that is printed page by page, so that a queue of any size can be listed.
+class MessageTable {
+ public:
+  void print_page(const std::vector<MessageSummary>& messages) {
+    for (const MessageSummary& message : messages) {
+      group_width_ = std::max(group_width_, group_cell(message).size());
+      detail_width_ = std::max(detail_width_, detail_cell(message).size());
+    }
+    for (const MessageSummary& message : messages) {
+      if (!std::exchange(has_header_, true))
+        print_row("id", "state", "sent_at", "receives", "bytes", "group", "detail", "body");
+      print_row(to_string(message.id), state_word(message.status), text_of(message.sent_at),
+                std::to_string(message.receive_count), std::to_string(message.size), group_cell(message),
+                detail_cell(message), message.body.empty() ? "" : table_excerpt(message.body, 60));
+    }
+  }
+
+ private:
+  static std::string group_cell(const MessageSummary& message) { return table_excerpt(message.group_id, 40); }
+  static std::string detail_cell(const MessageSummary& message) {
+    return table_excerpt(state_detail(message), 60);
+  }
+  void print_row(std::string_view id, std::string_view state, std::string_view sent_at,
+                 std::string_view receives, std::string_view bytes, std::string_view group,
+                 std::string_view detail, std::string_view body) const {
+    std::cout << fmt::format("{:32}  {:9}  {:24}  {:8}  {:8}  {:{}}  {:{}}  {}\n", id, state, sent_at,
+                             receives, bytes, group, group_width_, detail, detail_width_, body);
+  }
+
+  bool has_header_ = false;
+  std::size_t group_width_ = std::string_view("group").size();
+  std::size_t detail_width_ = std::string_view("detail").size();
+};
+
+void list_messages(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
+  std::optional<MessageStatus> status;
+  for (const auto one :
+       {MessageStatus::ready, MessageStatus::delayed, MessageStatus::in_flight, MessageStatus::parked}) {
+    if (wanted.state == state_word(one)) status = one;
+  }
+  const auto read = [&](std::uint64_t after, std::size_t count) {
+    return queue.list({.status = status, .after = after, .max_messages = count, .stale_ok = wanted.stale});
+  };
+  MessageTable table;
+  std::uint64_t listed = 0;
+  const auto applied =
+      read_message_pages(wanted.list_count.value_or(UINT64_MAX), read, [&](const auto& messages) {
+        listed += messages.size();
+        if (!common.json) return table.print_page(messages);
+        for (const MessageSummary& message : messages) print(common, summary_as_json(message, wanted.stale));
+      });
+  if (listed == 0) hint_on_terminal(common, status ? "No message is in this state." : "The queue is empty.");
+  if (wanted.stale) say(common, fmt::format("as of entry {}", applied));
+}
+
+void get_message(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
+  if (wanted.raw && common.json) refuse_usage("--raw and --json cannot be combined");
+  const MessageSummary message =
+      need(queue.get(need(parse_message_id(wanted.id)), {.stale_ok = wanted.stale}));
+  if (wanted.raw) {
+    std::cout << message.body;
+    return;
+  }
+  Json fields = summary_as_json(message, wanted.stale);
+  if (!common.json) {
+    for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms"}) fields.erase(key);
+    if (fields.contains("failures")) fields["failures"] = failure_in_brief(message.failure);
+  }
+  print(common, fields);
+}
+
+}  // namespace
+
+void add_message_commands(CLI::App& app, const Common& common) {
+  const auto wanted = std::make_shared<BrowseArguments>();
+  const auto add = [&](const char* name, const char* description,
+                       void (*run)(const Common&, const Queue&, const BrowseArguments&)) {
+    auto* command = add_queue_command(
+        app, name, description, common,
+        [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); }, &wanted->stale);
+    command->add_flag(
+        "--stale", wanted->stale,
+        "In a cluster, read from the connected peer, even without a quorum; its data may be old");
+    return command;
+  };
+
+  auto* command = add("peek", "Show the next ready messages without receiving them", peek_messages);
+  command->add_option("-n,--count", wanted->peek_count, "Show up to this many messages");
+  examples(command, {"peerq peek orders", "peerq peek orders --count 100 --json"});
+
+  command = add("list", "List the messages of a queue, in all states or in one", list_messages);
+  take_word(command->add_option("--state", wanted->state, "List only the messages in this state"),
+            {"ready", "delayed", "in_flight", "parked"});
+  command->add_option("-n,--count", wanted->list_count, "List up to this many messages (default: all)");
+  examples(command, {"peerq list orders --count 20", "peerq list orders --state parked --json"});
+
+  command = add("get", "Show one message without receiving it", get_message);
+  command->add_option("id", wanted->id, "Id of the message")->required();
+  command->add_flag("--raw", wanted->raw, "Print only the body, byte for byte");
+  examples(command, {"peerq get orders ID", "peerq get orders ID --raw"});
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,25 @@
+#pragma once
+// The parameters of a queue as command line options, and as the tool prints them.
+
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "peerq/base/queue_options.hpp"
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+/// The parameters that were given, to be applied to the defaults or to a queue's current options.
+using Edits = std::vector<std::function<void(QueueOptions&)>>;
+
+/// Adds an option for each parameter. Those that are fixed at creation, and the defaults in the help, are
+/// added only if the command `creates` a queue.
+std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates);
+
+QueueOptions edited(QueueOptions options, const Edits& edits);
+
+/// All parameters, named as their options with `_` for `-`. Durations are in milliseconds.
+Json parameters_of(const QueueOptions& options);
+
+}  // namespace peerq::tool

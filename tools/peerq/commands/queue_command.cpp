@@ -1,0 +1,92 @@
+#include "tools/peerq/commands/queue_command.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <array>
+#include <iostream>
+
+namespace peerq::tool {
+
+namespace {
+
+bool is_json_text(std::string_view bytes) {
+  try {
+    (void)Json(bytes).dump();
+    return true;
+  } catch (const Json::type_error&) {
+    return false;
+  }
+}
+
+std::string hex_digits_of(std::string_view bytes) {
+  std::string hex;
+  for (const char byte : bytes) hex += fmt::format("{:02x}", static_cast<unsigned char>(byte));
+  return hex;
+}
+
+}  // namespace
+
+CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
+                            std::function<void(const Queue&)> action, const bool* stale) {
+  auto* command = parent.add_subcommand(name, description);
+  auto queue = std::make_shared<std::string>();
+  command->add_option("queue", *queue, "Name of the queue")->required();
+  command->callback([queue, &common, action = std::move(action), stale] {
+    Reached service = reach(common);
+    action(need(service.open_queue(*queue, {.stale_ok = stale != nullptr && *stale})));
+  });
+  return command;
+}
+
+std::string count_with_noun(std::uint64_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+void hint_on_terminal(const Common& common, std::string_view text) {
+  if (!common.json && ::isatty(STDOUT_FILENO) == 1) std::cerr << printable(text) << '\n';
+}
+
+std::string cause_of_error(const Error& error) {
+  return error.detail.empty() ? std::string(peerq::text_of(error.code)) : error.detail;
+}
+
+void put_bytes(Json& to, const std::string& name, std::string_view bytes) {
+  if (is_json_text(bytes))
+    to[name] = bytes;
+  else
+    to[name + "_hex"] = hex_digits_of(bytes);
+}
+
+void put_attributes(Json& to, const Attributes& attributes) {
+  for (const auto& [key, value] : attributes) {
+    if (is_json_text(value))
+      to["attributes"][key] = value;
+    else
+      to["attributes_hex"][key] = hex_digits_of(value);
+  }
+}
+
+void put_time_point(Json& to, const std::string& name, std::chrono::system_clock::time_point time) {
+  to[name] = text_of(time);
+  to[name + "_ms"] = std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()).count();
+}
+
+void put_failures(Json& to, const peerq::Failure& failure) {
+  for (const PastFailure& past : failure.history) {
+    Json one;
+    put_time_point(one, "at", past.at);
+    one["queue"] = past.queue;
+    one["cause"] = name_of(past.cause);
+    one["error"] = past.error;
+    one["attempts"] = past.attempts;
+    to["failures"].push_back(std::move(one));
+  }
+}
+
+std::string_view state_word(MessageStatus status) {
+  constexpr std::array words{"ready", "delayed", "in_flight", "parked"};
+  return words.at(static_cast<std::size_t>(status));
+}
+
+}  // namespace peerq::tool

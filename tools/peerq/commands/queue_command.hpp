@@ -1,0 +1,35 @@
+#pragma once
+// Shared by the commands that work on one queue and show its messages.
+
+#include <functional>
+
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+/// Adds the command `name QUEUE`, which connects, opens the queue and calls `action`. If `stale` is given, it
+/// must outlive the parse, and it decides whether the queue may be opened without a quorum.
+CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
+                            std::function<void(const Queue&)> action, const bool* stale = nullptr);
+
+/// "1 message", "2 messages".
+std::string count_with_noun(std::uint64_t count, std::string_view noun);
+
+/// Writes one line to standard error, but only if a person is watching the output.
+void hint_on_terminal(const Common& common, std::string_view text);
+
+/// The error's detail, or the meaning of its code if it has no detail.
+std::string cause_of_error(const Error& error);
+
+/// Sets `name` if the bytes are valid UTF-8, and otherwise `name_hex`.
+void put_bytes(Json& to, const std::string& name, std::string_view bytes);
+/// Sets `attributes`, and `attributes_hex` for the values that are not valid UTF-8.
+void put_attributes(Json& to, const Attributes& attributes);
+/// Sets `name` to an RFC 3339 time and `name_ms` to the milliseconds since 1970.
+void put_time_point(Json& to, const std::string& name, std::chrono::system_clock::time_point time);
+/// Sets `failures` to each time that the message was dead-lettered or parked, oldest first, if there is any.
+void put_failures(Json& to, const peerq::Failure& failure);
+
+std::string_view state_word(MessageStatus status);
+
+}  // namespace peerq::tool

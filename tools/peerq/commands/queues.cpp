@@ -1,0 +1,136 @@
+// peerq queue: creating, showing and changing queues.
+
+#include <fmt/format.h>
+
+#include "tools/peerq/commands/parameters.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+void list_queues(const Common& common, const std::string& prefix) {
+  Reached service = reach(common);
+  std::vector<Json> rows;
+  for (std::string after;;) {
+    const auto page = need(service.list_queues({.prefix = prefix, .after = after}));
+    if (page.empty()) break;
+    for (const auto& queue : page) {
+      rows.push_back({{"queue", queue.name},
+                      {"type", queue.options.type == QueueType::fifo ? "fifo" : "standard"},
+                      {"dead_letters", queue.options.dead_letter_queue},
+                      {"paused", queue.paused}});
+    }
+    after = page.back().name;
+  }
+  print(common, rows);
+  if (rows.empty() && prefix.empty())
+    hint_on_terminal(common, "No queues. Create one with `peerq queue create NAME`.");
+}
+
+void show_queue(const Common& common, const Queue& queue) {
+  Json out{{"queue", queue.name()}};
+  out.update(parameters_of(need(queue.options())));
+  print(common, out);
+}
+
+void update_queue(const Common& common, const std::string& name, const Edits& edits) {
+  if (edits.empty()) warn(common, "no option was given, so nothing changes; see peerq queue update --help");
+  Reached service = reach(common);
+  auto changed = service.edit_queue(name, [&](QueueOptions& options) { options = edited(options, edits); });
+  if (!changed && changed.error() == errc::not_supported) {
+    // An older server can only replace all options.
+    changed = service.update_queue(name, edited(need(need(service.open_queue(name)).options()), edits));
+  }
+  need(std::move(changed));
+  say(common, "updated " + name, {{"updated", name}});
+}
+
+/// "its 5 messages", or "all its messages" if the user may not read the statistics.
+std::string messages_at_stake(const Result<QueueStatistics>& now) {
+  if (!now) return "all its messages";
+  return "its " + count_with_noun(now->ready + now->delayed + now->in_flight + now->parked, "message");
+}
+
+void purge_queue(const Common& common, const Queue& queue) {
+  if (asks_for_confirmation(common))
+    confirm(common,
+            fmt::format("Purge queue {} and lose {}?", queue.name(), messages_at_stake(queue.statistics())));
+  const std::uint64_t purged = need(queue.purge());
+  say(common, fmt::format("purged {} messages", purged), {{"queue", queue.name()}, {"purged", purged}});
+}
+
+void delete_queue(const Common& common, const std::string& name, bool force) {
+  Reached service = reach(common);
+  if (asks_for_confirmation(common)) {
+    const Queue queue = need(service.open_queue(name));
+    confirm(common, fmt::format("Delete queue {} and {}?", name, messages_at_stake(queue.statistics())));
+  }
+  need(service.delete_queue(name, {.force = force}));
+  say(common, "deleted " + name, {{"deleted", name}});
+}
+
+void pause_queue(const Common& common, const Queue& queue) {
+  need(queue.pause());
+  say(common, "paused " + queue.name(), {{"paused", queue.name()}});
+}
+
+void resume_queue(const Common& common, const Queue& queue) {
+  need(queue.resume());
+  say(common, "resumed " + queue.name(), {{"resumed", queue.name()}});
+}
+
+void add_queue_changes(CLI::App& parent, const Common& common) {
+  const auto name = std::make_shared<std::string>();
+  auto* create =
+      parent.add_subcommand("create", "Create a queue; succeeds if it exists with the same options");
+  create->add_option("queue", *name, "Name of the queue")->required();
+  create->callback([name, edits = add_parameters(*create, true), &common] {
+    Reached service = reach(common);
+    need(service.create_queue(*name, edited({}, *edits)));
+    say(common, "created " + *name, {{"created", *name}});
+  });
+  examples(create, {"peerq queue create orders", "peerq queue create payments --type fifo",
+                    "peerq queue create orders --max-receives 5 --dead-letter-queue failed"});
+
+  auto* update = parent.add_subcommand("update", "Change the given options of a queue, and keep the others");
+  update->add_option("queue", *name, "Name of the queue")->required();
+  update->callback(
+      [name, edits = add_parameters(*update, false), &common] { update_queue(common, *name, *edits); });
+  examples(update, {"peerq queue update orders --visibility-timeout 2m --rate 100",
+                    "peerq queue update orders --max-messages none"});
+
+  const auto force = std::make_shared<bool>(false);
+  auto* remove = parent.add_subcommand("delete", "Delete a queue and its messages; asks first on a terminal");
+  remove->add_option("queue", *name, "Name of the queue")->required();
+  remove->add_flag("--force", *force, "Delete it even if it is another queue's dead-letter queue");
+  remove->callback([name, force, &common] { delete_queue(common, *name, *force); });
+  examples(remove->alias("remove"), {"peerq queue delete orders", "peerq queue delete failed --force --yes"});
+}
+
+}  // namespace
+
+void add_queue_commands(CLI::App& app, const Common& common) {
+  auto& parent = *app.add_subcommand("queue", "Create, show, change and delete queues");
+  parent.require_subcommand(1);
+  examples(parent, {"peerq queue create orders", "peerq queue list"});
+  add_queue_changes(parent, common);
+
+  const auto prefix = std::make_shared<std::string>();
+  auto* list = parent.add_subcommand("list", "List the queues");
+  list->add_option("prefix", *prefix, "List only the queues whose names start with this");
+  list->callback([prefix, &common] { list_queues(common, *prefix); });
+  examples(list, {"peerq queue list", "peerq queue list orders. --json"});
+
+  const auto add = [&](const char* name, const char* description, void (*run)(const Common&, const Queue&)) {
+    examples(add_queue_command(parent, name, description, common,
+                               [&common, run](const Queue& queue) { run(common, queue); }),
+             {fmt::format("peerq queue {} orders", name)});
+  };
+  add("show", "Show the options of a queue", show_queue);
+  add("purge", "Remove all messages from a queue; asks first on a terminal", purge_queue);
+  add("pause", "Stop delivering messages; the queue still accepts sends", pause_queue);
+  add("resume", "Deliver the messages of a paused queue again", resume_queue);
+}
+
+}  // namespace peerq::tool

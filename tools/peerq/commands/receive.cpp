@@ -1,0 +1,258 @@
+// peerq receive. A message is deleted only after it has been written out.
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <span>
+
+#include "tools/peerq/output/messages.hpp"
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct ReceiveArguments {
+  /// Unset: one message. With --follow it limits each batch, not the total.
+  std::optional<std::uint64_t> count;
+  bool follow = false;
+  bool keep = false;
+  std::int64_t wait_ms = 0;
+  /// 0 means the queue's default.
+  std::int64_t visibility_ms = 0;
+  std::string directory;
+};
+
+/// If `file` is not empty, it holds the body.
+Json delivery_as_json(const Delivery& delivery, const std::string& file) {
+  Json out{{"id", to_string(delivery.id())},
+           {"receipt", delivery.receipt()},
+           {"receive_count", delivery.receive_count()}};
+  put_time_point(out, "sent_at", delivery.sent_at());
+  out["priority"] = delivery.priority();
+  if (!delivery.reply_to().empty()) put_bytes(out, "reply_to", delivery.reply_to());
+  if (!delivery.correlation_id().empty()) put_bytes(out, "correlation_id", delivery.correlation_id());
+  if (!delivery.group_id().empty()) put_bytes(out, "group_id", delivery.group_id());
+  put_attributes(out, delivery.attributes());
+  put_failures(out, delivery.failure());
+  if (file.empty())
+    put_bytes(out, "body", delivery.body());
+  else
+    out["file"] = file;
+  return out;
+}
+
+/// Escapes what a terminal would interpret, except for line ends and tabs.
+std::string body_for_terminal(std::string_view body) {
+  std::string out;
+  for (std::size_t end = 0; (end = body.find_first_of("\n\t")) != std::string_view::npos;) {
+    out += printable(body.substr(0, end)) + body[end];
+    body.remove_prefix(end + 1);
+  }
+  return out + printable(body);
+}
+
+[[noreturn]] void fail_to_save(const std::string& path, int error) {
+  throw Failure{{errc::storage_full, fmt::format("cannot write {}: {}", path, std::strerror(error))}, true};
+}
+
+void sync_saved_path(const std::string& path) {
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  const bool synced = file >= 0 && ::fsync(file) == 0;
+  const int error = errno;
+  if (file >= 0) ::close(file);
+  if (!synced) fail_to_save(path, error);
+}
+
+std::string save_body(const Delivery& delivery, const std::string& directory) {
+  std::string path = std::filesystem::path(directory) / to_string(delivery.id());
+  std::ofstream file(path, std::ios::binary);
+  if (!file) fail_to_save(path, errno);
+  file << delivery.body();
+  file.close();
+  if (!file) fail_to_save(path, errno);
+  sync_saved_path(path);
+  return path;
+}
+
+/// Says why a receive got nothing, as far as the statistics tell and the user may read them.
+std::string why_nothing_was_received(const Queue& queue) {
+  const auto now = queue.statistics();
+  if (!now) return {};
+  if (now->paused) return ": the queue is paused";
+  if (now->ready + now->delayed + now->in_flight + now->parked == 0) return ": the queue is empty";
+  if (now->window_closed) return ": its delivery window is closed";
+  if (now->at_in_flight_cap) return ": it has reached --max-in-flight";
+  if (now->at_rate_limit) return ": it has reached its --rate";
+  return fmt::format(": {} delayed, {} in flight, {} parked, {} held by their group", now->delayed,
+                     now->in_flight, now->parked, now->held);
+}
+
+/// Moves messages from a queue to standard output.
+class MessagePrinter {
+ public:
+  MessagePrinter(const ReceiveArguments& wanted, const Common& common, Queue queue)
+      : wanted_(wanted),
+        common_(common),
+        queue_(std::move(queue)),
+        output_(!wanted.keep),
+        limit_(wanted.follow ? UINT64_MAX : wanted.count.value_or(1)),
+        batch_size_(output_.awaits_reader() ? 1 : batch_size_max) {}
+
+  void run() {
+    if (limit_ == 0) throw Failure{{errc::message_not_found, "no message was received: --count is 0"}, true};
+    if (wanted_.follow && wanted_.wait_ms != 0) warn(common_, "--wait has no effect with --follow");
+    while (!closed_ && written_ < limit_) {
+      const std::vector<Delivery> batch = next_batch();
+      if (batch.empty()) break;
+      print_batch(batch);
+    }
+    // A reader that leaves when it has seen enough, as `head` does, is no error.
+    if (written_ != 0) return;
+    if (closed_)
+      throw Failure{{errc::closed, "standard output was closed early; no message was deleted"}, true};
+    throw Failure{{errc::message_not_found, fmt::format("no message is available in queue {}{}",
+                                                        queue_.name(), why_nothing_was_received(queue_))},
+                  true};
+  }
+
+ private:
+  using Clock = MessageOutput::Clock;
+  using State = MessageOutput::State;
+
+  static constexpr std::uint64_t batch_size_max = 100;
+  /// How long a slow reader may hold up a batch before the rest of it is released for other consumers.
+  static constexpr Milliseconds batch_time{200};
+  /// A parent process may read the pipe only after this one has exited. So without --follow, messages
+  /// count as written if the reader has taken nothing at all for this long.
+  static constexpr Milliseconds reader_time{3'000};
+
+  /// Empty when the wait is over or the output was closed.
+  std::vector<Delivery> next_batch() {
+    std::uint64_t count = std::min(batch_size_, limit_ - written_);
+    if (wanted_.count && *wanted_.count != 0) count = std::min(count, *wanted_.count);
+    ReceiveOptions options{.max_messages = static_cast<std::uint32_t>(count)};
+    if (wanted_.visibility_ms != 0) options.visibility_timeout = Milliseconds(wanted_.visibility_ms);
+    const Milliseconds slice = output_.can_close() ? std::chrono::seconds(1) : std::chrono::hours(1);
+    for (Milliseconds left(wanted_.wait_ms);; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
+      closed_ = output_.is_closed();
+      if (closed_) return {};
+      options.wait = wanted_.follow ? slice : std::min(slice, left);
+      auto batch = need(queue_.receive(options));
+      if (!batch.empty() || (!wanted_.follow && left <= slice)) return batch;
+    }
+  }
+
+  std::string text_for(const Delivery& delivery) const {
+    static const bool terminal = ::isatty(STDOUT_FILENO) == 1;
+    const std::string file = wanted_.directory.empty() ? "" : save_body(delivery, wanted_.directory);
+    if (common_.json) return json_text(delivery_as_json(delivery, file)) + '\n';
+    if (!file.empty()) return file + '\n';
+    return (terminal ? body_for_terminal(delivery.body()) : std::string(delivery.body())) + '\n';
+  }
+
+  void print_batch(std::span<const Delivery> batch) {
+    const auto deadline = Clock::now() + batch_time;
+    std::size_t done = 0;
+    State state = State::written;
+    try {
+      for (; done < batch.size(); ++done) {
+        output_.begin(text_for(batch[done]));
+        do state = output_.advance(wanted_.keep ? Clock::now() + batch_time : deadline);
+        while (state == State::pending && wanted_.keep);
+        if (state != State::written) break;
+        if (wanted_.keep && !common_.json) std::cerr << "receipt " << batch[done].receipt() << '\n';
+      }
+    } catch (const Failure&) {
+      settle(batch.first(done), batch.subspan(done));
+      throw;
+    }
+    closed_ = state == State::closed;
+    if (state != State::pending) {
+      settle(batch.first(done), batch.subspan(done));
+      batch_size_ = std::min(2 * batch_size_, batch_size_max);
+      return;
+    }
+    settle(batch.first(done), batch.subspan(done + 1));
+    batch_size_ = std::max<std::uint64_t>(done / 2, 1);
+    finish_slowly(batch.subspan(done, 1));
+  }
+
+  /// Waits for a slow reader to take the message that was begun, and extends its lease meanwhile.
+  void finish_slowly(std::span<const Delivery> one) {
+    const Milliseconds lease = std::max(one[0].lease_left(), Milliseconds(3'000));
+    const auto give_up = Clock::now() + reader_time;
+    State state = State::pending;
+    while (state == State::pending) {
+      if (one[0].lease_left() < lease / 2) (void)one[0].extend(lease);  // the delete reports a lost lease
+      if (!wanted_.follow && output_.awaits_reader() && Clock::now() >= give_up &&
+          !output_.reader_has_started() && !output_.is_closed()) {
+        warn(common_,
+             "nothing has read the output for 3s; messages are now deleted once they are in the pipe");
+        output_.stop_awaiting_reader();
+      }
+      state = output_.advance(Clock::now() + batch_time);
+    }
+    closed_ = state == State::closed;
+    if (closed_)
+      settle({}, one);
+    else
+      settle(one, {});
+  }
+
+  void settle(std::span<const Delivery> written, std::span<const Delivery> unwritten) {
+    if (!unwritten.empty()) (void)queue_.release(unwritten);  // if this fails, their leases expire
+    written_ += written.size();
+    if (written.empty() || wanted_.keep) return;
+    if (!wanted_.directory.empty()) sync_saved_path(wanted_.directory);
+    output_.sync();
+    for (auto& deleted : need(queue_.erase(written))) need(std::move(deleted));
+    static const bool redirected = !output_.can_close() && ::isatty(STDOUT_FILENO) == 0;
+    if (redirected) show_progress(fmt::format("received {}", written_));
+  }
+
+  const ReceiveArguments& wanted_;
+  const Common& common_;
+  Queue queue_;
+  MessageOutput output_;
+  const std::uint64_t limit_;
+  /// Follows the speed of the reader, so that few messages are leased ahead of it.
+  std::uint64_t batch_size_;
+  std::uint64_t written_ = 0;
+  bool closed_ = false;
+};
+
+}  // namespace
+
+void add_receive(CLI::App& app, const Common& common) {
+  auto wanted = std::make_shared<ReceiveArguments>();
+  auto* command =
+      add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
+                        [wanted, &common](const Queue& queue) {
+                          MessagePrinter(*wanted, common, queue).run();
+                          end_progress();
+                        });
+  command->add_option("-n,--count", wanted->count,
+                      "Receive up to this many messages (default: 1); with --follow, per batch");
+  command->add_flag("--follow", wanted->follow, "Keep receiving until interrupted or the output is closed");
+  take_time(command->add_option("-w,--wait", wanted->wait_ms, "Wait this long for each next message"));
+  command->add_flag("--keep", wanted->keep,
+                    "Do not delete; print receipts for delete, nack, release, reject and extend");
+  take_time(command->add_option("--visibility-timeout", wanted->visibility_ms,
+                                "Hide the messages from other consumers this long (default: the queue's)"));
+  command
+      ->add_option("-o,--to-dir", wanted->directory,
+                   "Write each body to a file in this directory, and print the file's name")
+      ->check(CLI::ExistingDirectory);
+  examples(command, {"peerq receive orders", "peerq receive orders --count 10 --wait 30s",
+                     "peerq receive orders --follow --json", "peerq receive orders --keep"});
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,126 @@
+// peerq redrive: moves messages out of a dead-letter queue.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct RedriveArguments {
+  RedriveOptions options;
+  std::vector<std::string> causes;
+  bool dry_run = false;
+  bool no_wait = false;
+  bool status = false;
+  bool stop = false;
+  /// The options that apply only to starting a redrive.
+  std::vector<const CLI::Option*> start_options;
+};
+
+RedriveOptions redrive_options_of(const RedriveArguments& wanted) {
+  RedriveOptions options = wanted.options;
+  for (const auto cause : {FailureCause::attempts, FailureCause::rejected, FailureCause::time_to_live,
+                           FailureCause::retention, FailureCause::overflow}) {
+    if (std::ranges::count(wanted.causes, name_of(cause)) != 0) options.causes.push_back(cause);
+  }
+  return options;
+}
+
+std::string why_redrive_failed(errc code) {
+  switch (code) {
+    case errc::queue_deleted: return "queue_deleted: the source queue was deleted; name a target with --to";
+    case errc::not_supported: return "not_supported: a FIFO queue accepts only messages that have a group";
+    case errc::queue_full: return "queue_full: the redrive was stopped while its target was full";
+    default: return Error(code).text();
+  }
+}
+
+Json redrive_counts(const RedriveStatus& status) {
+  Json out{{"moved", status.moved}, {"skipped", status.skipped}, {"failed", status.failed}};
+  if (status.failed != 0) out["last_error"] = why_redrive_failed(status.last_error);
+  return out;
+}
+
+void show_redrive_status(const Common& common, const Queue& queue) {
+  const auto status = need(queue.redrive_status());
+  if (!status) return say(common, "queue " + queue.name() + " has not been redriven", {{"state", "none"}});
+  Json out{{"state", status->finished ? "finished" : "running"}};
+  put_time_point(out, "started_at", status->started);
+  if (!common.json) out.erase("started_at_ms");
+  out.update(redrive_counts(*status));
+  print(common, out);
+}
+
+void stop_running_redrive(const Common& common, const Queue& queue) {
+  // Reading the status needs a right that stopping does not, so it is optional.
+  const auto before = queue.redrive_status();
+  need(queue.stop_redrive());
+  const bool stopped = !before || (before->has_value() && !(*before)->finished);
+  say(common, (stopped ? "stopped the redrive of " : "no redrive is running for ") + queue.name(),
+      {{"queue", queue.name()}, {"stopped", stopped}});
+}
+
+void await_redrive(const Common& common, const Queue& queue) {
+  for (;;) {
+    const auto status = need(queue.redrive_status());
+    if (!status || status->finished) {
+      end_progress();
+      return print(common, redrive_counts(status.value_or(RedriveStatus())));
+    }
+    show_progress(fmt::format("moved {}, skipped {}, failed {} (continues after Ctrl-C; see --stop)",
+                              status->moved, status->skipped, status->failed));
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+}
+
+void run_redrive(const Common& common, const Queue& queue, const RedriveArguments& wanted) {
+  if (wanted.status && wanted.stop) refuse_usage("--status and --stop cannot be combined");
+  for (const CLI::Option* option : wanted.start_options) {
+    if ((wanted.status || wanted.stop) && option->count() != 0)
+      refuse_usage(option->get_name() + " cannot be combined with --status or --stop");
+  }
+  if (wanted.status) return show_redrive_status(common, queue);
+  if (wanted.stop) return stop_running_redrive(common, queue);
+  if (wanted.dry_run) {
+    const std::uint64_t count = need(queue.redrive_dry_run(redrive_options_of(wanted)));
+    return say(common, "would move " + count_with_noun(count, "message"), {{"would_move", count}});
+  }
+  need(queue.redrive(redrive_options_of(wanted)));
+  if (!wanted.no_wait) return await_redrive(common, queue);
+  const char* when = common.directory.empty() ? "" : "; it runs only while the directory is open";
+  say(common, "started the redrive of " + queue.name() + when, {{"started", queue.name()}});
+}
+
+}  // namespace
+
+void add_redrive(CLI::App& app, const Common& common) {
+  const auto wanted = std::make_shared<RedriveArguments>();
+  RedriveOptions& options = wanted->options;
+  auto* command = add_queue_command(
+      app, "redrive", "Move messages from a dead-letter queue back to their source queues", common,
+      [wanted, &common](const Queue& queue) { run_redrive(common, queue, *wanted); });
+  command->get_option("queue")->description("Name of the dead-letter queue");
+  wanted->start_options = {
+      command->add_option("--to", options.target, "Move them to this queue instead"),
+      command->add_option("--from", options.source, "Move only the messages that this queue dead-lettered"),
+      take_word(
+          take_one_each(command->add_option("--cause", wanted->causes,
+                                            "Move only the messages that failed for this cause; repeatable")),
+          {"attempts", "rejected", "time_to_live", "retention", "overflow"}),
+      take_rate(command->add_option("--rate", options.rate,
+                                    "Move up to this many messages per second (0: no limit)")),
+      command->add_option("-n,--count", options.max_messages, "Move up to this many messages (0: all)"),
+      command->add_flag("--dry-run", wanted->dry_run, "Only count the messages that would be moved"),
+      command->add_flag("--no-wait", wanted->no_wait, "Start the redrive and return at once")};
+  command->add_flag("--status", wanted->status, "Show the progress of the current or last redrive");
+  command->add_flag("--stop", wanted->stop, "Stop the current redrive; moved messages stay moved");
+  examples(command, {"peerq redrive failed --dry-run", "peerq redrive failed --from orders --rate 100",
+                     "peerq redrive failed --status", "peerq redrive failed --stop"});
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,115 @@
+// peerq schedule: messages that a queue sends to itself at recurring times.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/commands/send.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct ScheduleArguments {
+  std::string name;
+  ScheduleOptions options;
+  std::string file;
+  std::string missed = "one";
+  MessageArguments message;
+};
+
+/// In the order of `MissedRuns`.
+constexpr std::array<std::string_view, 3> missed_runs_words{"one", "none", "all"};
+
+Json schedule_as_row(const Common& common, const ScheduleSummary& schedule) {
+  Json row{{"schedule", schedule.name},
+           {"when", schedule.specification},
+           {"zone", schedule.zone},
+           {"missed", missed_runs_words.at(static_cast<std::size_t>(schedule.missed))}};
+  if (!common.json)
+    row["next"] = schedule.next ? text_of(*schedule.next) : "never";
+  else if (schedule.next)
+    put_time_point(row, "next", *schedule.next);
+  row.update(Json{{"sent", schedule.sent}, {"lost", schedule.lost}, {"missed_runs", schedule.missed_runs}});
+  return row;
+}
+
+void list_schedules(const Common& common, const Queue& queue, const ScheduleArguments& /*wanted*/) {
+  std::vector<Json> rows;
+  for (const ScheduleSummary& schedule : need(queue.schedules()))
+    rows.push_back(schedule_as_row(common, schedule));
+  print(common, rows);
+  if (rows.empty()) hint_on_terminal(common, "The queue has no schedules.");
+}
+
+void set_schedule(const Common& common, const Queue& queue, const ScheduleArguments& wanted) {
+  ScheduleOptions options = wanted.options;
+  if (!wanted.file.empty() && !options.body.empty()) refuse_usage("give either a body or --file");
+  if (!wanted.file.empty() || options.body == "-")
+    options.body = read_message_body(wanted.file.empty() ? "-" : wanted.file);
+  options.missed = static_cast<MissedRuns>(std::ranges::find(missed_runs_words, wanted.missed) -
+                                           missed_runs_words.begin());
+  options.message = wanted.message.send_options(common);
+  need(queue.put_schedule(wanted.name, options));
+  std::string text = "set schedule " + wanted.name;
+  Json json{{"queue", queue.name()}, {"set", wanted.name}};
+  // The user may lack the right to read schedules.
+  for (const ScheduleSummary& schedule : queue.schedules().value_or(std::vector<ScheduleSummary>())) {
+    if (schedule.name != wanted.name || !schedule.next) continue;
+    text += "; its next run is at " + text_of(*schedule.next);
+    put_time_point(json, "next", *schedule.next);
+  }
+  say(common, text, json);
+}
+
+void remove_schedule(const Common& common, const Queue& queue, const ScheduleArguments& wanted) {
+  if (!need(queue.remove_schedule(wanted.name))) {
+    throw Failure{
+        {errc::message_not_found, fmt::format("queue {} has no schedule {}", queue.name(), wanted.name)},
+        true};
+  }
+  say(common, "removed schedule " + wanted.name, {{"queue", queue.name()}, {"removed", wanted.name}});
+}
+
+}  // namespace
+
+void add_schedule_commands(CLI::App& app, const Common& common) {
+  auto& parent = *app.add_subcommand("schedule", "Send a message to a queue at recurring times");
+  parent.require_subcommand(1);
+  examples(parent, {"peerq schedule set jobs cleanup 'every 5m' cleanup", "peerq schedule list jobs"});
+  const auto wanted = std::make_shared<ScheduleArguments>();
+  const auto add = [&](const char* name, const char* description,
+                       void (*run)(const Common&, const Queue&, const ScheduleArguments&)) {
+    return add_queue_command(parent, name, description, common,
+                             [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
+  };
+
+  auto* command = add("set", "Create or replace a schedule", set_schedule);
+  command->add_option("name", wanted->name, "Name of the schedule")->required();
+  command
+      ->add_option("when", wanted->options.specification,
+                   "An interval such as 'every 5m', a cron expression such as '0 3 * * mon-fri', or @daily")
+      ->required();
+  command->add_option("body", wanted->options.body, "Body of the message; - reads standard input");
+  command->add_option("-f,--file", wanted->file, "Take the body from this file, byte for byte");
+  command->add_option("--zone", wanted->options.zone,
+                      "Time zone of a cron expression, such as Europe/Berlin");
+  take_word(command->add_option("--missed", wanted->missed,
+                                "How many of the runs that were missed during downtime are sent afterwards"),
+            {"one", "none", "all"});
+  wanted->message.add_to(*command);
+  examples(command,
+           {"peerq schedule set jobs cleanup 'every 5m' cleanup",
+            "peerq schedule set jobs report '0 3 * * mon-fri' --zone Europe/Berlin --file report.json"});
+
+  examples(add("list", "List the schedules of a queue and their next runs", list_schedules),
+           {"peerq schedule list jobs"});
+
+  command = add("remove", "Remove a schedule; the messages that it has sent stay", remove_schedule);
+  command->add_option("name", wanted->name, "Name of the schedule")->required();
+  examples(command->alias("delete"), {"peerq schedule remove jobs cleanup"});
+}
+
+}  // namespace peerq::tool

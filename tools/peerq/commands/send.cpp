@@ -1,0 +1,244 @@
+// peerq send.
+
+#include "tools/peerq/commands/send.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <iostream>
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct SendArguments {
+  std::string queue;
+  std::vector<std::string> bodies;
+  std::vector<std::string> files;
+  bool lines = false;
+  bool keep_empty = false;
+  std::string deduplication_id;
+  std::optional<std::int64_t> delay_ms;
+  std::optional<std::int64_t> deliver_at_ms;
+  MessageArguments message;
+};
+
+/// Where a message came from, such as "line 7".
+struct MessageOrigin {
+  std::string_view kind;
+  std::uint64_t number = 0;
+};
+
+/// Sends messages in batches, and counts what became of them.
+class BatchSender {
+ public:
+  BatchSender(Queue queue, SendOptions options, const Common& common)
+      : queue_(std::move(queue)), options_(std::move(options)), common_(common) {
+    for (const auto& [key, value] : options_.attributes) attribute_bytes_ += key.size() + value.size();
+  }
+
+  void add(std::string body, MessageOrigin origin) {
+    const std::size_t bytes = body.size() + attribute_bytes_;
+    if (batch_.size() == batch_size_max || bytes_ + bytes > limits::send_bytes_max) flush();
+    bytes_ += bytes;
+    batch_.push_back({std::move(body), options_});
+    origins_.push_back(origin);
+  }
+
+  /// Throws `Failure` if a message is refused. The others of its batch may have been sent.
+  void flush() {
+    if (batch_.empty()) return;
+    const auto results = need(queue_.send(batch_));
+    if (common_.json) end_progress();
+    for (const auto& sent : results) {
+      if (!sent) continue;
+      if (common_.json)
+        print(common_, Json{{"id", to_string(sent->id)}, {"deduplicated", sent->deduplicated}});
+      ++(sent->deduplicated ? duplicates_ : stored_);
+    }
+    std::cout.flush();
+    check_refusals(results);
+    batch_.clear();
+    origins_.clear();
+    bytes_ = 0;
+    show_progress(summary());
+  }
+
+  std::string summary() const {
+    if (duplicates_ == 0) return fmt::format("sent {}", stored_);
+    return fmt::format("sent {}, {}", stored_, count_with_noun(duplicates_, "duplicate"));
+  }
+
+ private:
+  static constexpr std::size_t batch_size_max = 100;
+
+  /// Names the first refused message and, if later ones were sent all the same, the last of those.
+  void check_refusals(const std::vector<Result<Sent>>& results) const {
+    std::size_t first = 0;
+    while (first < results.size() && results[first]) ++first;
+    if (first == results.size()) return;
+    const auto name = [&](std::size_t i) {
+      return fmt::format("{} {}", origins_[i].kind, origins_[i].number);
+    };
+    std::size_t last_sent = 0;
+    std::vector<std::string> refused;
+    for (std::size_t i = first; i < results.size(); ++i) last_sent = results[i] ? i : last_sent;
+    for (std::size_t i = first; i == first || i < last_sent; ++i) {
+      if (!results[i]) refused.push_back(name(i));
+    }
+    std::string what = fmt::format("{} failed", fmt::join(refused, ", "));
+    if (last_sent != 0) what += " (the others up to " + name(last_sent) + " were sent)";
+    // The library's position in the batch means nothing to the user.
+    Error error = results[first].error();
+    const std::string position = fmt::format("message {}: ", first);
+    if (error.detail.starts_with(position)) error.detail.erase(0, position.size());
+    throw Failure{{error.code, what + ": " + cause_of_error(error)}};
+  }
+
+  Queue queue_;
+  const SendOptions options_;
+  const Common& common_;
+  std::size_t attribute_bytes_ = 0;
+  std::vector<Message> batch_;
+  std::vector<MessageOrigin> origins_;
+  std::size_t bytes_ = 0;
+  std::uint64_t stored_ = 0;
+  std::uint64_t duplicates_ = 0;
+};
+
+/// Sends what has arrived before it waits for more, so `tail -f log | peerq send lines` holds nothing back.
+void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender) {
+  const bool typed = ::isatty(STDIN_FILENO) == 1;
+  if (typed) hint_on_terminal(common, "Type one message per line. Ctrl-D ends the input.");
+  LineReader reader(
+      STDIN_FILENO, "standard input", limits::max_message_size_max,
+      {.keep_empty = keep_empty, .utf16_advice = "save it as UTF-8, or use --file for binary data"});
+  const auto before_read = [&] {
+    sender.flush();
+    if (typed) end_progress();
+  };
+  std::uint64_t lines = 0;
+  for (; auto line = need(reader.next(before_read)); ++lines)
+    sender.add(std::move(*line), {"line", reader.number()});
+  sender.flush();
+  end_progress();
+  if (reader.number() == lines) return;
+  warn(common, fmt::format("skipped {}; --keep-empty sends empty lines",
+                           count_with_noun(reader.number() - lines, "empty line")));
+}
+
+void send_everything(const Common& common, const SendArguments& wanted, BatchSender& sender) {
+  std::uint64_t number = 0;
+  for (const std::string& body : wanted.bodies) {
+    if (body == "-")
+      send_input_lines(common, wanted.keep_empty, sender);
+    else
+      sender.add(body, {"message", ++number});
+  }
+  number = 0;
+  for (const std::string& file : wanted.files) sender.add(read_message_body(file), {"file", ++number});
+  if (wanted.lines || (wanted.bodies.empty() && wanted.files.empty()))
+    send_input_lines(common, wanted.keep_empty, sender);
+  sender.flush();
+}
+
+void send_messages(const Common& common, const SendArguments& wanted) {
+  if (wanted.delay_ms && wanted.deliver_at_ms) refuse_usage("--delay and --at cannot be combined");
+  SendOptions options = wanted.message.send_options(common);
+  options.deduplication_id = wanted.deduplication_id;
+  if (wanted.delay_ms) options.delay = Milliseconds(*wanted.delay_ms);
+  if (wanted.deliver_at_ms)
+    options.deliver_at = std::chrono::system_clock::time_point(Milliseconds(*wanted.deliver_at_ms));
+  Reached service = reach(common);
+  BatchSender sender(need(service.open_queue(wanted.queue)), std::move(options), common);
+  try {
+    send_everything(common, wanted, sender);
+  } catch (Failure& failure) {
+    failure.error.detail = fmt::format("{}, then {}", sender.summary(), cause_of_error(failure.error));
+    throw;
+  }
+  end_progress();
+  say(common, sender.summary());
+  need(service.close());  // with --dir, this writes the messages of an `interval` queue
+}
+
+}  // namespace
+
+std::string read_message_body(const std::string& path) {
+  const int file = path == "-" ? STDIN_FILENO : ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  std::string body;
+  std::array<char, 65'536> part{};
+  ssize_t size = file < 0 ? -1 : 1;
+  while (size > 0 && body.size() <= limits::max_message_size_max) {
+    size = ::read(file, part.data(), part.size());
+    if (size > 0) body.append(part.data(), static_cast<std::size_t>(size));
+  }
+  const int error = errno;
+  if (file > STDIN_FILENO) ::close(file);
+  const std::string name = path == "-" ? "standard input" : path;
+  if (size < 0) refuse_usage(fmt::format("cannot read {}: {}", name, std::strerror(error)));
+  if (body.size() > limits::max_message_size_max) {
+    throw Failure{{errc::message_too_large, fmt::format("{} is larger than {}, the limit for any message",
+                                                        name, size_text(limits::max_message_size_max))},
+                  true};
+  }
+  return body;
+}
+
+void MessageArguments::add_to(CLI::App& command) {
+  command.add_option("-g,--group", options_.group_id, "Message group; a FIFO queue requires one");
+  take_number(command.add_option("--priority", priority_, "From 0 to 9; 9 is delivered first"), 0,
+              limits::priority_max);
+  take_time(command.add_option("--ttl,--time-to-live", time_to_live_ms_,
+                               "Expire a message this long after it becomes ready (default: the queue's)"));
+  take_one_each(command.add_option("-a,--attribute", attributes_, "Attach an attribute; repeatable"))
+      ->type_name("KEY=VALUE");
+  command.add_option("--reply-to", options_.reply_to, "Name of the queue that a reply should go to");
+  command.add_option("--correlation-id", options_.correlation_id,
+                     "Id that connects a reply with its request");
+}
+
+SendOptions MessageArguments::send_options(const Common& common) const {
+  SendOptions options = options_;
+  options.priority = static_cast<std::uint8_t>(priority_);
+  if (time_to_live_ms_) options.time_to_live = Milliseconds(*time_to_live_ms_);
+  for (const std::string& text : attributes_) {
+    const auto [key, value] = pair_of(text, "--attribute must be KEY=VALUE");
+    if (!options.attributes.emplace(key, value).second)
+      warn(common, fmt::format("--attribute {} is given twice; the first value is used", key));
+  }
+  return options;
+}
+
+void add_send(CLI::App& app, const Common& common) {
+  const auto wanted = std::make_shared<SendArguments>();
+  auto* command = app.add_subcommand("send", "Send arguments, files or lines of standard input as messages");
+  command->callback([wanted, &common] { send_messages(common, *wanted); });
+  command->add_option("queue", wanted->queue, "Name of the queue")->required();
+  command
+      ->add_option("body", wanted->bodies,
+                   "One message each. With - or no body, each non-empty line of standard input is a message")
+      ->default_str("");
+  take_one_each(
+      command->add_option("-f,--file", wanted->files,
+                          "Send a file as one message, byte for byte; - is standard input; repeatable"));
+  command->add_flag("-i,--lines", wanted->lines, "Also send the lines of standard input");
+  command->add_flag("--keep-empty", wanted->keep_empty, "Send empty lines too, as empty messages");
+  take_time(command->add_option("--delay", wanted->delay_ms, "Deliver only after this time has passed"));
+  take_timestamp(command->add_option("--at,--deliver-at", wanted->deliver_at_ms,
+                                     "Deliver only from this time on, such as 2030-01-31T09:00:00Z"));
+  command->add_option("--deduplication-id", wanted->deduplication_id,
+                      "Store only the first message with this id within the queue's deduplication window");
+  wanted->message.add_to(*command);
+  examples(command, {"peerq send orders 'two tickets'", "peerq send orders --file order.json --ttl 1h",
+                     "peerq send orders reminder --at 2030-01-31T09:00:00Z",
+                     "peerq send orders --group customer-17 --attribute source=web first second"});
+}
+
+}  // namespace peerq::tool

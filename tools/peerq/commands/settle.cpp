@@ -1,0 +1,223 @@
+// Commands that change single messages: delete, nack, release, reject and extend by receipt; kick and cancel
+// by id.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct SettleArguments {
+  /// Receipts or message ids.
+  std::vector<std::string> items;
+  std::int64_t time_ms = -1;
+  std::string reason;
+  bool all = false;
+};
+
+/// How a command reports its work. `already` counts the messages for which there was nothing left to do.
+struct SettleWords {
+  const char* done;
+  const char* already = "";
+};
+
+/// True if the message was changed, false if there was nothing left to do.
+using SettleAction = std::function<Result<bool>(const std::string&)>;
+
+bool concerns_one_message(errc code) {
+  return code == errc::invalid_receipt || code == errc::stale_receipt || code == errc::lease_expired ||
+         code == errc::lease_held || code == errc::message_not_found;
+}
+
+/// Like rm(1), it continues after a bad argument and fails at the end.
+void settle_each(const Common& common, const std::vector<std::string>& items, SettleWords words,
+                 const SettleAction& action, const Json& more = Json::object()) {
+  std::size_t done = 0;
+  std::size_t already = 0;
+  std::vector<std::size_t> failed;
+  Error error;
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    const auto changed = action(items[i]);
+    if (changed) {
+      ++(*changed ? done : already);
+      if (i != 0) show_progress(fmt::format("{} {} of {}", words.done, done, items.size()));
+      continue;
+    }
+    const bool stop = !concerns_one_message(changed.error().code);
+    if (failed.empty() || stop) error = changed.error();
+    failed.push_back(i + 1);
+    if (stop) break;
+  }
+  end_progress();
+  std::string text = fmt::format("{} {}", words.done, done);
+  Json json{{words.done, done}};
+  if (already != 0) {
+    text += fmt::format(", {} already {}", already, words.already);
+    json[std::string("already_") + words.already] = already;
+  }
+  if (failed.empty()) {
+    json.update(more);
+    say(common, text, json);
+    return;
+  }
+  if (items.size() > 1) {
+    error.detail = fmt::format("{} of {} failed (position {}), {}: {}", items.size() - done - already,
+                               items.size(), fmt::join(failed, ", "), text, cause_of_error(error));
+  }
+  throw Failure{std::move(error)};
+}
+
+Result<bool> was_changed(const Result<Deleted>& result) {
+  if (!result) return result.error();
+  return !result->already_gone;
+}
+
+Result<bool> was_changed(const Result<Returned>& result) {
+  if (!result) return result.error();
+  return !result->already_returned;
+}
+
+void delete_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  settle_each(common, wanted.items, {"deleted", "gone"},
+              [&](const std::string& receipt) { return was_changed(queue.erase(receipt)); });
+}
+
+void nack_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  NackOptions options{.reason = wanted.reason};
+  if (wanted.time_ms >= 0) options.delay = Milliseconds(wanted.time_ms);
+  settle_each(common, wanted.items, {"nacked", "returned"},
+              [&](const std::string& receipt) { return was_changed(queue.nack(receipt, options)); });
+}
+
+void release_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  settle_each(common, wanted.items, {"released", "returned"},
+              [&](const std::string& receipt) { return was_changed(queue.release(receipt)); });
+}
+
+void reject_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  settle_each(common, wanted.items, {"rejected", "gone"},
+              [&](const std::string& receipt) { return was_changed(queue.reject(receipt, wanted.reason)); });
+}
+
+void extend_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  std::int64_t shortest_ms = wanted.time_ms;
+  Json granted{{"granted_ms", shortest_ms}};
+  const auto extend = [&](const std::string& receipt) -> Result<bool> {
+    const auto extended = queue.extend(receipt, Milliseconds(wanted.time_ms));
+    if (!extended) return extended.error();
+    granted["granted_ms"] = shortest_ms = std::min<std::int64_t>(shortest_ms, extended->granted.count());
+    return true;
+  };
+  settle_each(common, wanted.items, {"extended"}, extend, granted);
+  if (shortest_ms < wanted.time_ms && !common.json) {
+    warn(common, fmt::format("the queue's --max-lease-time allowed only {}",
+                             duration_text(Milliseconds(shortest_ms))));
+  }
+}
+
+Error message_is_absent(const Queue& queue, const std::string& id) {
+  return {errc::message_not_found, fmt::format("queue {} has no message {}", queue.name(), id)};
+}
+
+/// Refuses a malformed id before anything is changed.
+void check_message_ids(const std::vector<std::string>& ids) {
+  for (const std::string& id : ids) (void)need(parse_message_id(id));
+}
+
+void cancel_by_id(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  check_message_ids(wanted.items);
+  settle_each(common, wanted.items, {"cancelled"}, [&](const std::string& id) -> Result<bool> {
+    const auto cancelled = queue.cancel(*parse_message_id(id));
+    if (cancelled && cancelled->already_gone) return message_is_absent(queue, id);
+    return was_changed(cancelled);
+  });
+}
+
+/// Stops at the number that was parked at the start, so that a consumer that keeps failing cannot keep the
+/// command running.
+void kick_all_parked(const Common& common, const Queue& queue) {
+  const auto statistics = queue.statistics();
+  const std::uint64_t limit = statistics ? statistics->parked : UINT64_MAX;
+  std::uint64_t kicked = 0;
+  for (std::uint64_t step = 1; step != 0 && kicked < limit; kicked += step) {
+    if (kicked != 0) show_progress(fmt::format("kicked {}", kicked));
+    step = need(queue.kick_all(static_cast<std::uint32_t>(std::min(limit - kicked, limits::page_max))));
+  }
+  end_progress();
+  say(common, fmt::format("kicked {}", kicked), {{"kicked", kicked}});
+}
+
+void kick_by_id(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  if (wanted.all == !wanted.items.empty()) refuse_usage("give either the ids of parked messages or --all");
+  if (wanted.all) return kick_all_parked(common, queue);
+  check_message_ids(wanted.items);
+  settle_each(common, wanted.items, {"kicked"}, [&](const std::string& text) -> Result<bool> {
+    const MessageId id = *parse_message_id(text);
+    const auto kicked = queue.kick({&id, 1});
+    if (!kicked) return kicked.error();
+    if (*kicked == 1) return true;
+    const auto message = queue.get(id);
+    if (message.error() == errc::message_not_found) return message_is_absent(queue, text);
+    const std::string state = message ? fmt::format("; its state is {}", state_word(message->status)) : "";
+    return Error(errc::message_not_found, fmt::format("message {} is not parked{}", text, state));
+  });
+}
+
+}  // namespace
+
+void add_settle_commands(CLI::App& app, const Common& common) {
+  const auto wanted = std::make_shared<SettleArguments>();
+  const auto add = [&](const char* name, const char* description,
+                       void (*run)(const Common&, const Queue&, const SettleArguments&)) {
+    return add_queue_command(app, name, description, common,
+                             [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
+  };
+  const auto with_receipts = [&](CLI::App* command) {
+    command->add_option("receipt", wanted->items, "Receipts, as `receive --keep` and `explain` print them")
+        ->default_str("")
+        ->required();
+    return command;
+  };
+
+  auto* command = with_receipts(add("delete", "Delete (acknowledge) received messages", delete_by_receipt));
+  examples(command->alias("ack"), {"peerq delete orders RECEIPT"});
+
+  command = with_receipts(
+      add("nack", "Return received messages for a retry; counts as a failed attempt", nack_by_receipt));
+  take_time(command->add_option("--delay", wanted->time_ms,
+                                "Retry after this time (default: the queue's retry policy)"));
+  command->add_option("--reason", wanted->reason, "Error text to store with the messages");
+  examples(command, {"peerq nack orders RECEIPT --delay 5m --reason 'database is down'"});
+
+  command = with_receipts(
+      add("release", "Return received messages at once; does not count as an attempt", release_by_receipt));
+  examples(command, {"peerq release orders RECEIPT"});
+
+  command = with_receipts(add("reject",
+                              "Dead-letter received messages, or park them if there is no dead-letter queue",
+                              reject_by_receipt));
+  command->add_option("--reason", wanted->reason, "Error text to store with the messages");
+  examples(command, {"peerq reject orders RECEIPT --reason 'unknown customer'"});
+
+  command = with_receipts(
+      add("extend", "Keep received messages hidden from other consumers for longer", extend_by_receipt));
+  take_time(
+      command->add_option("--for,--visibility-timeout", wanted->time_ms, "The leases end this long from now"))
+      ->required();
+  examples(command, {"peerq extend orders RECEIPT --for 10m"});
+
+  command = add("kick", "Make parked messages ready again, with a receive count of zero", kick_by_id);
+  command->add_option("id", wanted->items, "Ids of the messages")->default_str("");
+  command->add_flag("--all", wanted->all, "Kick all parked messages of the queue");
+  examples(command, {"peerq kick orders ID", "peerq kick orders --all"});
+
+  command = add("cancel", "Remove messages that are ready, delayed or parked", cancel_by_id);
+  command->add_option("id", wanted->items, "Ids of the messages")->default_str("")->required();
+  examples(command, {"peerq cancel orders ID"});
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,128 @@
+// peerq stats: the counters of queues.
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <iostream>
+#include <thread>
+
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct StatsArguments {
+  std::string prefix;
+  std::int64_t interval_ms = 0;
+  bool all = false;
+};
+
+std::string age_of(const QueueStatistics& statistics) {
+  if (!statistics.oldest_age) return "-";
+  return fmt::format("{:.1f}s", static_cast<double>(statistics.oldest_age->count()) / 1'000);
+}
+
+std::string held_by(const QueueStatistics& statistics) {
+  if (statistics.paused) return "pause";
+  if (statistics.window_closed) return "window";
+  if (statistics.at_in_flight_cap) return "in flight";
+  return statistics.at_rate_limit ? "rate" : "-";
+}
+
+Json main_counters(const std::string& queue, const QueueStatistics& now) {
+  return {{"queue", queue},         {"ready", now.ready},
+          {"delayed", now.delayed}, {"in_flight", now.in_flight},
+          {"parked", now.parked},   {"bytes", now.bytes},
+          {"sent", now.sent},       {"received", now.received},
+          {"deleted", now.deleted}, {"dead_lettered", now.dead_lettered},
+          {"oldest", age_of(now)},  {"held_by", held_by(now)}};
+}
+
+Json other_counters(const QueueStatistics& now) {
+  return {{"oldest_age_ms", now.oldest_age ? Json(now.oldest_age->count()) : Json()},
+          {"held", now.held},
+          {"parked_groups", now.parked_groups},
+          {"paused_groups", now.paused_groups},
+          {"moving", now.moving},
+          {"arrived", now.arrived},
+          {"redelivered", now.redelivered},
+          {"expired", now.expired},
+          {"purged", now.purged},
+          {"cancelled", now.cancelled},
+          {"dropped", now.dropped},
+          {"redriven", now.redriven},
+          {"paused", now.paused},
+          {"window_closed", now.window_closed},
+          {"at_in_flight_cap", now.at_in_flight_cap},
+          {"at_rate_limit", now.at_rate_limit}};
+}
+
+/// A queue that was just deleted, or that this user may not inspect, is left out. One whose shard or home
+/// peer is down must not hide the others.
+void skip_queue(const Common& common, const std::string& name, const Error& error) {
+  if (error == errc::unreachable || error == errc::timeout) throw Failure{error};
+  if (error == errc::queue_not_found || error == errc::queue_deleted || error == errc::permission_denied)
+    return;
+  warn(common, fmt::format("no counters for queue {}: {}", name, error.text()));
+}
+
+std::vector<Json> counters_of_queues(const Common& common, Reached& service, const StatsArguments& wanted) {
+  std::vector<Json> rows;
+  for (std::string after;;) {
+    const auto page = need(service.list_queues({.prefix = wanted.prefix, .after = after}));
+    if (page.empty()) return rows;
+    for (const auto& queue : page) {
+      const auto opened = service.open_queue(queue.name);
+      const auto now = opened ? opened->statistics() : Result<QueueStatistics>(opened.error());
+      if (!now) {
+        skip_queue(common, queue.name, now.error());
+        continue;
+      }
+      rows.push_back(main_counters(queue.name, *now));
+      if (common.json || wanted.all) rows.back().update(other_counters(*now));
+    }
+    after = page.back().name;
+  }
+}
+
+void print_counters(const Common& common, const StatsArguments& wanted, const std::vector<Json>& rows) {
+  if (!wanted.all) return print(common, rows);
+  for (const Json& row : rows) {
+    if (&row != &rows.front()) say(common, "");
+    print(common, row);
+  }
+}
+
+void show_statistics(const Common& common, const StatsArguments& wanted) {
+  Reached service = reach(common);
+  const bool on_terminal = !common.json && ::isatty(STDOUT_FILENO) == 1;
+  for (;;) {
+    const auto rows = counters_of_queues(common, service, wanted);
+    if (on_terminal && wanted.interval_ms > 0) std::cout << "\x1b[H\x1b[2J";
+    if (on_terminal && rows.empty())
+      say(common, wanted.prefix.empty() ? "no queues" : "no queue name begins with " + wanted.prefix);
+    print_counters(common, wanted, rows);
+    std::cout.flush();
+    if (wanted.interval_ms == 0 || !std::cout) return;
+    std::this_thread::sleep_for(Milliseconds(wanted.interval_ms));
+  }
+}
+
+}  // namespace
+
+void add_statistics(CLI::App& app, const Common& common) {
+  auto* command = app.add_subcommand("stats", "Show the counters of queues");
+  auto wanted = std::make_shared<StatsArguments>();
+  command->add_option("prefix", wanted->prefix, "Show only queues whose names begin with this");
+  command->add_flag("-a,--all", wanted->all, "Show every counter, as --json does");
+  take_time(command->add_option("-w,--watch", wanted->interval_ms,
+                                "Refresh at this interval until interrupted; a plain number means seconds"),
+            std::chrono::seconds(1))
+      ->expected(0, 1)
+      ->default_str("2s");
+  examples(command, {"peerq stats", "peerq stats orders --all", "peerq stats orders --watch 2s"});
+  command->callback([wanted, &common] { show_statistics(common, *wanted); });
+}
+
+}  // namespace peerq::tool

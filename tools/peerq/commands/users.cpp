@@ -1,0 +1,269 @@
+// peerq user: who may log in, and what each user may do.
+
+#include "peerq/users.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+
+#include "tools/peerq/commands/queue_command.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct UserArguments {
+  std::string name;
+  std::string new_password_file;
+  bool ask_twice = false;
+  bool no_password = false;
+  std::vector<std::string> keys;
+  std::vector<std::string> keys_to_add;
+  std::vector<std::string> keys_to_remove;
+  bool no_keys = false;
+  bool administrator = false;
+  bool no_administrator = false;
+  std::string pattern;
+  std::vector<std::string> rights;
+  std::string path;
+  bool show = false;
+};
+
+constexpr std::array every_right{Right::send, Right::receive, Right::manage, Right::look};
+
+Rights rights_named(const std::vector<std::string>& names) {
+  Rights out;
+  for (const std::string& name : names) {
+    for (const Right right : every_right) {
+      if (name == peerq::name_of(right) || name == "all") out = out | right;
+    }
+  }
+  return out;
+}
+
+std::vector<UserDescription> all_users(Reached& service) {
+  std::vector<UserDescription> users;
+  for (;;) {
+    const auto page = need(service.list_users({.after = users.empty() ? "" : users.back().name}));
+    if (page.empty()) return users;
+    users.insert(users.end(), page.begin(), page.end());
+  }
+}
+
+UserDescription find_user(Reached& service, const std::string& name) {
+  for (UserDescription& user : all_users(service)) {
+    if (user.name == name) return std::move(user);
+  }
+  throw Failure{{errc::user_not_found, "there is no user " + name}, true};
+}
+
+Json user_as_row(const UserDescription& user, bool json) {
+  std::string rights;
+  Json grants = Json::object();
+  for (const auto& [pattern, granted] : user.rights) {
+    rights += fmt::format("{}{}: {}", rights.empty() ? "" : "; ", pattern, to_string(granted));
+    for (const Right right : every_right) {
+      if (granted.has(right)) grants[pattern].push_back(peerq::name_of(right));
+    }
+  }
+  Json row{{"user", user.name},
+           {"administrator", user.administrator},
+           {"password", user.has_password},
+           {"keys", user.keys.size()},
+           {"rights", rights}};
+  if (json) row.update(Json{{"public_keys", user.keys}, {"grants", grants}});
+  return row;
+}
+
+void list_users(const Common& common, const UserArguments& /*wanted*/) {
+  Reached service = reach(common);
+  std::vector<Json> rows;
+  for (const UserDescription& user : all_users(service)) rows.push_back(user_as_row(user, common.json));
+  print(common, rows);
+  if (rows.empty()) hint_on_terminal(common, "No users. Add one with `peerq user add NAME`.");
+}
+
+void show_user(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  const UserDescription user = find_user(service, wanted.name);
+  Json row = user_as_row(user, common.json);
+  if (!common.json) row["public_keys"] = fmt::format("{}", fmt::join(user.keys, " "));
+  print(common, row);
+}
+
+/// Empty if no password is to be set.
+std::string read_new_password(const UserArguments& wanted) {
+  const std::string& path = wanted.new_password_file;
+  std::string password = path.empty() ? "" : secret_of(path);
+  if (wanted.ask_twice && secret_of(path, "Repeat the new password: ") != password)
+    refuse_usage("the two passwords differ; nothing was changed");
+  return password;
+}
+
+void add_new_user(const Common& common, const UserArguments& wanted) {
+  const std::string password = read_new_password(wanted);
+  Reached service = reach(common);
+  need(service.add_user(wanted.name,
+                        {.password = password, .keys = wanted.keys, .administrator = wanted.administrator}));
+  say(common, "added " + wanted.name, {{"added", wanted.name}});
+}
+
+/// None if the keys stay as they are.
+std::optional<std::vector<std::string>> changed_keys(Reached& service, const UserArguments& wanted) {
+  if (wanted.no_keys || !wanted.keys.empty()) return wanted.keys;
+  if (wanted.keys_to_add.empty() && wanted.keys_to_remove.empty()) return std::nullopt;
+  std::vector<std::string> keys = find_user(service, wanted.name).keys;
+  for (const std::string& key : wanted.keys_to_remove) {
+    if (std::erase(keys, key) == 0)
+      refuse_usage(fmt::format("{0} does not have the key {1}; see peerq user show {0}", wanted.name, key));
+  }
+  for (const std::string& key : wanted.keys_to_add) {
+    if (std::ranges::count(keys, key) == 0) keys.push_back(key);
+  }
+  return keys;
+}
+
+/// With `--password-file -` too, the first line of standard input is the login password.
+void change_user(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  UserChanges changes{.keys = changed_keys(service, wanted)};
+  const std::string password = read_new_password(wanted);
+  if (!password.empty() || wanted.no_password) changes.password = password;
+  if (wanted.administrator || wanted.no_administrator) changes.administrator = wanted.administrator;
+  if (!changes.password && !changes.keys && !changes.administrator)
+    refuse_usage("name something to change, such as --new-password-file or --key");
+  need(service.update_user(wanted.name, changes));
+  say(common, "updated " + wanted.name, {{"updated", wanted.name}});
+}
+
+void change_password(const Common& common, const UserArguments& wanted) {
+  UserArguments change = wanted;
+  if (change.new_password_file.empty()) change.new_password_file = "-";
+  change.ask_twice = change.new_password_file == "-" && ::isatty(STDIN_FILENO) == 1;
+  change_user(common, change);
+}
+
+void remove_named_user(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  need(service.remove_user(wanted.name));
+  say(common, "removed " + wanted.name, {{"removed", wanted.name}});
+}
+
+void report_rights(const Common& common, const UserArguments& wanted, const char* action) {
+  const std::string rights = to_string(rights_named(wanted.rights));
+  say(common, fmt::format("{}: {}: {}", wanted.name, wanted.pattern, rights),
+      {{"user", wanted.name}, {"queues", wanted.pattern}, {action, rights}});
+}
+
+void grant_rights(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  need(service.grant(wanted.name, wanted.pattern, rights_named(wanted.rights)));
+  report_rights(common, wanted, "grant");
+}
+
+void revoke_rights(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  need(service.revoke(wanted.name, wanted.pattern, rights_named(wanted.rights)));
+  report_rights(common, wanted, "revoke");
+}
+
+void make_login_key(const Common& common, const UserArguments& wanted) {
+  const std::string key = need(wanted.show ? public_key_of(wanted.path) : create_login_key(wanted.path));
+  say(common, key, {{"key", key}});
+}
+
+CLI::Option* add_new_password_option(CLI::App& command, UserArguments& wanted) {
+  return command.add_option("--new-password-file", wanted.new_password_file,
+                            "File with the new password; - reads standard input, or prompts on a terminal");
+}
+
+void add_user_update_options(CLI::App& command, UserArguments& wanted) {
+  auto* password = add_new_password_option(command, wanted);
+  command.add_flag("--no-password", wanted.no_password, "Remove the password")->excludes(password);
+  auto* replace = take_one_each(
+      command.add_option("--key", wanted.keys, "Replace all public keys with this one; repeatable"));
+  auto* none = command.add_flag("--no-keys", wanted.no_keys, "Remove all public keys")->excludes(replace);
+  take_one_each(command.add_option("--add-key", wanted.keys_to_add, "Add a public key; repeatable"))
+      ->excludes(replace)
+      ->excludes(none);
+  take_one_each(command.add_option("--remove-key", wanted.keys_to_remove, "Remove a public key; repeatable"))
+      ->excludes(replace)
+      ->excludes(none);
+  auto* promote = command.add_flag("--administrator", wanted.administrator, "Make the user an administrator");
+  command.add_flag("--no-administrator", wanted.no_administrator, "Make the user an ordinary user")
+      ->excludes(promote);
+}
+
+void add_rights_arguments(CLI::App& command, UserArguments& wanted) {
+  command
+      .add_option("queues", wanted.pattern, "Name of a queue, or a prefix followed by *, such as 'orders.*'")
+      ->required();
+  take_word(command.add_option("rights", wanted.rights, "One or more rights")
+                ->delimiter(',')
+                ->default_str("")
+                ->required(),
+            {"send", "receive", "manage", "look", "all"});
+}
+
+}  // namespace
+
+void add_user_commands(CLI::App& app, const Common& common) {
+  auto& parent = *app.add_subcommand("user", "Manage users and their rights; requires an administrator");
+  parent.require_subcommand(1);
+  examples(parent, {"peerq user add ann --new-password-file -", "peerq user grant ann orders send"});
+  const auto wanted = std::make_shared<UserArguments>();
+  using Run = void (*)(const Common&, const UserArguments&);
+  const auto add = [&](const char* name, const char* description, Run run) {
+    return parent.add_subcommand(name, description)->callback([&common, wanted, run] {
+      run(common, *wanted);
+    });
+  };
+  const auto with_name = [&](CLI::App* command) {
+    command->add_option("name", wanted->name, "Name of the user")->required();
+    return command;
+  };
+
+  auto* command = with_name(add("add", "Add a user, who has no rights at first", add_new_user));
+  add_new_password_option(*command, *wanted);
+  take_one_each(
+      command->add_option("--key", wanted->keys, "Public key to log in with (see `user key`); repeatable"));
+  command->add_flag("--administrator", wanted->administrator, "Allow everything, including managing users");
+  examples(command, {"peerq user add ann --new-password-file -", "peerq user add shop --key PUBLIC_KEY"});
+
+  command = with_name(
+      add("update", "Change a user's password, keys or role; open connections stay open", change_user));
+  add_user_update_options(*command, *wanted);
+  examples(command,
+           {"peerq user update shop --add-key NEW_KEY", "peerq user update shop --remove-key OLD_KEY",
+            "peerq user update ann --no-administrator"});
+
+  command =
+      with_name(add("passwd", "Change a user's password; prompts for it on a terminal", change_password));
+  add_new_password_option(*command, *wanted);
+  examples(command->alias("password"),
+           {"peerq user passwd ann", "peerq user passwd ann --new-password-file ann.password"});
+
+  command = with_name(add("remove", "Remove a user, whose further requests are refused", remove_named_user));
+  examples(command->alias("delete"), {"peerq user remove ann"});
+  examples(add("list", "List the users and their rights", list_users), {"peerq user list"});
+  examples(with_name(add("show", "Show a user's rights and public keys", show_user)),
+           {"peerq user show ann"});
+
+  command = with_name(add("grant", "Give a user rights on queues", grant_rights));
+  add_rights_arguments(*command, *wanted);
+  examples(command, {"peerq user grant ann orders send receive", "peerq user grant ann 'orders.*' look"});
+
+  command = with_name(
+      add("revoke", "Take away rights that were granted for exactly this name or prefix", revoke_rights));
+  add_rights_arguments(*command, *wanted);
+  examples(command, {"peerq user revoke ann orders receive"});
+
+  command = add("key", "Create a private key file and print its public key; needs no server", make_login_key);
+  command->add_option("file", wanted->path, "File for the private key")->required();
+  command->add_flag("--show", wanted->show, "Print the public key of an existing file");
+  examples(command, {"peerq user key shop.key", "peerq user key shop.key --show"});
+}
+
+}  // namespace peerq::tool

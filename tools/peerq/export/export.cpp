@@ -1,0 +1,226 @@
+// peerq export.
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include "tools/peerq/export/format.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+/// Standard output, or a file that is removed again unless `finish` succeeds.
+class ExportOutput {
+ public:
+  explicit ExportOutput(std::string path) : name_(std::move(path)) {
+    if (name_ == "-") {
+      name_ = "standard output";
+      return;
+    }
+    std::error_code unused;
+    const bool special = std::filesystem::is_other(name_, unused);  // a pipe or a device
+    file_ = ::open(name_.c_str(), O_WRONLY | O_CLOEXEC | (special ? 0 : O_CREAT | O_EXCL), 0600);
+    if (file_ < 0 && errno == EEXIST) refuse_usage(name_ + " already exists; name a new file");
+    if (file_ < 0) refuse_usage(fmt::format("cannot create {}: {}", name_, std::strerror(errno)));
+    unfinished_file_ = !special;
+  }
+  ExportOutput(const ExportOutput&) = delete;
+  ExportOutput& operator=(const ExportOutput&) = delete;
+  ~ExportOutput() {
+    if (file_ != STDOUT_FILENO) ::close(file_);
+    if (unfinished_file_) ::unlink(name_.c_str());
+  }
+
+  void write(const Json& line) {
+    constexpr std::size_t buffer_size = 256 * 1024;
+    buffer_ += line.dump();
+    buffer_ += '\n';
+    if (buffer_.size() >= buffer_size) flush();
+  }
+
+  /// The user may delete the queues next, so a file is on disk when this returns.
+  void finish() {
+    flush();
+    if (::fsync(file_) != 0 && errno != EINVAL && errno != EROFS) fail();
+    if (unfinished_file_) sync_directory();
+    unfinished_file_ = false;
+  }
+
+  bool is_terminal() const { return ::isatty(file_) == 1; }
+
+ private:
+  void flush() {
+    for (std::string_view rest = buffer_; !rest.empty();) {
+      const ssize_t written = ::write(file_, rest.data(), rest.size());
+      if (written < 0 && errno != EINTR) fail();
+      if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
+    }
+    buffer_.clear();
+  }
+
+  /// Best effort: a directory may allow writing but not reading.
+  void sync_directory() const {
+    const int directory =
+        ::open(std::filesystem::absolute(name_).parent_path().c_str(), O_RDONLY | O_CLOEXEC);
+    if (directory < 0) return;
+    ::fsync(directory);
+    ::close(directory);
+  }
+
+  [[noreturn]] void fail() const {
+    const errc code = errno == ENOSPC || errno == EDQUOT ? errc::storage_full : errc::cancelled;
+    throw Failure{.error = {code, fmt::format("cannot write to {}: {}", name_, std::strerror(errno))},
+                  .detail_only = true};
+  }
+
+  std::string name_;
+  int file_ = STDOUT_FILENO;
+  bool unfinished_file_ = false;
+  std::string buffer_;
+};
+
+using QueuesByName = std::map<std::string, QueueDescription>;
+
+/// The named queues, or all but the reply queues of sessions, which cannot be created elsewhere.
+QueuesByName queues_to_export(QueueService& service, const std::vector<std::string>& names) {
+  QueuesByName out;
+  for (const std::string& name : names) {
+    const Queue queue = need(service.open_queue(name));
+    out[name] = {name, need(queue.options()), need(queue.statistics()).paused};
+  }
+  for (std::string after; names.empty();) {
+    const auto page = need(service.list_queues({.after = after}));
+    if (page.empty()) break;
+    for (const QueueDescription& queue : page) {
+      if (!queue.name.starts_with("_sys.")) out[queue.name] = queue;
+    }
+    after = page.back().name;
+  }
+  return out;
+}
+
+/// Moves a queue from `rest` to `order`, after its dead-letter queue.
+void order_for_creation(const std::string& name, QueuesByName& rest, std::vector<QueueDescription>& order) {
+  auto queue = rest.extract(name);
+  if (queue.empty()) return;
+  order_for_creation(queue.mapped().options.dead_letter_queue, rest, order);
+  order.push_back(std::move(queue.mapped()));
+}
+
+class Exporter {
+ public:
+  explicit Exporter(ExportOutput& output) : output_(output), shows_progress_(!output.is_terminal()) {}
+
+  void write_contents(const Queue& queue) {
+    write_groups(queue, GroupState::paused);
+    write_groups(queue, GroupState::parked);
+    write_messages(queue);
+    for (const ScheduleSummary& schedule : need(queue.schedules())) {
+      output_.write(export_line(queue.name(), schedule));
+      ++schedules_;
+    }
+    moving_ += need(queue.statistics()).moving;
+  }
+
+  void print_warnings(const Common& common) const {
+    if (schedules_ > 0) {
+      warn(common, fmt::format("the messages of schedules cannot be read; add a \"body\" to {} of type "
+                               "\"schedule\" before you import",
+                               export_count(schedules_, "line")));
+    }
+    if (moving_ > 0) {
+      warn(common, fmt::format("the export may lack {} in transfer between queues; repeat it when none "
+                               "is moving",
+                               export_count(moving_, "message")));
+    }
+  }
+
+  std::uint64_t messages() const noexcept { return messages_; }
+
+ private:
+  void write_groups(const Queue& queue, GroupState state) {
+    ListGroupsOptions options{.state = state, .max_groups = limits::page_max};
+    for (;;) {
+      const GroupPage page = need(queue.list_groups(options));
+      for (const GroupSummary& group : page.groups) {
+        // A group that is both paused and parked is in both lists.
+        if (state == GroupState::paused || !group.paused) output_.write(export_line(queue.name(), group));
+      }
+      if (!page.next) return;
+      options.after = *page.next;
+    }
+  }
+
+  /// `list` limits a page only by its number of messages, which may have 16 MiB each. So this lists the
+  /// sizes first, and then asks for as many bodies at a time as fit into `page_bytes_max`.
+  void write_messages(const Queue& queue) {
+    for (std::optional<std::uint64_t> after = 0; after;) {
+      const ListPage sizes =
+          need(queue.list({.after = *after, .max_messages = limits::page_max, .with_body = false}));
+      if (sizes.messages.empty()) after = sizes.next;
+      for (auto next = sizes.messages.begin(); next != sizes.messages.end() && after;) {
+        std::size_t count = 0;
+        for (std::uint64_t bytes = 0; next != sizes.messages.end() && bytes < limits::page_bytes_max; ++count)
+          bytes += (next++)->size;
+        const ListPage page = need(queue.list({.after = *after, .max_messages = count}));
+        for (const MessageSummary& message : page.messages) output_.write(export_line(queue.name(), message));
+        messages_ += page.messages.size();
+        after = page.next;
+        if (shows_progress_) show_progress(fmt::format("exported {} messages ({})", messages_, queue.name()));
+      }
+    }
+  }
+
+  ExportOutput& output_;
+  bool shows_progress_;
+  std::uint64_t messages_ = 0;
+  std::uint64_t schedules_ = 0;
+  std::uint64_t moving_ = 0;
+};
+
+void export_queues(const Common& common, const std::vector<std::string>& names, const std::string& path) {
+  Reached service = reach(common);
+  std::vector<QueueDescription> queues;
+  for (QueuesByName rest = queues_to_export(service, names); !rest.empty();)
+    order_for_creation(rest.begin()->first, rest, queues);
+
+  ExportOutput output(path);
+  output.write(export_header());
+  for (const QueueDescription& queue : queues) output.write(export_line(queue));
+  Exporter exporter(output);
+  // Sources come first, so that a message that is dead-lettered meanwhile is seen twice rather than never.
+  for (auto queue = queues.rbegin(); queue != queues.rend(); ++queue)
+    exporter.write_contents(need(service.open_queue(queue->name)));
+  output.write(export_end(queues.size(), exporter.messages()));
+  output.finish();
+
+  end_progress();
+  exporter.print_warnings(common);
+  if (path == "-" || path == "/dev/stdout") return;
+  say(common,
+      fmt::format("exported {} and {} to {}", export_count(queues.size(), "queue"),
+                  export_count(exporter.messages(), "message"), path),
+      {{"file", path}, {"queues", queues.size()}, {"messages", exporter.messages()}});
+}
+
+}  // namespace
+
+void add_export(CLI::App& app, const Common& common) {
+  auto* command =
+      app.add_subcommand("export", "Write queues, their options and their messages as JSON Lines");
+  auto names = std::make_shared<std::vector<std::string>>();
+  auto path = std::make_shared<std::string>("-");
+  command->add_option("queue", *names, "Queues to export; all if none is named")->default_str("");
+  command->add_option("-o,--output", *path, "Write to this new file instead of standard output")
+      ->type_name("FILE")
+      ->default_str("");
+  examples(command, {"peerq export --output queues.jsonl", "peerq --dir orders.peerq export orders"});
+  command->callback([names, path, &common] { export_queues(common, *names, *path); });
+}
+
+}  // namespace peerq::tool

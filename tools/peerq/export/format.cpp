@@ -1,0 +1,291 @@
+#include "tools/peerq/export/format.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "tools/peerq/export/values.hpp"
+
+namespace peerq::tool {
+
+namespace exported {
+namespace {
+
+constexpr std::string_view format_name = "peerq-export";
+constexpr std::uint64_t format_version = 1;
+/// Enough for the largest message, even if another program has escaped each byte as \u00XX.
+constexpr std::size_t line_size_max = 7 * limits::max_message_size_max;
+constexpr int nesting_max = 16;
+
+Json parse_line(const std::string& text) {
+  const auto limit_nesting = [](int depth, Json::parse_event_t, Json&) {
+    if (depth > nesting_max) throw BadExportValue{"the JSON is nested too deeply"};
+    return true;
+  };
+  try {
+    return Json::parse(text, limit_nesting);
+  } catch (const Json::parse_error& error) {
+    if (error.byte > text.size()) throw BadExportValue{"the JSON is incomplete; the file may be truncated"};
+    throw BadExportValue{fmt::format("invalid JSON at column {}", error.byte)};
+  } catch (const Json::out_of_range&) {
+    throw BadExportValue{"a number is too large"};
+  }
+}
+
+void check_header(const std::string& text) {
+  Json header;
+  try {
+    header = parse_line(text);
+  } catch (const BadExportValue&) {
+    header = nullptr;  // The advice below is more useful than a column number.
+  }
+  if (!header.is_object() || !header.contains("type") || header["type"] != std::string(format_name))
+    throw BadExportValue{"not a peerq export, which begins with " + export_header().dump()};
+  std::uint64_t version = 0;
+  Fields(header).required("version", version);
+  if (version != format_version) {
+    throw BadExportValue{fmt::format("the export has version {}, but this peerq reads only version {}",
+                                     version, format_version)};
+  }
+}
+
+void check_field_size(std::string_view name, const std::string& value, std::size_t limit) {
+  if (value.size() <= limit) return;
+  throw BadExportValue{fmt::format("\"{}\" has {} bytes, but the limit is {}", name, value.size(), limit)};
+}
+
+void check_group_id(const std::string& group_id) {
+  check_field_size("group", group_id, limits::group_id_size_max);
+}
+
+/// What messages and schedules share. It checks the library's limits, so that a file fails before any change.
+void read_send_options(Fields& fields, SendOptions& options) {
+  fields.optional("attributes", options.attributes);
+  fields.optional("group", options.group_id);
+  fields.with("priority", [&](const Json& value) {
+    options.priority = static_cast<std::uint8_t>(read_unsigned(value, limits::priority_max));
+  });
+  check_group_id(options.group_id);
+  if (options.attributes.size() > limits::attributes_max) {
+    throw BadExportValue{fmt::format("there are {} attributes, but the limit is {}",
+                                     options.attributes.size(), limits::attributes_max)};
+  }
+  for (const auto& [key, value] : options.attributes) {
+    const bool ascii = std::all_of(key.begin(), key.end(), [](char c) { return c >= ' ' && c <= '~'; });
+    if (ascii && !key.empty() && key.size() <= limits::attribute_key_size_max) continue;
+    throw BadExportValue{fmt::format("an attribute key must have 1 to {} printable ASCII characters",
+                                     limits::attribute_key_size_max)};
+  }
+}
+
+ExportedMessage read_message(Fields& fields) {
+  ExportedMessage out;
+  SendOptions& options = out.message.options;
+  fields.required("queue", out.queue);
+  fields.required("body", out.message.body);
+  read_send_options(fields, options);
+  fields.optional("reply_to", options.reply_to);
+  fields.optional("correlation_id", options.correlation_id);
+  check_field_size("reply_to", options.reply_to, limits::queue_name_size_max);
+  check_field_size("correlation_id", options.correlation_id, limits::correlation_id_size_max);
+  fields.optional("deliver_at", options.deliver_at);
+  fields.optional("expires_at", out.expires_at);
+  fields.with("info", [&](const Json& info) {
+    const auto state = info.find("state");
+    out.was_in_flight_or_parked = state != info.end() && (*state == "in_flight" || *state == "parked");
+  });
+  if (options.deliver_at && *options.deliver_at > std::chrono::system_clock::now() + limits::delay_max)
+    throw BadExportValue{"\"deliver_at\" is more than 10 years ahead"};
+  out.size = out.message.body.size();
+  for (const auto& [key, value] : options.attributes) out.size += key.size() + value.size();
+  if (out.size > limits::max_message_size_max) {
+    throw BadExportValue{
+        fmt::format("the message has {} bytes, but the limit is {}", out.size, limits::max_message_size_max)};
+  }
+  return out;
+}
+
+QueueDescription read_queue(Fields& fields) {
+  QueueDescription out;
+  fields.required("queue", out.name);
+  fields.optional("paused", out.paused);
+  fields.optional("options", out.options);
+  return out;
+}
+
+ExportedGroup read_group(Fields& fields) {
+  ExportedGroup out;
+  fields.required("queue", out.queue);
+  fields.required("group", out.group_id);
+  fields.optional("paused", out.paused);
+  fields.optional("parked", out.parked);
+  check_group_id(out.group_id);
+  return out;
+}
+
+ExportedSchedule read_schedule(Fields& fields) {
+  ExportedSchedule out;
+  fields.required("queue", out.queue);
+  fields.required("name", out.name);
+  fields.required("specification", out.options.specification);
+  fields.optional("zone", out.options.zone);
+  fields.optional("missed", out.options.missed);
+  out.has_body = fields.optional("body", out.options.body);
+  read_send_options(fields, out.options.message);
+  fields.optional("time_to_live_ms", out.options.message.time_to_live);
+  return out;
+}
+
+void check_total(Fields& fields, const char* name, std::uint64_t found) {
+  std::uint64_t stated = 0;
+  if (!fields.optional(name, stated) || stated == found) return;
+  throw BadExportValue{fmt::format(
+      "the closing line has \"{}\":{}, but the input has {}; if you edited it, correct or remove that count",
+      name, stated, found)};
+}
+
+Json message_info(const MessageSummary& message) {
+  Json out{{"id", to_string(message.id)},
+           {"state", words_of(message.status).at(static_cast<std::size_t>(message.status))},
+           {"sent_at", text_of(message.sent_at)},
+           {"receive_count", message.receive_count}};
+  if (!message.failure.source.empty()) out["source"] = message.failure.source;
+  if (!message.failure.last_error.empty()) out["last_error"] = bytes_json(message.failure.last_error);
+  return out;
+}
+
+}  // namespace
+}  // namespace exported
+
+std::string export_count(std::uint64_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+}
+
+Json export_header() { return {{"type", exported::format_name}, {"version", exported::format_version}}; }
+
+Json export_line(const QueueDescription& queue) {
+  return {{"type", "queue"},
+          {"queue", queue.name},
+          {"paused", queue.paused},
+          {"options", exported::options_json(queue.options)}};
+}
+
+Json export_line(const std::string& queue, const GroupSummary& group) {
+  return {{"type", "group"},
+          {"queue", queue},
+          {"group", exported::bytes_json(group.group_id)},
+          {"paused", group.paused},
+          {"parked", group.parked}};
+}
+
+Json export_line(const std::string& queue, const MessageSummary& message) {
+  Json out;
+  out["type"] = "message";
+  out["queue"] = queue;
+  out["body"] = exported::bytes_json(message.body);
+  if (!message.attributes.empty()) out["attributes"] = exported::pairs_json(message.attributes);
+  if (!message.group_id.empty()) out["group"] = exported::bytes_json(message.group_id);
+  out["priority"] = message.priority;
+  if (!message.reply_to.empty()) out["reply_to"] = exported::bytes_json(message.reply_to);
+  if (!message.correlation_id.empty()) out["correlation_id"] = exported::bytes_json(message.correlation_id);
+  if (message.due_at) out["deliver_at"] = text_of(*message.due_at);
+  if (message.expires_at) out["expires_at"] = text_of(*message.expires_at);
+  out["info"] = exported::message_info(message);
+  return out;
+}
+
+Json export_line(const std::string& queue, const ScheduleSummary& schedule) {
+  return {{"type", "schedule"},
+          {"queue", queue},
+          {"name", schedule.name},
+          {"specification", exported::bytes_json(schedule.specification)},
+          {"zone", schedule.zone},
+          {"missed", exported::words_of(schedule.missed).at(static_cast<std::size_t>(schedule.missed))}};
+}
+
+Json export_end(std::uint64_t queues, std::uint64_t messages) {
+  return {{"type", "end"}, {"queues", queues}, {"messages", messages}};
+}
+
+Failure failure_at_line(std::uint64_t line, const Error& error) {
+  return {{error.code, fmt::format("line {}: {}", line, error.detail.empty() ? error.text() : error.detail)}};
+}
+
+ExportReader::ExportReader(int file, const std::string& name, std::function<void()> before_read)
+    : lines_(file, name, exported::line_size_max), before_read_(std::move(before_read)) {
+  const auto text = next_text();
+  if (!text) throw Failure{{errc::invalid_argument, name + " is empty"}};
+  try {
+    exported::check_header(*text);
+  } catch (const exported::BadExportValue& bad) {
+    throw failure_at_line(line(), {errc::invalid_argument, bad.problem});
+  }
+}
+
+std::optional<ExportRecord> ExportReader::next() {
+  const auto text = next_text();
+  if (!text) {
+    throw Failure{{errc::invalid_argument,
+                   fmt::format("the export is truncated: it has no closing line after line {}", line())}};
+  }
+  try {
+    auto record = parse(*text);
+    if (!record && next_text())
+      throw exported::BadExportValue{"text follows the closing line; import one export at a time"};
+    return record;
+  } catch (const exported::BadExportValue& bad) {
+    throw failure_at_line(line(), {errc::invalid_argument, bad.problem});
+  }
+}
+
+std::optional<std::string> ExportReader::next_text() {
+  for (;;) {
+    auto text = need(lines_.next(before_read_));
+    if (!text || text->find_first_not_of(" \t\r") != std::string::npos) return text;
+  }
+}
+
+std::optional<ExportRecord> ExportReader::parse(const std::string& text) {
+  const Json object = exported::parse_line(text);
+  exported::Fields fields(object);
+  std::string type;
+  fields.required("type", type);
+  std::optional<ExportRecord> record;
+  if (type == "message") {
+    ExportedMessage message = exported::read_message(fields);
+    const auto queue = types_.find(message.queue);
+    if (queue != types_.end() && queue->second == QueueType::fifo && message.message.options.group_id.empty())
+      throw exported::BadExportValue{"\"group\" is missing, which a message of a FIFO queue needs"};
+    ++messages_;
+    record = std::move(message);
+  } else if (type == "queue") {
+    record = exported::read_queue(fields);
+    check_queue(std::get<QueueDescription>(*record));
+  } else if (type == "group") {
+    record = exported::read_group(fields);
+  } else if (type == "schedule") {
+    record = exported::read_schedule(fields);
+  } else if (type == "end") {
+    exported::check_total(fields, "queues", queues());
+    exported::check_total(fields, "messages", messages_);
+  } else {
+    fields.with("type", [](const Json& value) {
+      exported::refuse_value(value, "queue, group, message, schedule or end");
+    });
+  }
+  fields.refuse_others();
+  return record;
+}
+
+void ExportReader::check_queue(const QueueDescription& queue) {
+  if (!types_.emplace(queue.name, queue.options.type).second)
+    throw exported::BadExportValue{fmt::format("queue {} is defined twice", printable(queue.name))};
+  // The first queue to name it would have created it with default options.
+  if (dead_letter_queues_.contains(queue.name)) {
+    throw exported::BadExportValue{
+        fmt::format("dead-letter queue {} must come before the queues that use it", printable(queue.name))};
+  }
+  if (!queue.options.dead_letter_queue.empty()) dead_letter_queues_.insert(queue.options.dead_letter_queue);
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,182 @@
+// peerq import.
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+#include <filesystem>
+
+#include "tools/peerq/export/import_loader.hpp"
+#include "tools/peerq/input/options.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+struct ImportCommand {
+  std::string path = "-";
+  bool check = false;
+  ImportOptions options;
+};
+
+std::atomic<bool> import_interrupted = false;
+
+/// The first signal stops the import with a report. A second one ends the process.
+void catch_import_interrupts() {
+  struct sigaction action {};
+  action.sa_handler = [](int) { import_interrupted = true; };
+  action.sa_flags = SA_RESETHAND | SA_RESTART;
+  for (const int signal : {SIGINT, SIGTERM}) ::sigaction(signal, &action, nullptr);
+}
+
+class ImportInput {
+ public:
+  explicit ImportInput(const std::string& path) : name_(path == "-" ? "standard input" : path) {
+    if (path != "-") file_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (file_ < 0) refuse_usage(fmt::format("cannot read {}: {}", path, std::strerror(errno)));
+    struct stat facts {};
+    if (::fstat(file_, &facts) == 0 && S_ISREG(facts.st_mode)) start_ = ::lseek(file_, 0, SEEK_CUR);
+  }
+  ImportInput(const ImportInput&) = delete;
+  ImportInput& operator=(const ImportInput&) = delete;
+  ~ImportInput() {
+    if (file_ != STDIN_FILENO) ::close(file_);
+  }
+
+  bool can_be_read_twice() const noexcept { return start_ >= 0; }
+
+  ExportReader read_from_start() const {
+    if (can_be_read_twice()) ::lseek(file_, start_, SEEK_SET);
+    return {file_, name_, [this] { wait_for_input(); }};
+  }
+
+ private:
+  void wait_for_input() const {
+    pollfd input{.fd = file_, .events = POLLIN, .revents = 0};
+    while (!import_interrupted) {
+      const int ready = ::poll(&input, 1, 100);
+      if (ready > 0 || (ready < 0 && errno != EINTR)) return;
+    }
+    throw Failure{{errc::cancelled, "interrupted"}};
+  }
+
+  std::string name_;
+  int file_ = STDIN_FILENO;
+  off_t start_ = -1;
+};
+
+void check_export(ExportReader& reader) {
+  while (reader.next()) {
+    if (reader.line() % 100 == 0) show_progress(fmt::format("checked {} messages", reader.messages()));
+  }
+}
+
+/// Leaves a directory with other files alone, since its name is more likely a mistake.
+void create_if_new(const std::string& directory) {
+  std::error_code error;
+  if (std::filesystem::exists(directory, error) && !std::filesystem::is_empty(directory, error)) return;
+  need(need(Node::open({.data_dir = directory})).close());
+}
+
+void print_import_result(const Common& common, const ImportTotals& totals) {
+  if (!totals.skipped_schedules.empty()) {
+    warn(common, fmt::format("these schedules have no \"body\" and were not set; use peerq schedule set: {}",
+                             fmt::join(totals.skipped_schedules, ", ")));
+  }
+  std::string text = fmt::format("imported {} and {}", export_count(totals.queues, "queue"),
+                                 export_count(totals.messages, "message"));
+  if (totals.schedules > 0) text += "; set " + export_count(totals.schedules, "schedule");
+  if (totals.made_ready > 0) text += fmt::format("; {} in flight or parked became ready", totals.made_ready);
+  if (totals.expired > 0) text += fmt::format("; {} past their time-to-live expired at once", totals.expired);
+  say(common, text,
+      {{"queues", totals.queues},
+       {"messages", totals.messages},
+       {"schedules", totals.schedules},
+       {"skipped_schedules", totals.skipped_schedules.size()},
+       {"made_ready", totals.made_ready},
+       {"expired", totals.expired}});
+}
+
+/// Sets `state` to what was imported if it fails after that may have changed.
+void load_export(const Common& common, const ImportCommand& wanted, const ImportInput& input,
+                 std::string& state) {
+  if (input.can_be_read_twice()) {
+    ExportReader first_pass = input.read_from_start();
+    check_export(first_pass);
+  }
+  ExportReader reader = input.read_from_start();
+  if (!common.directory.empty() && wanted.options.from_line <= 1) create_if_new(common.directory);
+  Reached service = reach(common);
+  ImportLoader loader(service, wanted.options);
+  catch_import_interrupts();
+  try {
+    while (auto record = reader.next()) {
+      loader.add(reader.line(), std::move(*record));
+      if (reader.line() % 100 == 0)
+        show_progress(fmt::format("imported {} messages", loader.totals().messages));
+    }
+    loader.finish();
+  } catch (const Failure&) {
+    state = loader.abandon();
+    throw;
+  }
+  if (wanted.options.from_line > reader.line())
+    refuse_usage(fmt::format("--from-line is beyond the last line, {}", reader.line()));
+  state = "every line was imported, but closing failed, so interval queues may lack their last messages";
+  need(service.close());
+  end_progress();
+  print_import_result(common, loader.totals());
+}
+
+void import_queues(const Common& common, const ImportCommand& wanted) {
+  if (wanted.path == "-" && ::isatty(STDIN_FILENO) == 1)
+    refuse_usage("name the file to import, or pipe the output of peerq export into this command");
+  if (wanted.path == "-" && common.password_file == "-")
+    refuse_usage("the export and the password cannot both come from standard input");
+  const ImportInput input(wanted.path);
+  if (wanted.check) {
+    ExportReader reader = input.read_from_start();
+    check_export(reader);
+    end_progress();
+    return say(common,
+               fmt::format("the export is complete: {} and {}", export_count(reader.queues(), "queue"),
+                           export_count(reader.messages(), "message")),
+               {{"queues", reader.queues()}, {"messages", reader.messages()}});
+  }
+  std::string state = "nothing was imported";
+  try {
+    load_export(common, wanted, input, state);
+  } catch (Failure& failure) {
+    Error& error = failure.error;
+    error.detail = fmt::format("{}; {}", error.detail.empty() ? error.text() : error.detail, state);
+    failure.detail_only = true;
+    throw;
+  }
+}
+
+}  // namespace
+
+void add_import(CLI::App& app, const Common& common) {
+  auto* command = app.add_subcommand("import", "Create queues and send their messages from an export");
+  auto wanted = std::make_shared<ImportCommand>();
+  command->add_option("file", wanted->path, "The output of peerq export; standard input if omitted or -")
+      ->default_str("");
+  command->add_flag("--append", wanted->options.append,
+                    "Import into queues that have been used, keeping their options and limits. This can\n"
+                    "duplicate messages");
+  take_number(command->add_option("--from-line", wanted->options.from_line,
+                                  "Continue a failed import at the line that its error names"),
+              1, std::numeric_limits<std::int64_t>::max());
+  command->add_flag("--check,--dry-run", wanted->check, "Only verify the file; needs no server");
+  examples(command, {"peerq import queues.jsonl", "peerq --dir new.peerq import queues.jsonl",
+                     "peerq import --check queues.jsonl"});
+  command->callback([wanted, &common] { import_queues(common, *wanted); });
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,273 @@
+#include "tools/peerq/export/import_loader.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <random>
+
+#include "tools/peerq/export/values.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+/// A queue can hold more than its limits admit: dead letters bypass them, and they may have been lowered.
+/// Likewise a message may have no expiry although its queue has a time-to-live.
+QueueOptions without_limits(QueueOptions options) {
+  options.max_messages = options.max_bytes = std::nullopt;
+  options.max_message_size = limits::max_message_size_max;
+  options.time_to_live = std::nullopt;
+  return options;
+}
+
+/// Runs `step`, and names the line in its error.
+void import_line(std::uint64_t line, const std::function<void()>& step) {
+  try {
+    step();
+  } catch (const Failure& failure) {
+    throw failure_at_line(line, failure.error);
+  }
+}
+
+std::string import_lines_text(std::uint64_t first, std::uint64_t last) {
+  return first == last ? fmt::format("line {}", first) : fmt::format("lines {} to {}", first, last);
+}
+
+}  // namespace
+
+ImportLoader::ImportLoader(QueueService& service, const ImportOptions& options)
+    : service_(service), options_(options), imported_line_(options.from_line - 1) {
+  std::random_device random;
+  run_id_ = fmt::format("import-{:08x}{:08x}", random(), random());
+}
+
+void ImportLoader::add(std::uint64_t line, ExportRecord record) {
+  if (line < options_.from_line) return import_line(line, [&] { skip(record); });
+  if (auto* queue = std::get_if<QueueDescription>(&record)) {
+    close_target();
+    queue->options.home = 0;  // a peer of another cluster
+    new_queues_.emplace_back(line, std::move(*queue));
+    return;
+  }
+  create_queues();
+  if (auto* message = std::get_if<ExportedMessage>(&record)) return add_message(line, std::move(*message));
+  flush();
+  import_line(line, [&] { add_setting(record); });
+  imported_line_ = line;
+}
+
+void ImportLoader::finish() {
+  create_queues();
+  close_target();
+}
+
+std::string ImportLoader::abandon() {
+  // The first error is the one to report. What a second one leaves undone is described below.
+  for (const auto step : {&ImportLoader::flush, &ImportLoader::close_target}) {
+    try {
+      (this->*step)();
+    } catch (const Failure&) {
+      continue;
+    }
+  }
+  if (target_ && target_->lifted)
+    exceptions_ += fmt::format("; queue {} lacks its limits until you continue", target_->queue.name());
+  if (imported_line_ < options_.from_line && totals_.queues == 0 && exceptions_.empty())
+    return "nothing was imported";
+  const std::string done = imported_line_ < options_.from_line
+                               ? "no complete line"
+                               : import_lines_text(options_.from_line, imported_line_);
+  return fmt::format("imported {} ({}, {}){}; to continue, repeat the import with --from-line {}", done,
+                     export_count(totals_.queues, "queue"), export_count(totals_.messages, "message"),
+                     exceptions_, imported_line_ + 1);
+}
+
+/// Counts what an earlier run imported, and restores any limits that it could not restore.
+void ImportLoader::skip(const ExportRecord& record) {
+  if (const auto* message = std::get_if<ExportedMessage>(&record)) ++skipped_[message->queue];
+  const auto* queue = std::get_if<QueueDescription>(&record);
+  if (queue == nullptr || options_.append) return;
+  const QueueOptions current = need(need(service_.open_queue(queue->name)).options());
+  QueueOptions wanted = queue->options;
+  wanted.home = current.home;
+  if (current != wanted && current == without_limits(wanted))
+    need(service_.update_queue(queue->name, wanted));
+}
+
+void ImportLoader::create_queues() {
+  if (new_queues_.empty()) return;
+  if (!options_.append) {
+    for (const auto& entry : new_queues_) import_line(entry.first, [&] { check_existing(entry.second); });
+  }
+  for (const auto& entry : std::exchange(new_queues_, {})) {
+    const QueueDescription& wanted = entry.second;
+    import_line(entry.first, [&] {
+      auto created = service_.create_queue(wanted.name, wanted.options);
+      const bool keeps_its_options = options_.append && !created && created.error() == errc::queue_exists;
+      const Queue queue = need(keeps_its_options ? service_.open_queue(wanted.name) : std::move(created));
+      ++totals_.queues;
+      if (wanted.paused) need(queue.pause());
+    });
+    checked_.insert(wanted.name);
+    imported_line_ = entry.first;
+  }
+}
+
+void ImportLoader::check_existing(const QueueDescription& wanted) {
+  auto opened = service_.open_queue(wanted.name);
+  if (!opened && opened.error() == errc::queue_not_found) return;
+  const Queue queue = need(std::move(opened));
+  check_unused(queue, need(queue.statistics()));
+  const Json there = exported::options_json(need(queue.options()));
+  const Json here = exported::options_json(wanted.options);
+  for (auto option = here.begin(); option != here.end(); ++option) {
+    if (option.key() == "home" || there.at(option.key()) == *option) continue;
+    throw Failure{{errc::queue_exists,
+                   fmt::format("queue {} exists with {} {}, but the export has {}; delete the queue, or use "
+                               "--append to keep its options",
+                               wanted.name, option.key(), there.at(option.key()).dump(), option->dump())}};
+  }
+}
+
+/// Goes by the lifetime counters, not by the depth: consumers may have drained an earlier import.
+void ImportLoader::check_unused(const Queue& queue, const QueueStatistics& statistics) {
+  const bool continues = options_.from_line > 1;
+  const std::uint64_t expected = continues ? skipped_[queue.name()] : 0;
+  // Dead letters of the queues that were imported earlier may have arrived since.
+  const std::uint64_t found = statistics.sent + (continues ? 0 : statistics.arrived);
+  if (found == expected) return;
+  const std::string problem =
+      continues
+          ? fmt::format("but the export has {} for it before line {}; correct --from-line, or add --append",
+                        expected, options_.from_line)
+          : "so the import could duplicate messages; use --append to import anyway";
+  throw Failure{{errc::queue_exists, fmt::format("queue {} has already been sent {}, {}", queue.name(),
+                                                 export_count(found, "message"), problem)}};
+}
+
+void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
+  if (!target_ || target_->queue.name() != message.queue) {
+    close_target();
+    import_line(line, [&] { open_target(message.queue); });
+  }
+  const QueueOptions& queue = target_->options;
+  const bool fits = message.size <= queue.max_message_size &&
+                    (!queue.max_messages || target_->messages < *queue.max_messages) &&
+                    (!queue.max_bytes || target_->bytes + message.size <= *queue.max_bytes);
+  const bool gains_expiry = queue.time_to_live && !message.expires_at && !options_.append;
+  const bool needs_room = !target_->lifted && (!fits || gains_expiry);
+  if (needs_room || batch_.messages.size() == limits::send_entries_max ||
+      batch_.bytes + message.size > limits::page_bytes_max) {
+    flush();
+  }
+  if (needs_room) import_line(line, [&] { make_room(message); });
+
+  SendOptions& send = message.message.options;
+  if (queue.type == QueueType::fifo && send.group_id.empty())
+    throw failure_at_line(line, {errc::invalid_argument, "\"group\" is missing, which a FIFO queue needs"});
+  if (!send.deliver_at) send.delay = Milliseconds(0);  // instead of the queue's delay
+  if (message.expires_at) {
+    const auto now = std::chrono::system_clock::now();
+    const auto left = *message.expires_at - std::max(now, send.deliver_at.value_or(now));
+    send.time_to_live =
+        std::clamp(std::chrono::ceil<Milliseconds>(left), limits::time_to_live_min, limits::expiry_max);
+    if (*message.expires_at <= now) ++totals_.expired;
+  }
+  // Otherwise the second of two equal bodies would be dropped.
+  if (queue.content_based_deduplication) send.deduplication_id = fmt::format("{}-{}", run_id_, line);
+  if (message.was_in_flight_or_parked) ++totals_.made_ready;
+  ++target_->messages;
+  target_->bytes += message.size;
+  batch_.bytes += message.size;
+  batch_.lines.push_back(line);
+  batch_.messages.push_back(std::move(message.message));
+}
+
+void ImportLoader::add_setting(const ExportRecord& record) {
+  if (const auto* group = std::get_if<ExportedGroup>(&record)) {
+    const Queue queue = need(service_.open_queue(group->queue));
+    if (group->paused) need(queue.pause_group(group->group_id));
+    if (group->parked) need(queue.park_group(group->group_id));
+    return;
+  }
+  const auto& schedule = std::get<ExportedSchedule>(record);
+  if (!schedule.has_body) {
+    totals_.skipped_schedules.push_back(schedule.queue + "/" + schedule.name);
+    return;
+  }
+  need(need(service_.open_queue(schedule.queue)).put_schedule(schedule.name, schedule.options));
+  ++totals_.schedules;
+}
+
+void ImportLoader::open_target(const std::string& name) {
+  const Queue queue = need(service_.open_queue(name));
+  const QueueStatistics now = need(queue.statistics());
+  if (!options_.append && checked_.insert(name).second) check_unused(queue, now);
+  target_ = Target{.queue = queue,
+                   .options = need(queue.options()),
+                   .messages = now.ready + now.delayed + now.in_flight + now.parked + now.moving,
+                   .bytes = now.bytes};
+}
+
+void ImportLoader::close_target() {
+  flush();
+  if (target_ && target_->lifted) need(service_.update_queue(target_->queue.name(), target_->options));
+  target_.reset();
+}
+
+/// The queue's overflow policy must not decide: it could drop older messages, or wait in vain.
+void ImportLoader::make_room(const ExportedMessage& message) {
+  Target& target = *target_;
+  const QueueOptions& queue = target.options;
+  if (!options_.append) {
+    target.lifted = true;  // also if the outcome is unknown
+    need(service_.update_queue(message.queue, without_limits(queue)));
+    return;
+  }
+  if (message.size > queue.max_message_size) {
+    throw Failure{{errc::message_too_large,
+                   fmt::format("the message has {} bytes, but queue {} has --max-message-size {}",
+                               message.size, message.queue, queue.max_message_size)}};
+  }
+  const QueueStatistics now = need(target.queue.statistics());
+  target.messages = now.ready + now.delayed + now.in_flight + now.parked + now.moving;
+  target.bytes = now.bytes;
+  const bool by_count = queue.max_messages && target.messages >= *queue.max_messages;
+  if (!by_count && (!queue.max_bytes || target.bytes + message.size <= *queue.max_bytes)) return;
+  throw Failure{{errc::queue_full, fmt::format("queue {} is full: it has {} {}", message.queue,
+                                               by_count ? "--max-messages" : "--max-bytes",
+                                               by_count ? *queue.max_messages : *queue.max_bytes)}};
+}
+
+/// The batch is not atomic, because that would fail in a queue with several partitions.
+void ImportLoader::flush() {
+  if (batch_.messages.empty()) return;
+  const Batch batch = std::exchange(batch_, {});
+  const auto results = target_->queue.send(batch.messages);
+  const auto error_of = [&](std::size_t i) {
+    if (!results) return results.error();
+    return (*results)[i] ? Error() : (*results)[i].error();
+  };
+  std::optional<std::size_t> first_failed;
+  std::vector<std::uint64_t> missing;  // lines that failed since the last one that succeeded
+  bool unknown = false;
+  for (std::size_t i = 0; i < batch.lines.size(); ++i) {
+    if (const Error error = error_of(i); error.code != errc::ok) {
+      first_failed = first_failed.value_or(i);
+      missing.push_back(batch.lines[i]);
+      unknown = unknown || error.happened() != Happened::no;
+      continue;
+    }
+    if (!missing.empty()) exceptions_ += ", except " + import_lines_text(missing.front(), missing.back());
+    missing.clear();
+    ++totals_.messages;
+    imported_line_ = batch.lines[i];
+  }
+  if (unknown && !missing.empty()) {
+    exceptions_ += fmt::format(", and possibly {} (if so, continue from line {} instead)",
+                               import_lines_text(missing.front(), missing.back()), missing.back() + 1);
+  }
+  if (first_failed) throw failure_at_line(batch.lines[*first_failed], error_of(*first_failed));
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,91 @@
+#pragma once
+// Applies the records of an export to a server or a directory, and knows how far it has come.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tools/peerq/export/format.hpp"
+
+namespace peerq::tool {
+
+struct ImportOptions {
+  /// Add to queues that are in use, and keep their options and limits.
+  bool append = false;
+  /// The lines before this one were imported by an earlier run.
+  std::uint64_t from_line = 1;
+};
+
+struct ImportTotals {
+  std::uint64_t queues = 0;
+  std::uint64_t messages = 0;
+  std::uint64_t schedules = 0;
+  /// Messages that were in flight or parked, and are ready now.
+  std::uint64_t made_ready = 0;
+  /// Messages whose time-to-live had ended. They expire at once, by the rules of their queue.
+  std::uint64_t expired = 0;
+  /// "queue/name" of each schedule that was not set because it has no body.
+  std::vector<std::string> skipped_schedules;
+};
+
+/// Records take effect in the order of their lines, so what was imported is described by one line number.
+/// Errors throw a `Failure`; call `abandon` after any.
+class ImportLoader {
+ public:
+  ImportLoader(QueueService& service, const ImportOptions& options);
+
+  void add(std::uint64_t line, ExportRecord record);
+  void finish();
+  /// Stores the messages that were added, if it can. Returns a sentence that says what was imported.
+  std::string abandon();
+
+  const ImportTotals& totals() const noexcept { return totals_; }
+
+ private:
+  /// The queue that is being filled.
+  struct Target {
+    Queue queue;
+    QueueOptions options;
+    std::uint64_t messages = 0;  ///< its depth, including the batch
+    std::uint64_t bytes = 0;
+    bool lifted = false;  ///< its limits are removed until its messages are loaded
+  };
+  struct Batch {
+    std::vector<Message> messages;
+    std::vector<std::uint64_t> lines;
+    std::uint64_t bytes = 0;
+  };
+
+  void skip(const ExportRecord& record);
+  void create_queues();
+  void check_existing(const QueueDescription& wanted);
+  void check_unused(const Queue& queue, const QueueStatistics& statistics);
+  void add_message(std::uint64_t line, ExportedMessage message);
+  void add_setting(const ExportRecord& record);
+  void open_target(const std::string& name);
+  void close_target();
+  void make_room(const ExportedMessage& message);
+  void flush();
+
+  QueueService& service_;
+  ImportOptions options_;
+  ImportTotals totals_;
+  /// Consecutive queue lines wait here, so that all are checked before the first is created.
+  std::vector<std::pair<std::uint64_t, QueueDescription>> new_queues_;
+  /// For each queue, the number of its messages before `from_line`.
+  std::map<std::string, std::uint64_t> skipped_;
+  /// Queues that passed `check_unused`, or that this run created.
+  std::set<std::string> checked_;
+  std::optional<Target> target_;
+  Batch batch_;
+  /// All lines up to this one are imported, apart from what `exceptions_` says.
+  std::uint64_t imported_line_;
+  std::string exceptions_;
+  /// Makes deduplication ids differ from those of other runs.
+  std::string run_id_;
+};
+
+}  // namespace peerq::tool

@@ -1,0 +1,184 @@
+#include "tools/peerq/input/files.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <cstring>
+#include <utility>
+
+#include "tools/peerq/input/values.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+constexpr std::string_view utf8_mark = "\xEF\xBB\xBF";
+/// Ends the search for a line feed in something that is not a password file.
+constexpr std::size_t secret_line_max = 65'536;
+
+std::string_view line_content(std::string_view line, bool first) {
+  if (first && line.starts_with(utf8_mark)) line.remove_prefix(utf8_mark.size());
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return line;
+}
+
+Error read_failure(std::string_view name) {
+  return {errc::invalid_argument, fmt::format("cannot read {}: {}", name, std::strerror(errno))};
+}
+
+ssize_t read_uninterrupted(int file, char* into, std::size_t size) {
+  ssize_t count = 0;
+  while ((count = ::read(file, into, size)) < 0 && errno == EINTR) continue;
+  return count;
+}
+
+/// Turns off the echo of a terminal while it exists. A signal that ends the process restores the echo too.
+class HiddenTyping {
+ public:
+  HiddenTyping(int file, std::string_view prompt) {
+    terminal = file;
+    ::tcgetattr(file, &settings);
+    struct sigaction action {};
+    action.sa_handler = &restore_and_raise;
+    action.sa_flags = static_cast<int>(SA_RESETHAND);
+    for (std::size_t i = 0; i < signals.size(); ++i) {
+      ::sigaction(signals[i], nullptr, &previous_[i]);
+      if (previous_[i].sa_handler != SIG_IGN) ::sigaction(signals[i], &action, nullptr);
+    }
+    termios hidden = settings;
+    hidden.c_lflag &= ~static_cast<tcflag_t>(ECHO);
+    ::tcsetattr(file, TCSANOW, &hidden);
+    fmt::print(stderr, "{}", prompt);
+  }
+  HiddenTyping(const HiddenTyping&) = delete;
+  HiddenTyping& operator=(const HiddenTyping&) = delete;
+  ~HiddenTyping() {
+    ::tcsetattr(terminal, TCSANOW, &settings);
+    for (std::size_t i = 0; i < signals.size(); ++i) ::sigaction(signals[i], &previous_[i], nullptr);
+    std::fputc('\n', stderr);
+  }
+
+ private:
+  static void restore_and_raise(int signal) {
+    ::tcsetattr(terminal, TCSANOW, &settings);
+    ::raise(signal);
+  }
+
+  static constexpr std::array signals{SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+  static inline int terminal = -1;
+  static inline termios settings{};
+  std::array<struct sigaction, signals.size()> previous_{};
+};
+
+/// Other users must be able neither to read the secret nor to replace it.
+Result<void> check_secret_file(const std::string& path, int file) {
+  struct stat status {};
+  if (::fstat(file, &status) != 0) return read_failure(path);
+  if (S_ISDIR(status.st_mode)) return Error(errc::invalid_argument, path + " is a directory, not a file");
+  const bool own = status.st_uid == ::geteuid();
+  if (!own && status.st_uid != 0) {
+    return Error(errc::config_insecure,
+                 fmt::format("{} belongs to user {}; it must belong to you or to root", path, status.st_uid));
+  }
+  if (is_private_mode(status.st_mode, own)) return {};
+  return Error(
+      errc::config_insecure,
+      fmt::format("{} has mode {:04o}, so other users have access; run chmod 600 on it, or chmod 440 "
+                  "to let its group read it",
+                  path, status.st_mode & 07777));
+}
+
+/// Reads byte by byte, because what follows the password on standard input is for the command.
+Result<Secret> read_secret_line(int file, const std::string& name, bool skips_empty_lines) {
+  Secret secret;
+  bool ended = false;
+  for (bool first = true; secret.text.empty() && !ended && (first || skips_empty_lines); first = false) {
+    std::string line;
+    for (char next = 0;; line += next) {
+      const ssize_t count = read_uninterrupted(file, &next, 1);
+      if (count < 0) return read_failure(name);
+      ended = count == 0;
+      if (ended || next == '\n') break;
+      if (line.size() == secret_line_max)
+        return Error(errc::invalid_argument, "the first line of " + name + " is too long for a password");
+    }
+    secret.text = line_content(line, first);
+    if (first) secret.verbatim = line;
+  }
+  if (secret.text.empty()) return Error(errc::invalid_argument, "no password in " + name);
+  if (secret.verbatim.empty()) secret.verbatim = secret.text;
+  return secret;
+}
+
+Result<Secret> read_open_secret(int file, const std::string& path, std::string_view prompt) {
+  const std::string name = path == "-" ? "standard input" : path;
+  if (::isatty(file) == 1) {
+    const HiddenTyping hidden(file, prompt);
+    return read_secret_line(file, name, false);
+  }
+  if (path == "-") return read_secret_line(file, name, false);
+  if (auto checked = check_secret_file(path, file); !checked) return checked.error();
+  return read_secret_line(file, name, true);
+}
+
+}  // namespace
+
+bool is_utf16(std::string_view text) { return text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"); }
+
+LineReader::LineReader(int file, std::string name, std::size_t line_max, LineOptions options)
+    : file_(file), name_(std::move(name)), line_max_(line_max), options_(std::move(options)) {}
+
+Result<void> LineReader::fill() {
+  buffer_.erase(0, std::exchange(begin_, 0));
+  scanned_ = buffer_.size();
+  std::array<char, 65'536> part;
+  const ssize_t count = read_uninterrupted(file_, part.data(), part.size());
+  if (count < 0) return read_failure(name_);
+  buffer_.append(part.data(), static_cast<std::size_t>(count));
+  ended_ = count == 0;
+  return {};
+}
+
+Result<std::optional<std::string>> LineReader::next(const std::function<void()>& before_read) {
+  for (;;) {
+    const std::size_t feed = buffer_.find('\n', scanned_);
+    const std::size_t end = feed == std::string::npos ? buffer_.size() : feed;
+    const auto raw = std::string_view(buffer_).substr(begin_, end - begin_);
+    if (number_ == 0 && is_utf16(raw))
+      return Error(errc::invalid_argument, name_ + " is UTF-16 text; " + options_.utf16_advice);
+    const std::string_view line = line_content(raw, number_ == 0);
+    const bool complete = feed != std::string::npos || ended_;
+    if (!complete && line.size() <= line_max_) {
+      if (before_read) before_read();
+      if (auto filled = fill(); !filled) return filled.error();
+      continue;
+    }
+    if (feed == std::string::npos && raw.empty()) return std::optional<std::string>();
+    begin_ = scanned_ = feed == std::string::npos ? end : end + 1;
+    if (std::exchange(discarding_, !complete)) continue;
+    ++number_;
+    if (line.size() > line_max_) {
+      return Error(errc::message_too_large,
+                   fmt::format("line {} of {} is longer than {} bytes", number_, name_, line_max_));
+    }
+    if (!line.empty() || options_.keep_empty) return std::optional<std::string>(line);
+  }
+}
+
+Result<Secret> read_secret(const std::string& path, std::string_view prompt) {
+  if (path == "-") return read_open_secret(STDIN_FILENO, path, prompt);
+  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOCTTY);
+  if (file < 0) return read_failure(path);
+  auto secret = read_open_secret(file, path, prompt);
+  ::close(file);
+  return secret;
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,103 @@
+#include "tools/peerq/input/options.hpp"
+
+#include <fmt/format.h>
+
+#include <cmath>
+#include <limits>
+
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+namespace {
+
+using TextReader = std::function<Result<std::string>(const std::string&)>;
+
+CLI::Option* take_with(CLI::Option* option, const std::string& type, const TextReader& read) {
+  const auto replace = [read](std::string& text) {
+    auto plain = read(text);
+    if (!plain) return plain.error().detail;
+    text = std::move(*plain);
+    return std::string();
+  };
+  return option->transform(CLI::Validator(replace, ""))->type_name(type);
+}
+
+template <class T>
+Result<std::string> plain_number(const Result<T>& value) {
+  if (!value) return value.error();
+  if constexpr (std::is_same_v<T, Milliseconds>)
+    return std::to_string(value->count());
+  else
+    return fmt::format("{}", *value);
+}
+
+/// CLI11's name for the type of the variable, without the descriptions of validators.
+std::string variable_type(const CLI::Option& option) {
+  const std::string name = option.get_type_name();
+  return name.substr(0, name.find(':'));
+}
+
+}  // namespace
+
+CLI::Option* take_time(CLI::Option* option, Milliseconds bare_unit) {
+  const auto read = [=](const std::string& text) { return plain_number(read_duration(text, bare_unit)); };
+  return take_with(option, "TIME", read)->default_str("");
+}
+
+CLI::Option* take_timestamp(CLI::Option* option) {
+  const auto read = [](const std::string& text) { return plain_number(read_time(text)); };
+  return take_with(option, "TIMESTAMP", read)->default_str("");
+}
+
+CLI::Option* take_size(CLI::Option* option) {
+  if (const auto bytes = read_size(option->get_default_str())) option->default_str(size_text(*bytes));
+  return take_with(option, "SIZE", [](const std::string& text) { return plain_number(read_size(text)); });
+}
+
+CLI::Option* take_number(CLI::Option* option, std::uint64_t min, std::uint64_t max) {
+  return take_with(option, "N",
+                   [=](const std::string& text) { return plain_number(read_number(text, min, max)); });
+}
+
+CLI::Option* take_rate(CLI::Option* option) {
+  const bool whole = variable_type(*option) != "FLOAT";
+  return take_with(option, "RATE", [whole](const std::string& text) -> Result<std::string> {
+    const auto rate = read_rate(text);
+    if (!rate || !whole) return plain_number(rate);
+    if (*rate > std::numeric_limits<std::uint32_t>::max()) return unreadable(text, "is too large");
+    if (*rate != std::floor(*rate))
+      return unreadable(text, "is not a whole number per second, such as 1, 50/s or 600/m");
+    return fmt::format("{:.0f}", *rate);
+  });
+}
+
+CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& words) {
+  const auto read = [words](const std::string& text) -> Result<std::string> {
+    const auto index = read_word(text, words);
+    if (!index) return index.error();
+    return words[*index];
+  };
+  return take_with(option, fmt::format("{}", fmt::join(words, "|")), read);
+}
+
+void take_all_numbers(CLI::App& app) {
+  for (CLI::Option* option : app.get_options()) {
+    if (option->get_expected_max() == 0) continue;
+    const std::string type = variable_type(*option);
+    if (type == "UINT") take_number(option, 0, std::numeric_limits<std::uint64_t>::max());
+    if (type == "INT") take_number(option, 0, std::numeric_limits<std::int64_t>::max());
+    if (type == "FLOAT")
+      take_with(option, "NUMBER", [](const std::string& text) { return plain_number(read_decimal(text)); });
+  }
+  for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) take_all_numbers(*command);
+}
+
+std::string secret_of(const std::string& path, std::string_view prompt) {
+  Secret secret = need(read_secret(path, prompt));
+  if (is_utf16(secret.text))
+    throw Failure{{errc::invalid_argument, path + " is UTF-16 text; save it as UTF-8"}};
+  return std::move(secret.text);
+}
+
+}  // namespace peerq::tool

@@ -1,0 +1,38 @@
+#pragma once
+// Connects the readers of input_*.hpp to command line options. Each `take_` function replaces the typed text
+// by a form that CLI11 converts correctly, or makes parsing fail with the reader's message.
+
+#include <CLI/CLI.hpp>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/peerq/input/files.hpp"
+#include "tools/peerq/input/times.hpp"
+#include "tools/peerq/input/values.hpp"
+
+namespace peerq::tool {
+
+/// A duration, into an integer of milliseconds. See `read_duration` for `bare_unit`. Clears the default that
+/// the help shows, which would be a number without a unit.
+CLI::Option* take_time(CLI::Option* option, Milliseconds bare_unit = {});
+/// An RFC 3339 time, into an integer of milliseconds since 1970.
+CLI::Option* take_timestamp(CLI::Option* option);
+/// A size, into an integer of bytes.
+CLI::Option* take_size(CLI::Option* option);
+/// A whole number in a range. An option without a range needs no call: see `take_all_numbers`.
+CLI::Option* take_number(CLI::Option* option, std::uint64_t min, std::uint64_t max);
+/// A rate, into a number per second. If the variable is an integer, a fraction is refused.
+CLI::Option* take_rate(CLI::Option* option);
+/// One of `words`, into a string that is spelled as in `words`.
+CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& words);
+
+/// Gives a reader to every numeric option of `app` and its subcommands that has none. Left to itself, CLI11
+/// reads 010 as 8, -1 as 2^64-1 and an empty text as 0. Call it after all options are added.
+void take_all_numbers(CLI::App& app);
+
+/// The text of `read_secret`, for a password that is about to be stored. Throws `Failure`.
+std::string secret_of(const std::string& path, std::string_view prompt = "New password: ");
+
+}  // namespace peerq::tool
