@@ -22,17 +22,17 @@ constexpr auto abandon_time = std::chrono::milliseconds(80);
 
 }  // namespace
 
-NodeState::NodeState(NodeParts parts) : parts_(std::move(parts)), owner_(::getpid()) {}
+NodeState::NodeState(NodeStateDependencies parts) : parts_(std::move(parts)), owner_(::getpid()) {}
 
 NodeState::~NodeState() {
   // A fork has neither the threads nor the locks of its parent: what cannot be ended is left alone.
-  if (forked()) new (std::nothrow) NodeParts(std::move(parts_));
+  if (forked()) new (std::nothrow) NodeStateDependencies(std::move(parts_));
 }
 
 bool NodeState::forked() const noexcept { return ::getpid() != owner_; }
 
 void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds timeout) {
-  request->error = refused(*request);
+  request->error = check_request(*request);
   if (request->error.code != errc::ok) return;
   request->deadline = deadline_after(core().clock().steady(), timeout);
   core().call(request);
@@ -40,7 +40,7 @@ void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds
 
 void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds timeout, RunOn where) {
   request->inline_done = where == RunOn::any_thread;
-  request->error = refused(*request);
+  request->error = check_request(*request);
   if (request->error == errc::forked) return request->on_done(*request);
   if (request->error.code != errc::ok) {
     auto answer = [request](node::Request&) {
@@ -54,7 +54,7 @@ void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds time
 }
 
 /// What no request may be: a call in a fork, or one under a number that no session has.
-Error NodeState::refused(const node::Request& request) const {
+Error NodeState::check_request(const node::Request& request) const {
   if (forked()) return errc::forked;
   const auto& origin = request.origin;
   if (origin.session.value == 0 && origin.sequence == 0) return {};
@@ -106,19 +106,19 @@ void NodeState::stop_consumers(SteadyTime until) {
   }
 }
 
-void NodeState::come_or_go(int change) {
+void NodeState::count_file_uses(int change) {
   const std::lock_guard lock(mutex_);
-  guests_ += change;
-  guests_changed_.notify_all();
+  file_uses_ += change;
+  file_uses_changed_.notify_all();
 }
 
 /// They look at `ended` many times a second, and let go of the files then.
-void NodeState::await_guests(SteadyTime until) {
+void NodeState::await_file_uses(SteadyTime until) {
   std::unique_lock lock(mutex_);
-  const auto gone = [this] { return guests_ == 0; };
+  const auto gone = [this] { return file_uses_ == 0; };
   if (gone()) return;
   const auto left = std::max(until - core().clock().steady(), std::chrono::nanoseconds(0));
-  guests_changed_.wait_for(lock, std::min<std::chrono::nanoseconds>(left, std::chrono::hours(1)), gone);
+  file_uses_changed_.wait_for(lock, std::min<std::chrono::nanoseconds>(left, std::chrono::hours(1)), gone);
 }
 
 Result<void> NodeState::close(std::chrono::milliseconds timeout) {
@@ -132,7 +132,7 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   const SteadyTime now = core().clock().steady();
   const SteadyTime until = deadline_after(now, timeout);
   stop_consumers(deadline_after(now, timeout - timeout / 4));
-  await_guests(until);
+  await_file_uses(until);
   auto closed = core().close(until);
   if (!closed && closed.error() == errc::timeout) {
     core().abandon();
@@ -157,16 +157,16 @@ bool NodeState::end(SteadyTime until) noexcept {
     return true;
   }
   try {
-    return end_elsewhere(until);
+    return end_in_background(until);
   } catch (const std::system_error&) {
-    end_here();
+    end_inline();
     return true;
   }
 }
 
 /// On a thread of its own: the disk may be slow, a lane in a handler that blocks, or the very one that calls.
 /// **Errors** as std::thread.
-bool NodeState::end_elsewhere(SteadyTime until) {
+bool NodeState::end_in_background(SteadyTime until) {
   std::promise<void> promise;
   const auto ended = promise.get_future();
   {
@@ -184,7 +184,7 @@ bool NodeState::end_elsewhere(SteadyTime until) {
 }
 
 /// The system gives no thread.
-void NodeState::end_here() noexcept {
+void NodeState::end_inline() noexcept {
   if (parts_.executor->runs_caller()) {
     // Nobody can join the lane that this is: it stays, refuses everything, and keeps the directory.
     new (std::nothrow) std::shared_ptr<NodeState>(shared_from_this());
@@ -203,7 +203,7 @@ void NodeState::abandon() noexcept {
   if (forked() || ended_.exchange(true)) return;
   core().abandon();
   const SteadyTime until = core().clock().steady() + abandon_time;
-  await_guests(until);
+  await_file_uses(until);
   end(until);
 }
 

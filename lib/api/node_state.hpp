@@ -27,7 +27,7 @@
 namespace peerq::detail {
 
 /// What a node is made of. Built by the composition root (open.cpp) and by the test kit.
-struct NodeParts {
+struct NodeStateDependencies {
   /// The core of this process, or a server's.
   std::shared_ptr<node::Service> core;
   std::shared_ptr<port::Executor> executor;
@@ -47,7 +47,7 @@ struct NodeParts {
 /// **Thread** any.
 class NodeState : public std::enable_shared_from_this<NodeState> {
  public:
-  explicit NodeState(NodeParts parts);
+  explicit NodeState(NodeStateDependencies parts);
   ~NodeState();
 
   node::Service& core() const noexcept { return *parts_.core; }
@@ -88,12 +88,12 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void add(const std::shared_ptr<ConsumerState>& consumer);
 
   /// Held by a call that uses the node's files outside of the core: closing waits for it, as long as it may.
-  class Guest {
+  class FileUse {
    public:
-    explicit Guest(NodeState& state) : state_(&state) { state.come_or_go(1); }
-    ~Guest() { state_->come_or_go(-1); }
-    Guest(const Guest&) = delete;
-    Guest& operator=(const Guest&) = delete;
+    explicit FileUse(NodeState& state) : state_(&state) { state.count_file_uses(1); }
+    ~FileUse() { state_->count_file_uses(-1); }
+    FileUse(const FileUse&) = delete;
+    FileUse& operator=(const FileUse&) = delete;
 
    private:
     NodeState* state_;
@@ -106,16 +106,16 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   bool forked() const noexcept;
 
  private:
-  Error refused(const node::Request& request) const;
+  Error check_request(const node::Request& request) const;
   void stop_consumers(SteadyTime until);
-  void come_or_go(int change);
-  void await_guests(SteadyTime until);
+  void count_file_uses(int change);
+  void await_file_uses(SteadyTime until);
   bool end(SteadyTime until) noexcept;
-  bool end_elsewhere(SteadyTime until);
-  void end_here() noexcept;
+  bool end_in_background(SteadyTime until);
+  void end_inline() noexcept;
   void shut();
 
-  NodeParts parts_;
+  NodeStateDependencies parts_;
   const pid_t owner_;
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
@@ -124,8 +124,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// (docs/decisions.md, mutexes).
   std::mutex mutex_;
   std::vector<std::weak_ptr<ConsumerState>> consumers_;
-  int guests_ = 0;
-  std::condition_variable guests_changed_;
+  int file_uses_ = 0;
+  std::condition_variable file_uses_changed_;
 };
 
 inline engine::Origin origin_of(const RequestId& request) noexcept {
@@ -250,7 +250,7 @@ struct Access {
   }
   static Node node(std::shared_ptr<NodeState> state) { return Node(std::move(state)); }
   /// The handle goes, and the node stays open.
-  static void let_go(QueueService& service) noexcept { service.state_.reset(); }
+  static void detach(QueueService& service) noexcept { service.state_.reset(); }
   static const std::shared_ptr<NodeState>& state(const QueueService& service) noexcept {
     return service.state_;
   }

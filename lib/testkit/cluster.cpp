@@ -66,16 +66,16 @@ port::PeerIdentity certificate_of(std::string name, std::optional<PeerId> peer =
 }
 
 /// The steps of `Node::open` after the store is open. `decorate` may wrap the parts of a peer.
-Result<Node> open_full_stack(detail::OpenParts parts, std::size_t peer,
+Result<Node> open_full_stack(detail::NodeDependencies parts, std::size_t peer,
                              std::shared_ptr<SimTransport> transport, port::Founding entrance,
-                             const std::function<void(detail::OpenParts&)>& decorate) {
+                             const std::function<void(detail::NodeDependencies&)>& decorate) {
   const std::string address = SimCluster::address(peer);
   auto opening = detail::PeerOpening::begin({.address = address,
                                              .peers = {address},
                                              .transports = {std::move(transport)},
                                              .make_transports = nullptr});
   if (!opening) return std::move(opening).error();
-  if (!entrance.members.empty()) opening->set_entrance(std::move(entrance));
+  if (!entrance.members.empty()) opening->set_join_reply(std::move(entrance));
   if (auto joined = opening->join(parts); !joined) return joined.error();
   decorate(parts);
   auto node = detail::assemble(std::move(parts));
@@ -268,7 +268,7 @@ Result<void> SimCluster::start(std::size_t peer) {
   auto store = open_store(machine);
   if (!store) return std::move(store).error();
   machine.executor = std::make_shared<SimExecutor>(scheduler_, options_.executor, machine.clock->time());
-  detail::OpenParts parts;
+  detail::NodeDependencies parts;
   parts.clock = machine.clock;
   parts.executor = machine.executor;
   parts.observer = machine.observer;
@@ -278,10 +278,10 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.call_timeout = options_.node.call_timeout;
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
-  const auto decorate = [&](detail::OpenParts& own) {
+  const auto decorate = [&](detail::NodeDependencies& own) {
     own.network = std::make_shared<Network>(*this, peer, std::move(own.network));
-    own.introduce = [&machine,
-                     router = std::move(own.introduce)](const std::shared_ptr<node::Core>& core) mutable {
+    own.make_service = [&machine,
+                     router = std::move(own.make_service)](const std::shared_ptr<node::Core>& core) mutable {
       machine.listener = core;
       machine.core = core.get();
       return router ? router(core) : core;

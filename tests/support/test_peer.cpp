@@ -49,7 +49,7 @@ TestPeer::TestPeer(const Node& node, const TestPeerOptions& options) : id(option
                           .protocol = protocol,
                           .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
                           .entropy = entropy,
-                          .doorkeeper = detail::make_doorkeeper(service, false),
+                          .doorkeeper = detail::make_client_authenticator(service, false),
                           .cluster = options.cluster,
                           .peer = id,
                           .peers = authenticator,

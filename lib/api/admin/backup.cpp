@@ -24,12 +24,12 @@ Result<BackupSummary> copy(port::StoreCopier& copier, const std::string& to, con
 Result<BackupSummary> backup(const std::string& from, const std::string& to, const BackupOptions& options) {
   auto copier = storage::make_outside_copier(from);
   if (!copier) return std::move(copier).error();
-  return copy(**copier, to, options, detail::looker(options.progress, options.stop));
+  return copy(**copier, to, options, detail::progress_hook(options.progress, options.stop));
 }
 
 Result<BackupSummary> Node::backup(const std::string& directory, const BackupOptions& options) {
   const auto state = state_;
-  const detail::NodeState::Guest guest(*state);
+  const detail::NodeState::FileUse file_use(*state);
   auto request = std::make_shared<node::CopierRequest>();
   state->call(request, state->call_timeout());
   if (request->error == errc::outcome_unknown)
@@ -38,9 +38,9 @@ Result<BackupSummary> Node::backup(const std::string& directory, const BackupOpt
   if (request->copier == nullptr)
     return Error(errc::not_supported, "this kind of storage does not support backups");
   const auto copier = std::exchange(request->copier, nullptr);
-  port::Look look = [&, tell = detail::looker(options.progress, options.stop)](auto so_far,
+  port::Look look = [&, report = detail::progress_hook(options.progress, options.stop)](auto so_far,
                                                                                auto all) mutable {
-    return state->ended() ? Result<void>(errc::closed) : tell(so_far, all);
+    return state->ended() ? Result<void>(errc::closed) : report(so_far, all);
   };
   return copy(*copier, directory, options, std::move(look));
 }

@@ -44,7 +44,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
   const auto found =
       storage::inspect_store(directory, {.check = options.check,
                                          .damages_max = options.max_damages,
-                                         .look = detail::looker(options.progress, options.stop)});
+                                         .look = detail::progress_hook(options.progress, options.stop)});
   if (!found) return found.error();
   Inspection out{.format = found->format,
                  .log_bytes = found->log_bytes,

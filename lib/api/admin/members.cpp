@@ -20,7 +20,7 @@ namespace {
 
 using engine::MemberVerb;
 
-std::shared_ptr<node::MembersRequest> about(MemberVerb verb, std::uint64_t peer, std::string_view address) {
+std::shared_ptr<node::MembersRequest> members_request(MemberVerb verb, std::uint64_t peer, std::string_view address) {
   auto request = std::make_shared<node::MembersRequest>();
   request->verb = verb;
   request->peer = PeerId(peer);
@@ -41,7 +41,7 @@ Result<std::string> member_address(QueueService& service, std::string_view typed
   return std::ranges::any_of(status->peers, uses_tls) ? secure : plain;
 }
 
-Result<void> ask(detail::NodeState& node, const std::shared_ptr<node::MembersRequest>& request) {
+Result<void> execute(detail::NodeState& node, const std::shared_ptr<node::MembersRequest>& request) {
   const bool goes_by_address = request->verb == MemberVerb::add || request->verb == MemberVerb::replace ||
                                (request->verb == MemberVerb::remove && request->peer == PeerId(0));
   if (goes_by_address) {
@@ -147,38 +147,38 @@ Result<ClusterStatus> QueueService::cluster_status() {
 Result<void> QueueService::add_peer(std::string_view address, const AddPeerOptions& options) {
   const auto standard = member_address(*this, address);
   if (!standard) return standard.error();
-  auto request = about(MemberVerb::add, 0, *standard);
+  auto request = members_request(MemberVerb::add, 0, *standard);
   request->votes = options.votes;
-  return ask(*state_, request);
+  return execute(*state_, request);
 }
 
 Result<void> QueueService::promote_peer(std::uint64_t peer) {
-  return ask(*state_, about(MemberVerb::promote, peer, {}));
+  return execute(*state_, members_request(MemberVerb::promote, peer, {}));
 }
 
 Result<void> QueueService::remove_peer(std::uint64_t peer) {
   if (peer == 0) return Error(errc::invalid_argument, "a peer id must not be 0");
-  return ask(*state_, about(MemberVerb::remove, peer, {}));
+  return execute(*state_, members_request(MemberVerb::remove, peer, {}));
 }
 
 Result<void> QueueService::remove_peer(std::string_view address) {
   const auto standard = member_address(*this, address);
   if (!standard) return standard.error();
-  return ask(*state_, about(MemberVerb::remove, 0, *standard));
+  return execute(*state_, members_request(MemberVerb::remove, 0, *standard));
 }
 
 Result<void> QueueService::replace_peer(std::uint64_t peer, std::string_view address) {
   const auto standard = member_address(*this, address);
   if (!standard) return standard.error();
-  return ask(*state_, about(MemberVerb::replace, peer, *standard));
+  return execute(*state_, members_request(MemberVerb::replace, peer, *standard));
 }
 
 Result<void> QueueService::transfer_leadership(std::uint64_t peer) {
-  return ask(*state_, about(MemberVerb::lead, peer, {}));
+  return execute(*state_, members_request(MemberVerb::lead, peer, {}));
 }
 
 Result<void> QueueService::drain_peer(std::uint64_t peer, bool drained) {
-  return ask(*state_, about(drained ? MemberVerb::drain : MemberVerb::resume, peer, {}));
+  return execute(*state_, members_request(drained ? MemberVerb::drain : MemberVerb::resume, peer, {}));
 }
 
 }  // namespace peerq

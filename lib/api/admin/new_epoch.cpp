@@ -24,7 +24,7 @@ constexpr std::uint64_t due_messages_max = 1'000;
 }  // namespace
 
 /// What a shard's log adds to the last checkpoint, as far as a new life has to know it.
-struct NewLife::ShardEnd {
+struct NewEpochBuilder::ShardEnd {
   Stamps stamps;
   /// No message has a greater number.
   std::uint64_t greatest_number = 0;
@@ -42,10 +42,10 @@ std::uint64_t next_number(std::uint64_t greatest) {
 
 }  // namespace
 
-NewLife::NewLife(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy)
+NewEpochBuilder::NewEpochBuilder(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy)
     : found_(&found), log_(&log), entropy_(&entropy), codec_(wire::make_codec()) {}
 
-Result<std::vector<port::LogWrite>> NewLife::writes(const std::optional<port::Server>& self) {
+Result<std::vector<port::LogWrite>> NewEpochBuilder::writes(const std::optional<port::Server>& self) {
   std::vector<engine::PresentMember> present;
   if (self) present.push_back({self->id, self->address, true});
   const std::array only{
@@ -61,7 +61,7 @@ Result<std::vector<port::LogWrite>> NewLife::writes(const std::optional<port::Se
     if (has_members) {
       // A term that nobody had: what a lost peer has at the same place is something else.
       log.hard.term = Term(std::max(log.hard.term, log.last_term).value + 1);
-      write = only_member(shard, log, *self);
+      write = single_member_write(shard, log, *self);
       log.last = write.records.back().index;
       log.last_term = write.records.back().term;
     }
@@ -70,7 +70,7 @@ Result<std::vector<port::LogWrite>> NewLife::writes(const std::optional<port::Se
   return out;
 }
 
-Result<SharedBytes> NewLife::entry(ShardId shard, std::span<const engine::Command> more) {
+Result<SharedBytes> NewEpochBuilder::entry(ShardId shard, std::span<const engine::Command> more) {
   auto end = read_end(shard);
   if (!end) return std::move(end).error();
   const std::uint64_t floor = shard == catalog_shard ? next_queue() : next_number(end->greatest_number);
@@ -82,7 +82,7 @@ Result<SharedBytes> NewLife::entry(ShardId shard, std::span<const engine::Comman
   return codec_->encode_entry(header, commands);
 }
 
-Result<NewLife::ShardEnd> NewLife::read_end(ShardId shard) {
+Result<NewEpochBuilder::ShardEnd> NewEpochBuilder::read_end(ShardId shard) {
   const auto& found = found_->shard[shard.value];
   ShardEnd end{.stamps = found.state.stamps, .greatest_number = found.greatest_number};
   std::uint64_t sent = 0;
@@ -106,7 +106,7 @@ Result<NewLife::ShardEnd> NewLife::read_end(ShardId shard) {
   return end;
 }
 
-std::uint64_t NewLife::next_queue() {
+std::uint64_t NewEpochBuilder::next_queue() {
   const std::uint64_t now = std::max(found_->identity->identity.first_queue, found_->next_queue).value;
   return (now / queue_block + 1 + entropy_->number() % queue_blocks) * queue_block;
 }

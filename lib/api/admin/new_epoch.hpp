@@ -19,10 +19,10 @@
 namespace peerq::detail {
 
 /// **Thread** one at a time; blocks on the disk.
-class NewLife {
+class NewEpochBuilder {
  public:
   /// All of them outlive the object.
-  NewLife(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy);
+  NewEpochBuilder(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy);
 
   /// What comes behind the last entry of each shard: numbers go on where nobody can have been, and receipts
   /// given before are stale. `self` is the only member from then on; none: this node is alone.

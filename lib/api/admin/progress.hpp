@@ -8,7 +8,7 @@
 
 namespace peerq::detail {
 
-inline port::Look looker(const ProgressCallback& progress, const std::stop_token& stop) {
+inline port::Look progress_hook(const ProgressCallback& progress, const std::stop_token& stop) {
   return [&progress, stop](std::uint64_t done, std::uint64_t all) -> Result<void> {
     if (stop.stop_requested()) return errc::cancelled;
     if (progress) progress({.done_bytes = done, .all_bytes = all});

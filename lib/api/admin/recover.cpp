@@ -36,13 +36,13 @@ class LostMajority {
       const bool uses_tls = member.address.starts_with("tls://");
       address = address.empty() ? member.address : detail::input::standard_address(address, uses_tls);
     }
-    if (members->is_empty || members->are_one() || members->are_new())
+    if (members->is_empty || members->is_standalone() || members->is_joining())
       return Error(errc::invalid_argument,
                    directory_.path() + " is not the data directory of a cluster peer");
     if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
       return Error(error.code, "the recovered peer needs an address: " + error.detail);
-    out.warning = warning(members->are_restored());
-    const auto cluster = begin_anew({self, address});
+    out.warning = warning(members->is_restored());
+    const auto cluster = start_new_cluster({self, address});
     if (!cluster) return cluster.error();
     out.cluster_id = detail::text_of(*cluster);
     return out;
@@ -80,9 +80,9 @@ class LostMajority {
   }
 
   /// All in one commit: the directory is the old cluster's or the new one's.
-  Result<ClusterId> begin_anew(const port::Server& self) {
+  Result<ClusterId> start_new_cluster(const port::Server& self) {
     const auto entropy = security::make_system_entropy();
-    const auto writes = detail::NewLife(store_.found, *store_.log, *entropy).writes(self);
+    const auto writes = detail::NewEpochBuilder(store_.found, *store_.log, *entropy).writes(self);
     if (!writes) return writes.error();
     storage::DirectoryIdentity now = *store_.found.identity;
     entropy->fill(now.identity.cluster.bytes);

@@ -19,7 +19,7 @@ namespace {
 /// A peer's cluster may still be there, and must not get a twin by a restore: the peer has no vote until
 /// somebody says that the others are lost.
 std::optional<port::Server> restored_member(const detail::LogMembers& members, PeerId self) {
-  if (members.peers.empty() || members.are_one() || members.are_new()) return std::nullopt;
+  if (members.peers.empty() || members.is_standalone() || members.is_joining()) return std::nullopt;
   port::Server out{self, "unknown", port::ServerRole::spare};
   for (const port::Server& member : members.peers) {
     if (member.id == self) out.address = member.address;
@@ -28,13 +28,13 @@ std::optional<port::Server> restored_member(const detail::LogMembers& members, P
 }
 
 /// The new cluster's id.
-Result<ClusterId> begin_anew(storage::RestoredDirectory& directory) {
+Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory) {
   const auto entropy = security::make_system_entropy();
   port::Identity identity = directory.found().identity->identity;
   entropy->fill(identity.cluster.bytes);
   const auto members = detail::members_of(directory.log());
   if (!members) return members.error();
-  const auto writes = detail::NewLife(directory.found(), directory.log(), *entropy)
+  const auto writes = detail::NewEpochBuilder(directory.found(), directory.log(), *entropy)
                           .writes(restored_member(*members, identity.peer));
   if (!writes) return writes.error();
   if (auto finished = directory.finish(identity, *writes); !finished) return std::move(finished).error();
@@ -48,11 +48,11 @@ Result<RestoreSummary> restore(const std::string& from, const std::string& to,
   storage::SystemFileSystem file_system;
   auto directory = storage::RestoredDirectory::copy(
       from, to,
-      {.bytes_per_second = options.bytes_per_second, .look = detail::looker(options.progress, options.stop)},
+      {.bytes_per_second = options.bytes_per_second, .look = detail::progress_hook(options.progress, options.stop)},
       file_system);
   if (!directory) return std::move(directory).error();
   const std::uint64_t bytes = (*directory)->found().log_bytes + (*directory)->found().state_bytes;
-  const auto cluster = begin_anew(**directory);
+  const auto cluster = start_new_cluster(**directory);
   if (!cluster) return cluster.error();
   return RestoreSummary{.bytes = bytes, .cluster_id = detail::text_of(*cluster)};
 }

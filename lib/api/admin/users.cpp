@@ -19,14 +19,14 @@ namespace {
 using node::UserRequest;
 using UserKind = node::Kind;
 
-std::shared_ptr<UserRequest> about(UserKind kind, std::string_view name) {
+std::shared_ptr<UserRequest> user_request(UserKind kind, std::string_view name) {
   auto request = std::make_shared<UserRequest>(kind);
   request->shard = catalog_shard;
   request->name = name;
   return request;
 }
 
-Result<void> ask(detail::NodeState& node, const std::shared_ptr<UserRequest>& request) {
+Result<void> execute(detail::NodeState& node, const std::shared_ptr<UserRequest>& request) {
   node.call(request, node.call_timeout());
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
@@ -42,7 +42,7 @@ Result<std::vector<PublicKey>> parse(const std::vector<std::string>& texts) {
 }
 
 Result<void> put(detail::NodeState& node, std::string_view name, const UserChanges& what, bool create) {
-  auto request = about(UserKind::put_user, name);
+  auto request = user_request(UserKind::put_user, name);
   request->create = create;
   request->administrator = what.administrator;
   if (what.keys) {
@@ -59,15 +59,15 @@ Result<void> put(detail::NodeState& node, std::string_view name, const UserChang
     if (!hash) return std::move(hash).error();
     request->password = std::move(*hash);
   }
-  return ask(node, request);
+  return execute(node, request);
 }
 
 Result<void> change_rights(detail::NodeState& node, UserKind kind, std::string_view user,
                            std::string_view pattern, Rights rights) {
-  auto request = about(kind, user);
+  auto request = user_request(kind, user);
   request->pattern = pattern;
   request->rights = rights;
-  return ask(node, request);
+  return execute(node, request);
 }
 
 UserDescription described(engine::UserSummary&& user) {
@@ -91,7 +91,7 @@ Result<void> QueueService::update_user(std::string_view name, const UserChanges&
 }
 
 Result<void> QueueService::remove_user(std::string_view name) {
-  return ask(*state_, about(UserKind::remove_user, name));
+  return execute(*state_, user_request(UserKind::remove_user, name));
 }
 
 Result<void> QueueService::grant(std::string_view user, std::string_view pattern, Rights rights) {
@@ -106,10 +106,10 @@ Result<std::vector<UserDescription>> QueueService::list_users(const ListUsersOpt
   if (options.max_users < 1 || options.max_users > limits::page_max) {
     return engine::out_of_range("max_users", options.max_users, 1, limits::page_max);
   }
-  auto request = about(UserKind::list_users, {});
+  auto request = user_request(UserKind::list_users, {});
   request->after = options.after;
   request->max = options.max_users;
-  if (auto asked = ask(*state_, request); !asked) return std::move(asked).error();
+  if (auto listed = execute(*state_, request); !listed) return std::move(listed).error();
   std::vector<UserDescription> out;
   for (auto& user : request->users) out.push_back(described(std::move(user)));
   return out;

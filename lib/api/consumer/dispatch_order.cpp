@@ -5,19 +5,19 @@
 
 namespace peerq::detail {
 
-void ConsumerTurns::add(HeldPtr held) {
+void DispatchOrder::add(HeldPtr held) {
   const GroupLease* lease = held->group_lease();
   if (lease == nullptr) return ready_.push_back(std::move(held));
   const auto [at, is_new] = groups_.try_emplace(std::string(held->delivery.group_id()));
   Group& group = at->second;
-  if (group.newest != lease) group.newest_care = std::make_shared<LeaseCare>();
+  if (group.newest != lease) group.newest_renewal = std::make_shared<LeaseRenewal>();
   group.newest = lease;
-  held->shared_care = group.newest_care;
+  held->shared_renewal = group.newest_renewal;
   group.waiting.push_back(std::move(held));
   if (is_new) advance(at);
 }
 
-HeldPtr ConsumerTurns::take() {
+HeldPtr DispatchOrder::take() {
   PEERQ_ASSERT(!ready_.empty());
   HeldPtr held = std::move(ready_.front());
   ready_.pop_front();
@@ -25,12 +25,12 @@ HeldPtr ConsumerTurns::take() {
   return held;
 }
 
-void ConsumerTurns::left(const Held& held) {
+void DispatchOrder::finish(const Held& held) {
   const auto group = group_of(held);
   if (group != groups_.end() && group->second.current.get() == &held) advance(group);
 }
 
-std::vector<HeldPtr> ConsumerTurns::drop_lease_of(const Held& held) {
+std::vector<HeldPtr> DispatchOrder::drop_lease_of(const Held& held) {
   std::vector<HeldPtr> out;
   const auto at = group_of(held);
   if (at == groups_.end()) return out;
@@ -47,7 +47,7 @@ std::vector<HeldPtr> ConsumerTurns::drop_lease_of(const Held& held) {
   return out;
 }
 
-std::vector<HeldPtr> ConsumerTurns::drop_waiting(std::size_t keep) {
+std::vector<HeldPtr> DispatchOrder::drop_waiting(std::size_t keep) {
   const auto first = ready_.begin() + static_cast<std::ptrdiff_t>(std::min(keep, ready_.size()));
   std::vector<HeldPtr> out(first, ready_.end());
   for (auto& [name, group] : groups_) {
@@ -61,13 +61,13 @@ std::vector<HeldPtr> ConsumerTurns::drop_waiting(std::size_t keep) {
   return out;
 }
 
-ConsumerTurns::Groups::iterator ConsumerTurns::group_of(const Held& held) {
+DispatchOrder::Groups::iterator DispatchOrder::group_of(const Held& held) {
   if (held.group_lease() == nullptr) return groups_.end();
   return groups_.find(std::string(held.delivery.group_id()));
 }
 
-void ConsumerTurns::advance(Groups::iterator group) {
-  auto& [current, waiting, newest, care] = group->second;
+void DispatchOrder::advance(Groups::iterator group) {
+  auto& [current, waiting, newest, renewal] = group->second;
   if (waiting.empty()) {
     groups_.erase(group);
     return;

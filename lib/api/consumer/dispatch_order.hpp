@@ -16,7 +16,7 @@
 namespace peerq::detail {
 
 /// The state of the extensions of one lease.
-struct LeaseCare {
+struct LeaseRenewal {
   bool extending = false;
   /// No extension before this: the last one failed, or gave all that `max_lease_time` allows.
   SteadyTime extend_after{};
@@ -28,8 +28,8 @@ struct Held {
 
   /// The lease that it shares with others of its group, or null.
   const GroupLease* group_lease() const noexcept { return Access::state(delivery)->group_lease.get(); }
-  LeaseCare& care() noexcept { return shared_care == nullptr ? own_care : *shared_care; }
-  const LeaseCare& care() const noexcept { return shared_care == nullptr ? own_care : *shared_care; }
+  LeaseRenewal& renewal() noexcept { return shared_renewal == nullptr ? own_renewal : *shared_renewal; }
+  const LeaseRenewal& renewal() const noexcept { return shared_renewal == nullptr ? own_renewal : *shared_renewal; }
 
   Delivery delivery;
   /// The source of the handler's stop token.
@@ -44,13 +44,13 @@ struct Held {
 
   // Guarded by the lease keeper's mutex.
   bool loss_reported = false;
-  LeaseCare own_care;
-  std::shared_ptr<LeaseCare> shared_care;
+  LeaseRenewal own_renewal;
+  std::shared_ptr<LeaseRenewal> shared_renewal;
 };
 using HeldPtr = std::shared_ptr<Held>;
 
 /// **Thread** one at a time: guarded by its consumer's mutex.
-class ConsumerTurns {
+class DispatchOrder {
  public:
   /// Received; those of a group in their order.
   void add(HeldPtr held);
@@ -59,7 +59,7 @@ class ConsumerTurns {
   /// The next to be handled. There is one.
   HeldPtr take();
   /// It was handled and has left: the next of its group is up.
-  void left(const Held& held);
+  void finish(const Held& held);
   /// Takes out what shares `held`'s lease and was not begun; in order.
   std::vector<HeldPtr> drop_lease_of(const Held& held);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
@@ -74,7 +74,7 @@ class ConsumerTurns {
     std::deque<HeldPtr> waiting;
     /// Of the last that was added.
     const GroupLease* newest = nullptr;
-    std::shared_ptr<LeaseCare> newest_care;
+    std::shared_ptr<LeaseRenewal> newest_renewal;
   };
   using Groups = std::unordered_map<std::string, Group>;
 

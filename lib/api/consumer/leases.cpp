@@ -42,8 +42,8 @@ LeaseKeeper::Due LeaseKeeper::due_of(const Held& held) const {
   Due due;
   const SteadyTime deadline = Access::state(held.delivery)->deadline();
   const Milliseconds length = length_of(held);
-  if (extend_ && !held.care().extending) {
-    due.extend = std::max(before(deadline, length / 2), held.care().extend_after);
+  if (extend_ && !held.renewal().extending) {
+    due.extend = std::max(before(deadline, length / 2), held.renewal().extend_after);
   }
   if (!held.loss_reported)
     due.lose = before(deadline, std::min<Milliseconds>(length / margin_part, margin_max));
@@ -81,7 +81,7 @@ void LeaseKeeper::check(SteadyTime armed_for) {
         lost.push_back(held);
       }
       if (due.extend <= now) {
-        held->care().extending = true;
+        held->renewal().extending = true;
         to_extend.push_back(held);
       }
       next = std::min(next, due_of(*held).next());
@@ -111,8 +111,8 @@ void LeaseKeeper::extended(const HeldPtr& held, const Result<Extended>& result) 
     const bool is_longest = result && result->granted < length;  // `max_lease_time` is reached
     const Milliseconds pause =
         std::max(result ? Milliseconds(0) : length / extend_retry_part, Milliseconds(1));
-    held->care().extending = false;
-    held->care().extend_after =
+    held->renewal().extending = false;
+    held->renewal().extend_after =
         lost || is_longest ? SteadyTime::never() : node().core().clock().steady() + pause;
     held->loss_reported = held->loss_reported || lost;
     next = due_of(*held).next();

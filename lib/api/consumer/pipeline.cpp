@@ -103,7 +103,7 @@ void ConsumerPipeline::receive_more() {
   int begun = 0;
   for (; begun < receives_per_turn && !stopping_; ++begun) {
     const auto options =
-        intake_.begin_receive(held_.size(), turns_.groups(), node().core().standing_receives());
+        intake_.begin_receive(held_.size(), order_.groups(), node().core().standing_receives());
     if (!options) break;
     ++activity_.requests;
     lock.unlock();
@@ -132,16 +132,16 @@ void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Deliv
     for (auto& delivery : deliveries) {
       auto held = std::make_shared<Held>(std::move(delivery));
       held_.insert(held);
-      turns_.add(held);
+      order_.add(held);
       check_at = std::min(check_at, leases_->watch(held));
     }
     if (stopping_) {
-      unwanted = begin_release(turns_.drop_waiting(0));
+      unwanted = begin_release(order_.drop_waiting(0));
     } else if (intake_.has_surplus(held_.size())) {
       const auto has_begun = [](const HeldPtr& held) { return held->begun; };
       const auto begun = static_cast<std::size_t>(std::count_if(held_.begin(), held_.end(), has_begun));
       const std::size_t concurrency = with_.options.concurrency;
-      unwanted = begin_release(turns_.drop_waiting(concurrency - std::min(concurrency, begun)));
+      unwanted = begin_release(order_.drop_waiting(concurrency - std::min(concurrency, begun)));
       cancellation = intake_.take_cancellation();
     }
     needs_limit = !stopping_ && intake_.should_read_limit(node().core().clock().steady());
@@ -187,7 +187,7 @@ void ConsumerPipeline::resume_receiving() {
 /// Under the lock: how many handlers could start now.
 std::size_t ConsumerPipeline::startable() const {
   if (stopping_ || intake_.has_surplus(held_.size())) return 0;
-  return std::min<std::size_t>(turns_.ready(), with_.options.concurrency - activity_.handlers);
+  return std::min<std::size_t>(order_.ready(), with_.options.concurrency - activity_.handlers);
 }
 
 void ConsumerPipeline::call_executor() {
@@ -220,7 +220,7 @@ void ConsumerPipeline::run_next() {
     const std::lock_guard lock(mutex_);
     --scheduled_;
     if (startable() == 0) return;
-    held = turns_.take();
+    held = order_.take();
     runner = runner_;
     ++activity_.handlers;
   }
@@ -252,7 +252,7 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     ++statistics_.handled;
     if (decision.failed) ++statistics_.failed;
   }
-  carry_out(with_.queue, held->delivery, decision,
+  apply_decision(with_.queue, held->delivery, decision,
             [self = shared_from_this(), held](const Settlement& result) { self->settled(held, result); });
   advance();
 }
@@ -264,11 +264,11 @@ void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement
     const std::lock_guard lock(mutex_);
     --activity_.requests;
     held_.erase(held);
-    if (settlement.fate == MessageFate::unknown) successors = begin_release(turns_.drop_lease_of(*held));
+    if (settlement.fate == MessageFate::unknown) successors = begin_release(order_.drop_lease_of(*held));
     if (settlement.fate == MessageFate::returned) {
-      for (const auto& returned : turns_.drop_lease_of(*held)) forget(returned);
+      for (const auto& returned : order_.drop_lease_of(*held)) forget(returned);
     }
-    turns_.left(*held);
+    order_.finish(*held);
   }
   release_all(successors);
   advance();
@@ -293,7 +293,7 @@ void ConsumerPipeline::lose(const HeldPtr& held) {
         if (other->group_lease() == held->group_lease()) mark(other);
       }
     }
-    unwanted = begin_release(turns_.drop_lease_of(*held));
+    unwanted = begin_release(order_.drop_lease_of(*held));
   }
   interrupt_in_background(interrupted);
   release_all(unwanted);
@@ -353,7 +353,7 @@ void ConsumerPipeline::stop(const Error& cause) {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     if (status_.code == errc::ok) status_ = cause;
-    unwanted = begin_release(turns_.drop_waiting(0));
+    unwanted = begin_release(order_.drop_waiting(0));
     cancellation = intake_.take_cancellation();
   }
   with_.threads->stop();

@@ -103,7 +103,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::condition_variable changed_;
   std::shared_ptr<HandlerRunner> runner_;
   ConsumerIntake intake_;
-  ConsumerTurns turns_;
+  DispatchOrder order_;
   /// Every message from its arrival until its settlement is durable.
   std::unordered_set<HeldPtr> held_;
   ConsumerActivity activity_;

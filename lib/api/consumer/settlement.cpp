@@ -113,7 +113,7 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
   return decision;
 }
 
-void carry_out(const Queue& queue, const Delivery& delivery, const Decision& decision,
+void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                SettlementAnswer answer) {
   if (decision.own == OwnSettlement::none)
     return apply_outcome(queue, delivery, decision.outcome, std::move(answer));

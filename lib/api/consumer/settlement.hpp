@@ -34,7 +34,7 @@ struct Settlement {
 };
 
 /// Does not block. Calls `answer` once, on any thread.
-void carry_out(const Queue& queue, const Delivery& delivery, const Decision& decision,
+void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
                UniqueFunction<void(const Settlement&)> answer);
 
 /// `Queue::options` without blocking. Calls `answer` once, on any thread.

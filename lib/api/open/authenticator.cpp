@@ -22,21 +22,21 @@ Error users_unknown() {
 }
 
 /// A peer that is behind may not know of a new user, password or key, so its rejection is not final.
-Result<PrincipalId> verdict(Result<PrincipalId> who, port::Freshness freshness) {
-  if (who || who.error().code != errc::auth_failed || freshness == port::Freshness::current) return who;
+Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness freshness) {
+  if (principal || principal.error().code != errc::auth_failed || freshness == port::Freshness::current) return principal;
   return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
 /// Default deny: only this process and this system user need no login.
-class NodeDoorkeeper final : public remote::Doorkeeper {
+class ClientAuthenticator final : public remote::Doorkeeper {
  public:
-  NodeDoorkeeper(std::shared_ptr<node::Service> service, bool insecure,
+  ClientAuthenticator(std::shared_ptr<node::Service> service, bool insecure,
                  std::unique_ptr<port::Authenticator> authenticator)
       : service_(std::move(service)), authenticator_(std::move(authenticator)), insecure_(insecure) {}
 
   void identify(const remote::Handshake& handshake, const port::Login& login,
                 const port::PeerIdentity& client, Answer answer) override {
-    if (login.method == LoginMethod::none) return answer(by_place(client));
+    if (login.method == LoginMethod::none) return answer(by_transport(client));
     if (login.method == LoginMethod::password && !client.is_private && !insecure_) {
       return answer(
           Error(errc::config_insecure,
@@ -45,14 +45,14 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
     const auto users = service_->permissions();
     if (!users->are_known()) return answer(users_unknown());
     authenticator_->identify(
-        users->find(login.user), login, facts_of(handshake, login.user, client),
-        [answer = std::move(answer), freshness = users->freshness()](Result<PrincipalId> who) mutable {
-          answer(verdict(std::move(who), freshness));
+        users->find(login.user), login, login_context_of(handshake, login.user, client),
+        [answer = std::move(answer), freshness = users->freshness()](Result<PrincipalId> principal) mutable {
+          answer(verdict(std::move(principal), freshness));
         });
   }
 
  private:
-  Result<PrincipalId> by_place(const port::PeerIdentity& client) const {
+  Result<PrincipalId> by_transport(const port::PeerIdentity& client) const {
     if (client.same_process || client.uid == ::geteuid()) return owner;
     if (!client.certificate_name.empty()) {
       const auto users = service_->permissions();
@@ -72,10 +72,10 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
 
 }  // namespace
 
-std::shared_ptr<remote::Doorkeeper> make_doorkeeper(std::shared_ptr<node::Service> node, bool insecure,
+std::shared_ptr<remote::Doorkeeper> make_client_authenticator(std::shared_ptr<node::Service> node, bool insecure,
                                                     std::unique_ptr<port::Authenticator> authenticator) {
   if (authenticator == nullptr) authenticator = security::make_authenticator(security::make_credentials());
-  return std::make_shared<NodeDoorkeeper>(std::move(node), insecure, std::move(authenticator));
+  return std::make_shared<ClientAuthenticator>(std::move(node), insecure, std::move(authenticator));
 }
 
 }  // namespace peerq::detail

@@ -13,7 +13,7 @@ namespace peerq::detail {
 namespace {
 
 /// The name of a queue that only this directory would have; empty: there is none.
-Result<std::string> queue_of_its_own(port::Store& store) {
+Result<std::string> find_unreplicated_queue(port::Store& store) {
   auto& catalog = store.catalog();
   std::string after;
   for (;;) {
@@ -47,7 +47,7 @@ Result<std::string> queue_of_its_own(port::Store& store) {
 
 }  // namespace
 
-Result<void> begin_empty(port::Log& log) {
+Result<void> clear_initial_log(port::Log& log) {
   std::vector<port::LogWrite> writes;
   for (const ShardId shard : {catalog_shard, data_shard}) {
     auto& write = writes.emplace_back();
@@ -58,7 +58,7 @@ Result<void> begin_empty(port::Log& log) {
   return log.commit(writes);
 }
 
-port::LogWrite only_member(ShardId shard, const port::ShardLogState& log, const port::Server& self) {
+port::LogWrite single_member_write(ShardId shard, const port::ShardLogState& log, const port::Server& self) {
   const Term term = std::max({Term(1), log.hard.term, log.last_term, log.snapshot.term});
   port::LogWrite write;
   write.shard = shard;
@@ -68,8 +68,8 @@ port::LogWrite only_member(ShardId shard, const port::ShardLogState& log, const 
   return write;
 }
 
-Result<void> begin_cluster(port::Store& store, const std::string& address) {
-  const auto own = queue_of_its_own(store);
+Result<void> bootstrap_cluster(port::Store& store, const std::string& address) {
+  const auto own = find_unreplicated_queue(store);
   if (!own) return own.error();
   if (!own->empty()) {
     return Error(errc::invalid_argument,
@@ -82,7 +82,7 @@ Result<void> begin_cluster(port::Store& store, const std::string& address) {
   for (const ShardId shard : {catalog_shard, data_shard}) {
     const auto state = store.log().state(shard);
     if (!state) return state.error();
-    writes.push_back(only_member(shard, *state, {store.identity().peer, address}));
+    writes.push_back(single_member_write(shard, *state, {store.identity().peer, address}));
   }
   return store.log().commit(writes);
 }

@@ -23,7 +23,7 @@
 
 namespace peerq {
 
-Result<Client> detail::assemble_client(ConnectParts parts, const std::vector<std::string>& addresses,
+Result<Client> detail::assemble_client(ClientDependencies parts, const std::vector<std::string>& addresses,
                                        const ClientOptions& options) {
   node::Surroundings surroundings{
       .clock = std::move(parts.clock),
@@ -38,7 +38,7 @@ Result<Client> detail::assemble_client(ConnectParts parts, const std::vector<std
                                                    .identification = std::move(parts.identification),
                                                    .transports = options.transports,
                                                    .addresses = addresses});
-  auto state = std::make_shared<NodeState>(NodeParts{.core = client,
+  auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = client,
                                                      .executor = std::move(parts.executor),
                                                      .sealer = security::make_carried_receipts(),
                                                      .entropy = parts.entropy,

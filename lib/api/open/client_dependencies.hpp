@@ -13,7 +13,7 @@
 
 namespace peerq::detail {
 
-struct ConnectParts {
+struct ClientDependencies {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Executor> executor;
   std::shared_ptr<port::Entropy> entropy;
@@ -23,7 +23,7 @@ struct ConnectParts {
 };
 
 /// Makes the first connection. **Errors** as `Client::connect`.
-Result<Client> assemble_client(ConnectParts parts, const std::vector<std::string>& addresses,
+Result<Client> assemble_client(ClientDependencies parts, const std::vector<std::string>& addresses,
                                const ClientOptions& options);
 
 }  // namespace peerq::detail

@@ -13,7 +13,7 @@ using remote::Handshake;
 using remote::Identification;
 
 /// The transport's word will do.
-class ByPlace final : public Identification {
+class ByTransport final : public Identification {
  public:
   Result<port::Login> login(const Handshake&, const port::PeerIdentity&) const override {
     return port::Login();
@@ -46,7 +46,7 @@ class ByKey final : public Identification {
       : user_(std::move(user)), key_(std::move(key)) {}
 
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
-    const port::Signature proof = key_->sign(port::login_text(facts_of(handshake, user_, server)));
+    const port::Signature proof = key_->sign(port::login_text(login_context_of(handshake, user_, server)));
     return port::Login{.method = LoginMethod::key, .user = user_, .proof = std::string(as_text(proof))};
   }
 
@@ -57,7 +57,7 @@ class ByKey final : public Identification {
 
 }  // namespace
 
-port::LoginFacts facts_of(const Handshake& handshake, std::string_view user,
+port::LoginFacts login_context_of(const Handshake& handshake, std::string_view user,
                           const port::PeerIdentity& other) {
   return {.cluster = handshake.greeting.cluster,
           .client_nonce = handshake.hello.nonce,
@@ -81,7 +81,7 @@ Result<std::shared_ptr<const Identification>> make_identification(const Credenti
     return std::shared_ptr<const Identification>(
         std::make_shared<ByPassword>(credentials.user, credentials.password, credentials.insecure));
   }
-  if (!has_key) return std::shared_ptr<const Identification>(std::make_shared<ByPlace>());
+  if (!has_key) return std::shared_ptr<const Identification>(std::make_shared<ByTransport>());
   auto key = security::read_key_file(credentials.key_file);
   if (!key) return std::move(key).error();
   return std::shared_ptr<const Identification>(std::make_shared<ByKey>(credentials.user, std::move(*key)));

@@ -12,7 +12,7 @@
 namespace peerq::detail {
 
 /// What a proof is bound to. `other` is the other side. **Ownership** a view of the arguments.
-port::LoginFacts facts_of(const remote::Handshake& handshake, std::string_view user,
+port::LoginFacts login_context_of(const remote::Handshake& handshake, std::string_view user,
                           const port::PeerIdentity& other);
 
 /// **Errors** invalid_argument; config_insecure: others can read the key's file.

@@ -33,7 +33,7 @@ class LocalTransport final : public port::Transport {
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
                                          std::shared_ptr<port::ConnectionHandler> handler) override {
-    const std::string& to = way_to(address);
+    const std::string& to = dial_address(address);
     return remote::transport_for(transports_, to)->dial(to, options, std::move(handler));
   }
 
@@ -42,12 +42,12 @@ class LocalTransport final : public port::Transport {
   }
 
   Result<void> check_peer_address(const std::string& address) const override {
-    const std::string& to = way_to(address);
+    const std::string& to = dial_address(address);
     return remote::transport_for(transports_, to)->check_peer_address(to);
   }
 
  private:
-  const std::string& way_to(const std::string& address) const {
+  const std::string& dial_address(const std::string& address) const {
     const auto local = local_addresses_.find(address);
     return local == local_addresses_.end() ? address : local->second;
   }

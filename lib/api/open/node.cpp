@@ -33,7 +33,7 @@ namespace peerq {
 namespace {
 
 /// What the store and the executor refer to, for as long as the node lives.
-struct Surroundings {
+struct HostEnvironment {
   storage::SystemFileSystem file_system;
   std::shared_ptr<HostExecutor> host;
 };
@@ -68,12 +68,12 @@ Error check(const NodeOptions& options) {
   return detail::check_timeout(options.call_timeout);
 }
 
-Result<void> open_directory(const port::StoreOptions& options, detail::OpenParts& parts,
-                            const std::shared_ptr<Surroundings>& surroundings) {
-  auto store = storage::open_store(options, surroundings->file_system, *parts.entropy, *parts.observer);
+Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
+                            const std::shared_ptr<HostEnvironment>& environment) {
+  auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
-  parts.keep_alive = surroundings;
+  parts.keep_alive = environment;
   return {};
 }
 
@@ -90,14 +90,14 @@ ClusterOptions with_standard_addresses(ClusterOptions options) {
 }
 
 Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
-                       detail::OpenParts& parts, const std::shared_ptr<Surroundings>& surroundings) {
+                       detail::NodeDependencies& parts, const std::shared_ptr<HostEnvironment>& environment) {
   if (auto supported = replication::check_raft(); !supported) return supported.error();
   if (auto supported = storage::check_lmdb_version(); !supported) return supported.error();
   store_options.opens_damaged = true;
   auto peer = detail::PeerOpening::begin(options);
   if (!peer) return std::move(peer).error();
-  if (auto found = peer->found(parts, store_options); !found) return found.error();
-  if (auto opened = open_directory(store_options, parts, surroundings); !opened) return opened.error();
+  if (auto found = peer->bootstrap(parts, store_options); !found) return found.error();
+  if (auto opened = open_directory(store_options, parts, environment); !opened) return opened.error();
   storage::forget_founder_id(store_options.directory);
   if (auto prepared = peer->prepare(*parts.store); !prepared) return prepared.error();
   if (auto joined = peer->join(parts); !joined) return joined.error();
@@ -107,32 +107,32 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
   return node;
 }
 
-Result<void> start_threads(detail::OpenParts& parts, const Surroundings& surroundings) {
-  auto executor = detail::make_executor(surroundings.host, parts.observer);
+Result<void> start_threads(detail::NodeDependencies& parts, const HostEnvironment& environment) {
+  auto executor = detail::make_executor(environment.host, parts.observer);
   if (!executor) return std::move(executor).error();
   parts.executor = std::move(*executor);
   return {};
 }
 
 /// Threads begin when the directory is known to be free: a fork of its process could not even have any.
-Result<Node> open_alone(const port::StoreOptions& options, detail::OpenParts parts,
-                        const std::shared_ptr<Surroundings>& surroundings) {
-  if (auto opened = open_directory(options, parts, surroundings); !opened) return opened.error();
+Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDependencies parts,
+                        const std::shared_ptr<HostEnvironment>& environment) {
+  if (auto opened = open_directory(options, parts, environment); !opened) return opened.error();
   const auto members = detail::members_of(parts.store->log());
   if (!members) return members.error();
   if (members->damage.code != errc::ok) return members->damage;
-  if (members->is_empty || (!members->peers.empty() && !members->are_one())) {
+  if (members->is_empty || (!members->peers.empty() && !members->is_standalone())) {
     return Error(errc::invalid_argument,
                  options.directory +
                      " belongs to a peer of a cluster and cannot be opened as a single node; "
                      "connect to the running peer, or open it with NodeOptions::cluster");
   }
-  if (auto started = start_threads(parts, *surroundings); !started) return started.error();
+  if (auto started = start_threads(parts, *environment); !started) return started.error();
   return detail::assemble(std::move(parts));
 }
 
 /// What is damaged is neither served nor rebuilt in place: what to do instead.
-Error with_way_out(Error error, const std::string& address) {
+Error with_recovery_advice(Error error, const std::string& address) {
   if (error.code != errc::corrupt) return error;
   error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " + address +
                   "\" against one of them, then start this one as a new peer on an empty directory";
@@ -182,10 +182,10 @@ Result<void> make_replicators(node::CoreParts& core) {
 
 SharedBytes initial_configuration() {
   return replication::encode_configuration(
-      {{.id = PeerId(1), .address = std::string(alone_address), .role = replication::ServerRole::voter}});
+      {{.id = PeerId(1), .address = std::string(standalone_address), .role = replication::ServerRole::voter}});
 }
 
-Result<Node> assemble(OpenParts parts) {
+Result<Node> assemble(NodeDependencies parts) {
   const port::Identity identity = parts.store->identity();
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
   node::CoreParts core_parts;
@@ -206,9 +206,9 @@ Result<Node> assemble(OpenParts parts) {
   if (auto made = make_replicators(core_parts); !made) return std::move(made).error();
   auto core = std::make_shared<node::Core>(std::move(core_parts));
   std::shared_ptr<node::Service> service = core;
-  if (parts.introduce) service = parts.introduce(core);
+  if (parts.make_service) service = parts.make_service(core);
   auto recovered = core->recover();
-  auto state = std::make_shared<NodeState>(NodeParts{.core = std::move(service),
+  auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                      .executor = std::move(parts.executor),
                                                      .sealer = std::move(sealer),
                                                      .entropy = std::move(parts.entropy),
@@ -227,12 +227,12 @@ Result<Node> assemble(OpenParts parts) {
 
 Result<Node> Node::open(const NodeOptions& options) {
   if (Error error = check(options); error.code != errc::ok) return error;
-  detail::OpenParts parts;
+  detail::NodeDependencies parts;
   parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
   parts.clock = runtime::make_system_clock();
   parts.entropy = security::make_system_entropy();
-  auto surroundings = std::make_shared<Surroundings>();
-  surroundings->host = options.executor;
+  auto environment = std::make_shared<HostEnvironment>();
+  environment->host = options.executor;
   port::StoreOptions store_options{.directory = absolute_path(options.data_dir),
                                    .max_disk_bytes = options.max_disk_bytes,
                                    .memory_budget = options.memory_budget,
@@ -240,13 +240,13 @@ Result<Node> Node::open(const NodeOptions& options) {
   parts.max_waiting_bytes = options.max_waiting_bytes;
   parts.real_time = true;
   parts.call_timeout = options.call_timeout;
-  if (!options.cluster) return open_alone(store_options, std::move(parts), surroundings);
-  if (auto started = start_threads(parts, *surroundings); !started) return started.error();
+  if (!options.cluster) return open_standalone(store_options, std::move(parts), environment);
+  if (auto started = start_threads(parts, *environment); !started) return started.error();
   const ClusterOptions cluster = with_standard_addresses(*options.cluster);
-  auto peer = open_peer(cluster, std::move(store_options), parts, surroundings);
+  auto peer = open_peer(cluster, std::move(store_options), parts, environment);
   // No node took the executor over. A task of it may hold the last other reference, and cannot join itself.
   if (!peer && parts.executor != nullptr) parts.executor->stop();
-  if (!peer) return with_way_out(std::move(peer).error(), cluster.address);
+  if (!peer) return with_recovery_advice(std::move(peer).error(), cluster.address);
   return peer;
 }
 

@@ -23,7 +23,7 @@ class Service;
 
 namespace peerq::detail {
 
-struct OpenParts {
+struct NodeDependencies {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Executor> executor;
   std::shared_ptr<Observer> observer;
@@ -50,17 +50,17 @@ struct OpenParts {
   engine::EntryVersions entry_versions = {};
   /// Is given the core, which hears what other peers say, before anything is said. Returns who is asked by
   /// this process: the core, or who stands before it.
-  UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::Core>&)> introduce = {};
+  UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::Core>&)> make_service = {};
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.
-Result<Node> assemble(OpenParts parts);
+Result<Node> assemble(NodeDependencies parts);
 
 /// In place of an address, of a peer that is alone.
-inline constexpr std::string_view alone_address = "local";
+inline constexpr std::string_view standalone_address = "local";
 
 /// The same, of a new peer of a cluster whose log has yet to begin.
-inline constexpr std::string_view newcomer_address = "joining";
+inline constexpr std::string_view joining_address = "joining";
 
 /// Body of the configuration entry of a directory with this one peer.
 SharedBytes initial_configuration();

@@ -57,13 +57,13 @@ Result<LogMembers> members_of(port::Log& log) {
   auto found = replication::configurations_in(log, catalog_shard, *state);
   if (!found) return std::move(found).error();
   LogMembers out{.peers = {},
-                 .founders = {},
+                 .initial_members = {},
                  .is_empty = state->last == LogIndex(0),
                  .damage = std::move(found->damage)};
   for (const port::LogRecord& record : found->records) {
     auto decoded = replication::decode_configuration(record.body.bytes());
     if (!decoded) return std::move(decoded).error();
-    if (record.index == LogIndex(1)) out.founders = *decoded;
+    if (record.index == LogIndex(1)) out.initial_members = *decoded;
     out.peers = std::move(*decoded);
   }
   return out;
@@ -177,7 +177,7 @@ remote::PeerRules PeerOpening::rules(ClusterId cluster, PeerId self) const {
           .insecure = options_.insecure};
 }
 
-remote::PeerRules PeerOpening::guest_rules(ClusterId cluster, PeerId place) const {
+remote::PeerRules PeerOpening::bootstrap_rules(ClusterId cluster, PeerId place) const {
   remote::PeerRules out = rules(cluster, place);
   out.ids_are_places = true;
   return out;
@@ -194,11 +194,11 @@ std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding ans
   auto known = std::make_shared<remote::KnownPeers>();
   known->agree(places);
   auto authenticator =
-      std::make_shared<remote::PeerAuthenticator>(guest_rules(founding_id(addresses), own), std::move(known));
+      std::make_shared<remote::PeerAuthenticator>(bootstrap_rules(founding_id(addresses), own), std::move(known));
   return std::make_shared<remote::Founders>(std::move(authenticator), std::move(answer));
 }
 
-remote::FoundingParts PeerOpening::founding_parts(const OpenParts& parts,
+remote::FoundingParts PeerOpening::founding_parts(const NodeDependencies& parts,
                                                   std::shared_ptr<const remote::Founders> founders) const {
   return {.clock = parts.clock,
           .executor = parts.executor,
@@ -209,9 +209,9 @@ remote::FoundingParts PeerOpening::founding_parts(const OpenParts& parts,
 }
 
 /// Only founders are answered meanwhile.
-Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId self) const {
+Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependencies& parts, PeerId self) const {
   const auto founders = this->founders({.peer = self});
-  const auto nobody = std::make_shared<remote::Client>(node::Surroundings{.clock = parts.clock,
+  const auto placeholder = std::make_shared<remote::Client>(node::Surroundings{.clock = parts.clock,
                                                                           .executor = parts.executor,
                                                                           .codec = wire::make_codec(),
                                                                           .digest = nullptr,
@@ -222,7 +222,7 @@ Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId s
                                                                            .identification = nullptr,
                                                                            .transports = {},
                                                                            .addresses = {}});
-  const auto server = std::make_shared<remote::Server>(remote::ServerParts{.service = nobody,
+  const auto server = std::make_shared<remote::Server>(remote::ServerParts{.service = placeholder,
                                                                            .protocol = protocol_,
                                                                            .sealer = nullptr,
                                                                            .entropy = parts.entropy,
@@ -238,16 +238,16 @@ Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId s
                                  deadline_after(parts.clock->steady(), options_.forming_timeout));
   }();
   server->abandon();
-  nobody->shut();
+  placeholder->shut();
   return founding;
 }
 
 /// Asks a cluster that is there to be let in.
-Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) const {
+Result<port::Founding> PeerOpening::request_join(const NodeDependencies& parts, PeerId self) const {
   auto known = std::make_shared<remote::KnownPeers>();
   known->agree(remote::places_of(options_.peers));
   auto authenticator = std::make_shared<remote::PeerAuthenticator>(
-      guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
+      bootstrap_rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
   parts.observer->log(LogLevel::info, "waiting to join the cluster; an administrator must add this peer at " +
                                           options_.address);
   return remote::find_entrance(
@@ -256,19 +256,19 @@ Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) c
       deadline_after(parts.clock->steady(), options_.forming_timeout));
 }
 
-Result<void> PeerOpening::found(const OpenParts& parts, port::StoreOptions& store) {
+Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOptions& store) {
   if (storage::is_data_directory(store.directory)) return {};
   const auto id = storage::founder_id(store.directory, *parts.entropy);
   if (!id) return id.error();
   if (auto certified = check_certificate(*id); !certified) return certified;
-  auto founding = joins() ? knock(parts, *id) : find_others(parts, *id);
+  auto founding = joins() ? request_join(parts, *id) : discover_initial_members(parts, *id);
   if (!founding) return std::move(founding).error();
   store.identity = founding->identity;
   store.identity->peer = *id;
   if (joins()) {
     store.initial_configuration =
-        replication::encode_configuration({{*id, std::string(newcomer_address), port::ServerRole::standby}});
-    entrance_ = std::move(*founding);
+        replication::encode_configuration({{*id, std::string(joining_address), port::ServerRole::standby}});
+    join_reply_ = std::move(*founding);
   } else {
     store.initial_configuration = replication::encode_configuration(founding->members);
   }
@@ -281,27 +281,27 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   if (!members) return members.error();
   // A newcomer may have got just so far in the log of the peer that began the cluster.
   if (members->peers.empty() || members->peers.front().id != store.identity().peer) return {};
-  if (members->are_restored()) {
+  if (members->is_restored()) {
     return invalid(
         "this directory was restored from a peer's backup and cannot rejoin "
         "its cluster. If the cluster still exists, replace the peer with an "
         "empty one. If it is lost, `peerq cluster recover` "
         "(recover_from_lost_majority) starts a new cluster from this directory");
   }
-  if (!members->are_new() && !members->are_one()) return {};
+  if (!members->is_joining() && !members->is_standalone()) return {};
   for (const Error& damage : {members->damage, store.catalog().damage(), store.queues(data_shard).damage()}) {
     if (damage.code != errc::ok) return damage;
   }
-  if (members->are_new()) return begin_empty(store.log());
+  if (members->is_joining()) return clear_initial_log(store.log());
   if (options_.peers.size() != 1 || joins()) {
     return invalid(
         "this directory holds the queues of a single node, so it can only be the first peer of a "
         "new cluster; list only its own address in peers, and add the others afterwards");
   }
-  return begin_cluster(store, options_.address);
+  return bootstrap_cluster(store, options_.address);
 }
 
-Result<void> PeerOpening::join(OpenParts& parts) {
+Result<void> PeerOpening::join(NodeDependencies& parts) {
   joined_ = std::make_shared<Joined>();
   Joined& joined = *joined_;
   joined.identity = parts.store->identity();
@@ -309,12 +309,12 @@ Result<void> PeerOpening::join(OpenParts& parts) {
   joined.entropy = parts.entropy;
   auto members = members_of(parts.store->log());
   if (!members) return std::move(members).error();
-  if (members->is_empty && !entrance_) {
-    auto entrance = knock(parts, joined.identity.peer);
-    if (!entrance) return std::move(entrance).error();
-    entrance_ = std::move(*entrance);
+  if (members->is_empty && !join_reply_) {
+    auto join_reply = request_join(parts, joined.identity.peer);
+    if (!join_reply) return std::move(join_reply).error();
+    join_reply_ = std::move(*join_reply);
   }
-  if (entrance_) joined.known->hear(entrance_->peer, entrance_->members);
+  if (join_reply_) joined.known->hear(join_reply_->peer, join_reply_->members);
   for (const auto& member : members->peers) {
     if (member.id == joined.identity.peer && member.address != options_.address)
       return invalid("this directory belongs to the peer at " + member.address +
@@ -322,12 +322,12 @@ Result<void> PeerOpening::join(OpenParts& parts) {
   }
   // Also when the log has forgotten who began it: founders who hear of no cluster make a second one.
   port::Founding answer{
-      .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->founders)};
+      .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->initial_members)};
   if (!joins()) joined.founders = founders(std::move(answer));
   auto newcomers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::Joining>(remote::Joining{
       .authenticator = std::make_shared<remote::PeerAuthenticator>(
-          guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), newcomers),
+          bootstrap_rules(remote::joining_cluster(), remote::place_of(options_.address)), newcomers),
       .identity = joined.identity});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       rules(joined.identity.cluster, joined.identity.peer), joined.known);
@@ -343,13 +343,13 @@ Result<void> PeerOpening::join(OpenParts& parts) {
                              .newcomers = std::move(newcomers)});
   parts.network = joined.links;
   parts.election_timeout = options_.election_timeout;
-  parts.introduce = [this](const std::shared_ptr<node::Core>& core) { return stand_before(core); };
+  parts.make_service = [this](const std::shared_ptr<node::Core>& core) { return make_router(core); };
   return {};
 }
 
 /// What the core does not serve is passed on by clients of its own: to who leads, and to peers that alone
 /// have a queue.
-std::shared_ptr<node::Service> PeerOpening::stand_before(const std::shared_ptr<node::Core>& core) {
+std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::Core>& core) {
   Joined& joined = *joined_;
   joined.core = core;
   joined.links_timer->start(core);
@@ -394,7 +394,7 @@ Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticat
                           .protocol = protocol_,
                           .sealer = security::make_receipt_sealer(identity.receipt_key),
                           .entropy = joined.entropy,
-                          .doorkeeper = make_doorkeeper(joined.router, trusts_all, std::move(authenticator)),
+                          .doorkeeper = make_client_authenticator(joined.router, trusts_all, std::move(authenticator)),
                           .cluster = identity.cluster,
                           .peer = identity.peer,
                           .peers = joined.authenticator,

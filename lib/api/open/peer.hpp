@@ -19,7 +19,7 @@ struct LogMembers {
   /// By the newest that it says of that.
   std::vector<port::Server> peers;
   /// Who began it; none when it does not reach back so far.
-  std::vector<port::Server> founders;
+  std::vector<port::Server> initial_members;
 
   /// A new peer's, which has heard nothing yet.
   bool is_empty = false;
@@ -27,10 +27,10 @@ struct LogMembers {
   Error damage = {};
 
   /// A node without others.
-  bool are_one() const { return peers.size() == 1 && peers.front().address == alone_address; }
-  bool are_new() const { return peers.size() == 1 && peers.front().address == newcomer_address; }
+  bool is_standalone() const { return peers.size() == 1 && peers.front().address == standalone_address; }
+  bool is_joining() const { return peers.size() == 1 && peers.front().address == joining_address; }
   /// Made of a peer's backup, and not recovered yet.
-  bool are_restored() const { return peers.size() == 1 && peers.front().role == port::ServerRole::spare; }
+  bool is_restored() const { return peers.size() == 1 && peers.front().role == port::ServerRole::spare; }
 };
 
 Result<LogMembers> members_of(port::Log& log);
@@ -45,14 +45,14 @@ class PeerOpening {
   /// sets with what it is to begin.
   /// **Errors** timeout, peer_rejected; invalid_argument: the certificate is another peer's; in_use,
   /// config_insecure: as port::Transport::listen.
-  Result<void> found(const OpenParts& parts, port::StoreOptions& store);
+  Result<void> bootstrap(const NodeDependencies& parts, port::StoreOptions& store);
   /// In place of `found`, for a new peer that a cluster has already admitted with this answer.
-  void set_entrance(port::Founding answer) { entrance_ = std::move(answer); }
+  void set_join_reply(port::Founding answer) { join_reply_ = std::move(answer); }
   /// The store is open: what was a node alone becomes the first peer of a cluster, a new peer's log begins
   /// with what it hears. **Errors** invalid_argument; corrupt: and nobody else has what is damaged.
   Result<void> prepare(port::Store& store) const;
   /// The store is open: the node is to have others. **Errors** invalid_argument: it is another peer's.
-  Result<void> join(OpenParts& parts);
+  Result<void> join(NodeDependencies& parts);
   /// The node runs: starts listening. `authenticator`: see `make_doorkeeper`.
   Result<void> serve(std::unique_ptr<port::Authenticator> authenticator = nullptr);
 
@@ -63,15 +63,15 @@ class PeerOpening {
   Result<void> check_certificate(PeerId self) const;
   /// A cluster that is there.
   bool joins() const;
-  Result<port::Founding> knock(const OpenParts& parts, PeerId self) const;
-  remote::FoundingParts founding_parts(const OpenParts& parts,
+  Result<port::Founding> request_join(const NodeDependencies& parts, PeerId self) const;
+  remote::FoundingParts founding_parts(const NodeDependencies& parts,
                                        std::shared_ptr<const remote::Founders> founders) const;
-  Result<port::Founding> find_others(const OpenParts& parts, PeerId self) const;
+  Result<port::Founding> discover_initial_members(const NodeDependencies& parts, PeerId self) const;
   std::shared_ptr<const remote::Founders> founders(port::Founding answer) const;
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
-  remote::PeerRules guest_rules(ClusterId cluster, PeerId place) const;
+  remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;
-  std::shared_ptr<node::Service> stand_before(const std::shared_ptr<node::Core>& core);
+  std::shared_ptr<node::Service> make_router(const std::shared_ptr<node::Core>& core);
 
   ClusterOptions options_;
   std::vector<std::shared_ptr<port::Transport>> transports_;
@@ -80,7 +80,7 @@ class PeerOpening {
   std::shared_ptr<const port::ProtocolCodec> protocol_;
 
   /// Who let this one in.
-  std::optional<port::Founding> entrance_;
+  std::optional<port::Founding> join_reply_;
 
   // Since `join`.
   struct Joined;

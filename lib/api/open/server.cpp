@@ -54,7 +54,7 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);
   auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::Doorkeeper>> {
-    return detail::make_doorkeeper(state->service(), options.insecure);
+    return detail::make_client_authenticator(state->service(), options.insecure);
   });
   if (!doorkeeper) return std::move(doorkeeper).error();
   auto server = std::make_shared<remote::Server>(

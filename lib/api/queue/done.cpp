@@ -10,7 +10,7 @@ namespace {
 using detail::QueueHandle;
 using Made = Result<std::shared_ptr<node::SettleRequest>>;
 
-constexpr detail::SettleWhat erase_verb{engine::Verb::erase, -1, {}};
+constexpr detail::SettleAction erase_verb{engine::Verb::erase, -1, {}};
 
 /// Adds the result's bytes to the delete of one lease.
 Made with_result(const QueueHandle& queue, std::shared_ptr<node::SettleRequest> request,

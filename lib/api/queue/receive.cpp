@@ -126,8 +126,8 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
   out.reserve(grants.size());
   GroupLeases leases;
   for (std::size_t i = 0; i < grants.size(); ++i) {
-    const auto is_it = [&](const HandlePointer& queue) { return queue->id == grants[i].queue; };
-    const auto queue = std::find_if(queues.begin(), queues.end(), is_it);
+    const auto matches = [&](const HandlePointer& queue) { return queue->id == grants[i].queue; };
+    const auto queue = std::find_if(queues.begin(), queues.end(), matches);
     PEERQ_ASSERT(queue != queues.end());
     auto delivery = make_delivery(*queue, request, std::move(grants[i]), i, leases);
     if (delivery) {

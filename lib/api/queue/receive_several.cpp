@@ -77,8 +77,8 @@ Result<std::vector<Part>> parts_of(std::span<const WeightedQueue> queues, const 
     if (part == parts.end())
       part = parts.insert(
           part, Part{.shard = handle->shard, .home = handle->home, .queues = {}, .weighted = {}, .plan = {}});
-    const auto is_it = [&](const HandlePointer& other) { return other->id == handle->id; };
-    if (std::any_of(part->queues.begin(), part->queues.end(), is_it)) {
+    const auto matches = [&](const HandlePointer& other) { return other->id == handle->id; };
+    if (std::any_of(part->queues.begin(), part->queues.end(), matches)) {
       return Error(errc::invalid_argument, fmt::format("queue \"{}\" is listed twice", handle->name));
     }
     part->weight += weight;
@@ -115,8 +115,8 @@ void end_plan(NodeState& node, const Part& part, const Result<Deliveries>& got) 
   if (got) {
     for (const auto& delivery : *got) {
       const QueueId queue = Access::state(delivery)->queue->id;
-      const auto is_it = [&](const engine::WeightedQueue& one) { return one.queue == queue; };
-      const auto at = std::find_if(part.plan.begin(), part.plan.end(), is_it);
+      const auto matches = [&](const engine::WeightedQueue& one) { return one.queue == queue; };
+      const auto at = std::find_if(part.plan.begin(), part.plan.end(), matches);
       if (at != part.plan.end()) ++given[static_cast<std::size_t>(at - part.plan.begin())];
     }
   }
@@ -157,11 +157,11 @@ void release(NodeState& node, std::span<const Delivery> deliveries) {
 
 /// A receive from queues of several shards, until its answer.
 /// **Thread** any: requests end on whatever thread.
-class Shards : public std::enable_shared_from_this<Shards> {
+class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive> {
  public:
   using Answer = UniqueFunction<void(Result<Deliveries>)>;
 
-  Shards(std::shared_ptr<NodeState> node, std::vector<Part> parts, const ReceiveOptions& options,
+  MultiShardReceive(std::shared_ptr<NodeState> node, std::vector<Part> parts, const ReceiveOptions& options,
          Answer answer)
       : node_(std::move(node)),
         parts_(std::move(parts)),
@@ -173,19 +173,19 @@ class Shards : public std::enable_shared_from_this<Shards> {
     if (options_.stop.stop_possible()) {
       on_stop_.emplace(options_.stop, OnStop{weak_from_this()});
     }
-    look(0);
+    poll(0);
   }
 
  private:
   struct OnStop {
-    std::weak_ptr<Shards> weak;
+    std::weak_ptr<MultiShardReceive> weak;
     void operator()() const {
       if (const auto self = weak.lock()) self->stop();
     }
   };
 
   /// Asks shard after shard for what is there.
-  void look(std::size_t index) {
+  void poll(std::size_t index) {
     auto options = options_;
     options.max_messages -= static_cast<std::uint32_t>(got_.size());
     for (const auto& delivery : got_) options.max_bytes -= counted_bytes(*node_, delivery);
@@ -196,16 +196,16 @@ class Shards : public std::enable_shared_from_this<Shards> {
       running_.assign(1, request);
     }
     if (error_.code != errc::ok) return end();
-    request->on_done = [self = shared_from_this(), index](node::Request& done) { self->looked(index, done); };
+    request->on_done = [self = shared_from_this(), index](node::Request& done) { self->polled(index, done); };
     node_->submit(std::move(request), detail::whole_timeout(options_, node_->call_timeout()),
                   RunOn::any_thread);
   }
 
-  void looked(std::size_t index, node::Request& done) {
+  void polled(std::size_t index, node::Request& done) {
     take(index, done);
     const bool full = is_full();
     if (full || (got_.empty() && error_.code != errc::ok)) return end();
-    if (index + 1 < parts_.size()) return look(index + 1);
+    if (index + 1 < parts_.size()) return poll(index + 1);
     if (got_.empty() && wait_until_ > node_->core().clock().steady()) return wait();
     end();
   }
@@ -314,13 +314,13 @@ class Shards : public std::enable_shared_from_this<Shards> {
 };
 
 /// The shard to begin with: each as often as its weight says.
-void turn(NodeState& node, std::vector<Part>& parts) {
+void rotate_by_weight(NodeState& node, std::vector<Part>& parts) {
   std::vector<engine::WeightedQueue> shards;
   for (const auto& part : parts)
     shards.push_back({part.queues.front()->id, static_cast<std::uint32_t>(part.weight)});
   const QueueId chosen = node.shares().plan(shards, 1).front().queue;
-  const auto is_it = [&](const Part& part) { return part.queues.front()->id == chosen; };
-  std::rotate(parts.begin(), std::find_if(parts.begin(), parts.end(), is_it), parts.end());
+  const auto matches = [&](const Part& part) { return part.queues.front()->id == chosen; };
+  std::rotate(parts.begin(), std::find_if(parts.begin(), parts.end(), matches), parts.end());
 }
 
 }  // namespace
@@ -340,19 +340,19 @@ Result<Deliveries> QueueService::receive_from(std::span<const WeightedQueue> que
     end_plan(*state_, parts->front(), got);
     return got;
   }
-  turn(*state_, *parts);
+  rotate_by_weight(*state_, *parts);
   struct Ended {
-    std::atomic<std::uint32_t> word{0};
+    std::atomic<std::uint32_t> flag{0};
     Result<Deliveries> result{Deliveries()};
   };
   const auto ended = std::make_shared<Ended>();
   const auto answer = [ended, state = state_](Result<Deliveries> result) {
     ended->result = std::move(result);
-    ended->word.store(1, std::memory_order_release);
-    state->core().executor().wake(ended->word);
+    ended->flag.store(1, std::memory_order_release);
+    state->core().executor().wake(ended->flag);
   };
-  std::make_shared<Shards>(state_, std::move(*parts), options, answer)->start();
-  state_->core().await_word(ended->word);
+  std::make_shared<MultiShardReceive>(state_, std::move(*parts), options, answer)->start();
+  state_->core().await_word(ended->flag);
   return std::move(ended->result);
 }
 
@@ -377,15 +377,15 @@ void QueueService::receive_from_async(std::span<const WeightedQueue> queues, con
     const Milliseconds whole = detail::whole_timeout(options, state_->call_timeout());
     return detail::submit_receive(state_, request, handles, whole, options.stop, std::move(ended), where);
   }
-  turn(*state_, *parts);
-  auto hand_over = [state = state_, answer = std::move(answer), where](Result<Deliveries> result) mutable {
+  rotate_by_weight(*state_, *parts);
+  auto deliver = [state = state_, answer = std::move(answer), where](Result<Deliveries> result) mutable {
     if (where == RunOn::any_thread) return answer(std::move(result));
     auto later = [answer = std::move(answer), result = std::move(result)](node::Request&) mutable {
       answer(std::move(result));
     };
     state->call_at(SteadyTime{}, std::move(later), where);
   };
-  std::make_shared<Shards>(state_, std::move(*parts), options, std::move(hand_over))->start();
+  std::make_shared<MultiShardReceive>(state_, std::move(*parts), options, std::move(deliver))->start();
 }
 
 }  // namespace peerq

@@ -63,7 +63,7 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   return command;
 }
 
-bool is_wanted(const engine::StartRedrive& command, const engine::MessageInfo& message) {
+bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo& message) {
   const engine::NoteRow& note = message.note;
   if (!message.dead_lettered || note.source.value == 0) return false;
   if (!command.source.empty() && command.source != note.source_name) return false;
@@ -127,7 +127,7 @@ Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) cons
     handle_->node->call(request, handle_->timeout);
     if (request->error.code != errc::ok) return request->error;
     for (const auto& message : request->page.messages) {
-      if (!is_wanted(*command, message)) continue;
+      if (!is_selected(*command, message)) continue;
       const auto moves = command->target.value != 0 ? Result(true) : sources.has(message.note);
       if (!moves) return moves.error();
       if (*moves && ++count == options.max_messages) return count;

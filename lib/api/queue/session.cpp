@@ -26,7 +26,7 @@ using Verb = SessionRequest::Verb;
 constexpr ShardId home = data_shard;
 constexpr std::array shards{data_shard, interval_shard, memory_shard};
 
-Error ask(NodeState& node, SessionId session, ShardId shard, Verb verb, const SessionOptions& options = {}) {
+Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb, const SessionOptions& options = {}) {
   auto request = std::make_shared<SessionRequest>();
   request->shard = shard;
   request->session = session;
@@ -41,7 +41,7 @@ bool has_stopped(const Error& error) { return error == errc::corrupt || error ==
 
 Error open_everywhere(NodeState& node, SessionId session, const SessionOptions& options) {
   for (const ShardId shard : shards) {
-    Error error = ask(node, session, shard, Verb::open, options);
+    Error error = call_shard(node, session, shard, Verb::open, options);
     if (error.code != errc::ok && (shard == home || !has_stopped(error))) return error;
   }
   return {};
@@ -50,7 +50,7 @@ Error open_everywhere(NodeState& node, SessionId session, const SessionOptions& 
 /// Where it has ended, or was lost, its requests are refused: that is no reason to refuse it here.
 Error keep_everywhere(NodeState& node, SessionId session) {
   for (const ShardId shard : shards) {
-    Error error = ask(node, session, shard, Verb::keep);
+    Error error = call_shard(node, session, shard, Verb::keep);
     if (shard == home && error.code != errc::ok) return error;
   }
   return {};
@@ -81,7 +81,7 @@ Result<void> Session::keep_alive() const {
 Result<void> Session::close() const {
   Error first;
   for (const ShardId shard : shards) {
-    Error error = ask(*node_, id_, shard, Verb::close);
+    Error error = call_shard(*node_, id_, shard, Verb::close);
     if (error.code != errc::ok && !has_stopped(error) && first.code == errc::ok) first = std::move(error);
   }
   return first.code == errc::ok ? Result<void>() : Result<void>(std::move(first));

@@ -10,10 +10,10 @@ namespace peerq::detail {
 namespace {
 
 /// A reason is kept up to its limit, cut at a byte (S36).
-std::string_view cut(std::string_view reason) { return reason.substr(0, limits::reason_size_max); }
+std::string_view truncated_reason(std::string_view reason) { return reason.substr(0, limits::reason_size_max); }
 
-engine::SettleItem item_of(engine::LeaseRef lease, const SettleWhat& what, const std::string& reason) {
-  return {.lease = lease, .value_ms = what.value_ms, .reason = as_bytes(reason), .result = {}};
+engine::SettleItem item_of(engine::LeaseRef lease, const SettleAction& action, const std::string& reason) {
+  return {.lease = lease, .value_ms = action.value_ms, .reason = as_bytes(reason), .result = {}};
 }
 
 /// Extends move the local deadline: it counts from the entry's stamp, so it is never later than the log's.
@@ -22,15 +22,15 @@ void note_extended(DeliveryState& delivery, const node::Request& request, const 
   delivery.set_deadline(request.stamped_at + Milliseconds(item.granted_ms));
 }
 
-OwnSettlement attempt_of(const SettleWhat& what) {
-  switch (what.verb) {
+OwnSettlement attempt_of(const SettleAction& action) {
+  switch (action.verb) {
     case engine::Verb::erase: return OwnSettlement::erase;
     case engine::Verb::reject: return OwnSettlement::reject;
     case engine::Verb::release: return OwnSettlement::release;
     case engine::Verb::nack: return OwnSettlement::nack;
     case engine::Verb::extend: break;
   }
-  return what.value_ms == 0 ? OwnSettlement::nack : OwnSettlement::none;  // S35
+  return action.value_ms == 0 ? OwnSettlement::nack : OwnSettlement::none;  // S35
 }
 
 void note_attempt(std::span<const Delivery> deliveries, OwnSettlement attempt) {
@@ -50,43 +50,43 @@ Error check_nack_of(std::span<const Delivery> deliveries, const NackOptions& opt
 
 }  // namespace
 
-std::shared_ptr<node::SettleRequest> settle_request(const QueueHandle& queue, const SettleWhat& what) {
+std::shared_ptr<node::SettleRequest> settle_request(const QueueHandle& queue, const SettleAction& action) {
   auto request = std::make_shared<node::SettleRequest>();
   address_once(*request, queue);
-  request->verb = what.verb;
-  request->reason = cut(what.reason);
+  request->verb = action.verb;
+  request->reason = truncated_reason(action.reason);
   return request;
 }
 
-void add_lease(node::SettleRequest& request, const SettleWhat& what, engine::LeaseRef lease,
+void add_lease(node::SettleRequest& request, const SettleAction& action, engine::LeaseRef lease,
                std::uint32_t epoch, std::uint64_t seal) {
-  request.items.push_back(item_of(lease, what, request.reason));
+  request.items.push_back(item_of(lease, action, request.reason));
   request.epochs.push_back(epoch);
   request.seals.push_back(seal);
 }
 
-Result<engine::ItemReply> settle_delivery(const Delivery& delivery, const SettleWhat& what) {
+Result<engine::ItemReply> settle_delivery(const Delivery& delivery, const SettleAction& action) {
   const auto& state = Access::state(delivery);
-  state->note(attempt_of(what));
-  auto request = settle_request(*state->queue, what);
-  add_lease(*request, what, state->lease, state->epoch, state->seal);
+  state->note(attempt_of(action));
+  auto request = settle_request(*state->queue, action);
+  add_lease(*request, action, state->lease, state->epoch, state->seal);
   state->queue->node->call(request, state->queue->timeout);
-  return settled(*state, what, *request);
+  return settled(*state, action, *request);
 }
 
-Result<engine::ItemReply> settled(DeliveryState& delivery, const SettleWhat& what,
+Result<engine::ItemReply> settled(DeliveryState& delivery, const SettleAction& action,
                                   const node::Request& request) {
   if (request.error.code != errc::ok) return request.error;
   const engine::ItemReply& item = request.reply.items.front();
-  if (what.verb == engine::Verb::extend) note_extended(delivery, request, item);
+  if (action.verb == engine::Verb::extend) note_extended(delivery, request, item);
   if (item.code != errc::ok) return Error(item.code);
   return item;
 }
 
 Result<std::shared_ptr<node::SettleRequest>> receipt_request(const QueueHandle& queue,
                                                              std::string_view receipt,
-                                                             const SettleWhat& what) {
-  note_attempt(queue, receipt, attempt_of(what));
+                                                             const SettleAction& action) {
+  note_attempt(queue, receipt, attempt_of(action));
   const auto parts = queue.node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   if (parts->queue != queue.id)
@@ -94,14 +94,14 @@ Result<std::shared_ptr<node::SettleRequest>> receipt_request(const QueueHandle& 
                  "the receipt was issued by another queue, or by a deleted one with the same name");
   if (parts->principal != queue.node->core().principal())
     return Error(errc::permission_denied, "the receipt was issued to another user");
-  auto request = settle_request(queue, what);
-  add_lease(*request, what, parts->lease, parts->epoch, parts->seal);
+  auto request = settle_request(queue, action);
+  add_lease(*request, action, parts->lease, parts->epoch, parts->seal);
   return request;
 }
 
 Result<engine::ItemReply> settle_receipt(const QueueHandle& queue, std::string_view receipt,
-                                         const SettleWhat& what) {
-  auto request = receipt_request(queue, receipt, what);
+                                         const SettleAction& action) {
+  auto request = receipt_request(queue, receipt, action);
   if (!request) return std::move(request).error();
   queue.node->call(*request, queue.timeout);
   if ((*request)->error.code != errc::ok) return (*request)->error;
@@ -112,10 +112,10 @@ Result<engine::ItemReply> settle_receipt(const QueueHandle& queue, std::string_v
 
 Result<std::shared_ptr<node::SettleRequest>> batch_request(const QueueHandle& queue,
                                                            std::span<const Delivery> deliveries,
-                                                           const SettleWhat& what) {
-  note_attempt(deliveries, attempt_of(what));
+                                                           const SettleAction& action) {
+  note_attempt(deliveries, attempt_of(action));
   if (Error error = check_batch(deliveries.size(), "deliveries"); error.code != errc::ok) return error;
-  auto request = settle_request(queue, what);
+  auto request = settle_request(queue, action);
   request->items.reserve(deliveries.size());
   request->epochs.reserve(deliveries.size());
   request->seals.reserve(deliveries.size());
@@ -123,7 +123,7 @@ Result<std::shared_ptr<node::SettleRequest>> batch_request(const QueueHandle& qu
     const auto& state = Access::state(delivery);
     if (state->queue->id != queue.id)
       return Error(errc::invalid_receipt, "the batch contains a delivery from another queue");
-    add_lease(*request, what, state->lease, state->epoch, state->seal);
+    add_lease(*request, action, state->lease, state->epoch, state->seal);
   }
   return request;
 }
@@ -169,48 +169,48 @@ Result<std::vector<Result<T>>> batch_result(const node::Request& request,
 
 template <class T>
 Result<std::vector<Result<T>>> settle_batch(const QueueHandle& queue, std::span<const Delivery> deliveries,
-                                            const SettleWhat& what, T (*map)(const engine::ItemReply&)) {
-  auto request = batch_request(queue, deliveries, what);
+                                            const SettleAction& action, T (*map)(const engine::ItemReply&)) {
+  auto request = batch_request(queue, deliveries, action);
   if (!request) return std::move(request).error();
   queue.node->call(*request, queue.timeout);
-  if (what.verb == engine::Verb::extend && (*request)->error.code == errc::ok)
+  if (action.verb == engine::Verb::extend && (*request)->error.code == errc::ok)
     note_extended(deliveries, **request);
   return batch_result(**request, map);
 }
 
-SettleWhat nack_what(const NackOptions& options) {
+SettleAction nack_action(const NackOptions& options) {
   return {engine::Verb::nack, options.delay ? options.delay->count() : -1, options.reason};
 }
 
 /// Longer than any lease may last is cut by the engine to what the queue allows (S35).
-SettleWhat extend_what(Milliseconds duration) {
+SettleAction extend_action(Milliseconds duration) {
   return {engine::Verb::extend, std::min<Milliseconds>(duration, limits::max_lease_time_max).count(), {}};
 }
 
 /// Settles one delivery without blocking.
 template <class T>
-void settle_async(const Delivery& delivery, const SettleWhat& what, UniqueFunction<void(Result<T>)> answer,
+void settle_async(const Delivery& delivery, const SettleAction& action, UniqueFunction<void(Result<T>)> answer,
                   RunOn where, T (*map)(const engine::ItemReply&)) {
   const auto& state = Access::state(delivery);
-  state->note(attempt_of(what));
-  auto request = settle_request(*state->queue, what);
-  add_lease(*request, what, state->lease, state->epoch, state->seal);
+  state->note(attempt_of(action));
+  auto request = settle_request(*state->queue, action);
+  add_lease(*request, action, state->lease, state->epoch, state->seal);
   // The reason is the request's own now; `verb` is all that the answer needs.
-  const SettleWhat short_what{what.verb, what.value_ms, {}};
-  request->on_done = [answer = std::move(answer), state, short_what, map](node::Request& r) mutable {
-    answer(mapped(settled(*state, short_what, r), map));
+  const SettleAction short_action{action.verb, action.value_ms, {}};
+  request->on_done = [answer = std::move(answer), state, short_action, map](node::Request& r) mutable {
+    answer(mapped(settled(*state, short_action, r), map));
   };
   state->queue->node->submit(std::move(request), state->queue->timeout, where);
 }
 
 template <class T>
 void settle_batch_async(const QueueHandle& queue, std::span<const Delivery> deliveries,
-                        const SettleWhat& what, UniqueFunction<void(Result<std::vector<Result<T>>>)> answer,
+                        const SettleAction& action, UniqueFunction<void(Result<std::vector<Result<T>>>)> answer,
                         RunOn where, T (*map)(const engine::ItemReply&)) {
-  auto request = batch_request(queue, deliveries, what);
+  auto request = batch_request(queue, deliveries, action);
   if (!request) return queue.node->refuse(std::move(answer), std::move(request).error(), where);
   std::vector<Delivery> extended;
-  if (what.verb == engine::Verb::extend) extended.assign(deliveries.begin(), deliveries.end());
+  if (action.verb == engine::Verb::extend) extended.assign(deliveries.begin(), deliveries.end());
   (*request)->on_done = [answer = std::move(answer), extended = std::move(extended),
                          map](node::Request& r) mutable {
     if (r.error.code == errc::ok) note_extended(extended, r);
@@ -227,7 +227,7 @@ Result<Deleted> Delivery::erase() const {
 
 Result<Returned> Delivery::nack(const NackOptions& options) const {
   if (Error error = check_nack_of({this, 1}, options); error.code != errc::ok) return error;
-  return mapped(settle_delivery(*this, nack_what(options)), returned_of);
+  return mapped(settle_delivery(*this, nack_action(options)), returned_of);
 }
 
 Result<Returned> Delivery::release() const {
@@ -240,7 +240,7 @@ Result<Deleted> Delivery::reject(std::string_view reason) const {
 
 Result<Extended> Delivery::extend(Milliseconds duration) const {
   if (Error error = check_extend(duration); error.code != errc::ok) return error;
-  return mapped(settle_delivery(*this, extend_what(duration)), extended_of);
+  return mapped(settle_delivery(*this, extend_action(duration)), extended_of);
 }
 
 Result<std::vector<Result<Deleted>>> Queue::erase(std::span<const Delivery> deliveries) const {
@@ -250,7 +250,7 @@ Result<std::vector<Result<Deleted>>> Queue::erase(std::span<const Delivery> deli
 Result<std::vector<Result<Returned>>> Queue::nack(std::span<const Delivery> deliveries,
                                                   const NackOptions& options) const {
   if (Error error = check_nack_of(deliveries, options); error.code != errc::ok) return error;
-  return settle_batch(*handle_, deliveries, nack_what(options), returned_of);
+  return settle_batch(*handle_, deliveries, nack_action(options), returned_of);
 }
 
 Result<std::vector<Result<Returned>>> Queue::release(std::span<const Delivery> deliveries) const {
@@ -265,7 +265,7 @@ Result<std::vector<Result<Deleted>>> Queue::reject(std::span<const Delivery> del
 Result<std::vector<Result<Extended>>> Queue::extend(std::span<const Delivery> deliveries,
                                                     Milliseconds duration) const {
   if (Error error = check_extend(duration); error.code != errc::ok) return error;
-  return settle_batch(*handle_, deliveries, extend_what(duration), extended_of);
+  return settle_batch(*handle_, deliveries, extend_action(duration), extended_of);
 }
 
 Result<Deleted> Queue::erase(std::string_view receipt) const {
@@ -275,7 +275,7 @@ Result<Deleted> Queue::erase(std::string_view receipt) const {
 Result<Returned> Queue::nack(std::string_view receipt, const NackOptions& options) const {
   note_attempt(*handle_, receipt, OwnSettlement::nack);  // also if the options are invalid
   if (Error error = check_nack(options); error.code != errc::ok) return error;
-  return mapped(settle_receipt(*handle_, receipt, nack_what(options)), returned_of);
+  return mapped(settle_receipt(*handle_, receipt, nack_action(options)), returned_of);
 }
 
 Result<Returned> Queue::release(std::string_view receipt) const {
@@ -288,7 +288,7 @@ Result<Deleted> Queue::reject(std::string_view receipt, std::string_view reason)
 
 Result<Extended> Queue::extend(std::string_view receipt, Milliseconds duration) const {
   if (Error error = check_extend(duration); error.code != errc::ok) return error;
-  return mapped(settle_receipt(*handle_, receipt, extend_what(duration)), extended_of);
+  return mapped(settle_receipt(*handle_, receipt, extend_action(duration)), extended_of);
 }
 
 void Queue::erase_async(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer,
@@ -300,7 +300,7 @@ void Queue::nack_async(const Delivery& delivery, const NackOptions& options,
                        UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
   if (Error error = check_nack_of({&delivery, 1}, options); error.code != errc::ok)
     return handle_->node->refuse(std::move(answer), std::move(error), where);
-  settle_async(delivery, nack_what(options), std::move(answer), where, returned_of);
+  settle_async(delivery, nack_action(options), std::move(answer), where, returned_of);
 }
 
 void Queue::release_async(const Delivery& delivery, UniqueFunction<void(Result<Returned>)> answer,
@@ -317,7 +317,7 @@ void Queue::extend_async(const Delivery& delivery, Milliseconds duration,
                          UniqueFunction<void(Result<Extended>)> answer, RunOn where) const {
   if (Error error = check_extend(duration); error.code != errc::ok)
     return handle_->node->refuse(std::move(answer), std::move(error), where);
-  settle_async(delivery, extend_what(duration), std::move(answer), where, extended_of);
+  settle_async(delivery, extend_action(duration), std::move(answer), where, extended_of);
 }
 
 void Queue::erase_async(std::span<const Delivery> deliveries,
@@ -332,7 +332,7 @@ void Queue::nack_async(std::span<const Delivery> deliveries, const NackOptions& 
                        RunOn where) const {
   if (Error error = check_nack_of(deliveries, options); error.code != errc::ok)
     return handle_->node->refuse(std::move(answer), std::move(error), where);
-  settle_batch_async(*handle_, deliveries, nack_what(options), std::move(answer), where, returned_of);
+  settle_batch_async(*handle_, deliveries, nack_action(options), std::move(answer), where, returned_of);
 }
 
 void Queue::release_async(std::span<const Delivery> deliveries,
@@ -354,7 +354,7 @@ void Queue::extend_async(std::span<const Delivery> deliveries, Milliseconds dura
                          RunOn where) const {
   if (Error error = check_extend(duration); error.code != errc::ok)
     return handle_->node->refuse(std::move(answer), std::move(error), where);
-  settle_batch_async(*handle_, deliveries, extend_what(duration), std::move(answer), where, extended_of);
+  settle_batch_async(*handle_, deliveries, extend_action(duration), std::move(answer), where, extended_of);
 }
 
 }  // namespace peerq

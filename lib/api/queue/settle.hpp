@@ -9,28 +9,28 @@
 
 namespace peerq::detail {
 
-struct SettleWhat {
+struct SettleAction {
   engine::Verb verb = engine::Verb::erase;
   /// See engine::SettleItem::value_ms.
   std::int64_t value_ms = -1;
   std::string_view reason;
 };
 
-std::shared_ptr<node::SettleRequest> settle_request(const QueueHandle& queue, const SettleWhat& what);
+std::shared_ptr<node::SettleRequest> settle_request(const QueueHandle& queue, const SettleAction& action);
 /// `seal` is a server's, else 0.
-void add_lease(node::SettleRequest& request, const SettleWhat& what, engine::LeaseRef lease,
+void add_lease(node::SettleRequest& request, const SettleAction& action, engine::LeaseRef lease,
                std::uint32_t epoch, std::uint64_t seal);
-Result<engine::ItemReply> settled(DeliveryState& delivery, const SettleWhat& what,
+Result<engine::ItemReply> settled(DeliveryState& delivery, const SettleAction& action,
                                   const node::Request& request);
-Result<engine::ItemReply> settle_delivery(const Delivery& delivery, const SettleWhat& what);
+Result<engine::ItemReply> settle_delivery(const Delivery& delivery, const SettleAction& action);
 /// **Errors** invalid_receipt, permission_denied.
 Result<std::shared_ptr<node::SettleRequest>> receipt_request(const QueueHandle& queue,
                                                              std::string_view receipt,
-                                                             const SettleWhat& what);
+                                                             const SettleAction& action);
 Result<engine::ItemReply> settle_receipt(const QueueHandle& queue, std::string_view receipt,
-                                         const SettleWhat& what);
+                                         const SettleAction& action);
 Result<std::shared_ptr<node::SettleRequest>> batch_request(const QueueHandle& queue,
                                                            std::span<const Delivery> deliveries,
-                                                           const SettleWhat& what);
+                                                           const SettleAction& action);
 
 }  // namespace peerq::detail

@@ -10,7 +10,7 @@ namespace {
 class BorrowedNode {
  public:
   explicit BorrowedNode(const Node& node) : node_(detail::Access::node(detail::Access::state(node))) {}
-  ~BorrowedNode() { detail::Access::let_go(node_); }
+  ~BorrowedNode() { detail::Access::detach(node_); }
   BorrowedNode(const BorrowedNode&) = delete;
   BorrowedNode& operator=(const BorrowedNode&) = delete;
   Node& operator*() noexcept { return node_; }

@@ -37,31 +37,31 @@ struct PeerDirectory {
 TEST_CASE("a new peer's log is empty, and stays so when it is opened before it has heard anything") {
   PeerDirectory directory;
   const auto open = [&] {
-    return directory.open(detail::newcomer_address.data(), port::ServerRole::standby);
+    return directory.open(detail::joining_address.data(), port::ServerRole::standby);
   };
-  CHECK(detail::members_of(open()->log()).value().are_new());  // a crash right behind its making
+  CHECK(detail::members_of(open()->log()).value().is_joining());  // a crash right behind its making
   {
     const auto store = open();
-    REQUIRE(detail::begin_empty(store->log()));
+    REQUIRE(detail::clear_initial_log(store->log()));
   }
   const auto store = open();
   const auto members = detail::members_of(store->log()).value();
   CHECK(members.is_empty);
   CHECK(members.peers.empty());
-  CHECK_FALSE(members.are_new());
+  CHECK_FALSE(members.is_joining());
   CHECK(store->log().state(data_shard).value().hard.term == Term(0));
 }
 
 TEST_CASE("a node that was alone becomes a cluster's first peer by one entry more") {
   PeerDirectory directory;
-  const auto open = [&] { return directory.open(detail::alone_address.data(), port::ServerRole::voter); };
+  const auto open = [&] { return directory.open(detail::standalone_address.data(), port::ServerRole::voter); };
   {
     const auto store = open();
-    CHECK(detail::members_of(store->log()).value().are_one());
-    REQUIRE(detail::begin_cluster(*store, "tls://one.test:7400"));
+    CHECK(detail::members_of(store->log()).value().is_standalone());
+    REQUIRE(detail::bootstrap_cluster(*store, "tls://one.test:7400"));
   }
   const auto members = detail::members_of(open()->log()).value();
-  CHECK_FALSE(members.are_one());
+  CHECK_FALSE(members.is_standalone());
   REQUIRE(members.peers.size() == 1);
   CHECK(members.peers.front().address == "tls://one.test:7400");
 }

@@ -36,7 +36,7 @@ TEST_CASE("nothing runs in a peer before it is open, though its links ask for th
   port::Identity identity = port::new_identity(*simulation.entropy());
   identity.peer = PeerId(1);
   const auto network = std::make_shared<EagerNetwork>();
-  detail::OpenParts parts;
+  detail::NodeDependencies parts;
   parts.clock = simulation.clock();
   parts.executor = simulation.executor();
   parts.observer = simulation.observer();
@@ -49,7 +49,7 @@ TEST_CASE("nothing runs in a peer before it is open, though its links ask for th
                           *simulation.entropy())
                     .value();
   parts.network = network;
-  parts.introduce = [&network](const std::shared_ptr<Core>& core) -> std::shared_ptr<Service> {
+  parts.make_service = [&network](const std::shared_ptr<Core>& core) -> std::shared_ptr<Service> {
     network->core = core;
     return core;
   };

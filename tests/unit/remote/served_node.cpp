@@ -30,7 +30,7 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                                                    .max_waiting_bytes = max_waiting_bytes});
   client->connect(SteadyTime::never()).value();
   return detail::Access::client(
-      std::make_shared<detail::NodeState>(detail::NodeParts{.core = client,
+      std::make_shared<detail::NodeState>(detail::NodeStateDependencies{.core = client,
                                                             .executor = std::move(executor),
                                                             .sealer = security::make_carried_receipts(),
                                                             .entropy = simulation.entropy(),
