@@ -54,7 +54,7 @@ Error check_order(const SendOptions& options) {
   return {};
 }
 
-/// The past means now, so only the far future is wrong (S16).
+/// A time in the past means now, so only the far future is invalid (S16).
 Error check_deliver_at(std::chrono::system_clock::time_point time, WallTime now) {
   const auto latest = now + limits::delay_max;
   if (time <= std::chrono::system_clock::time_point(Milliseconds(latest.ms))) return {};

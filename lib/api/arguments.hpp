@@ -1,5 +1,5 @@
 #pragma once
-// Checks of what callers pass, before anything is handed to the core (S60: arguments first).
+// Validates the caller's arguments before anything is submitted to the node (S60: arguments first).
 
 #include <string_view>
 
@@ -7,14 +7,14 @@
 
 namespace peerq::detail {
 
-/// `errc::ok` when fine; else the error that names field, value and limit.
+/// Each check returns `errc::ok`, or an error that names the field, the value and the limit.
 Error check_timeout(std::optional<Milliseconds> timeout);
 Error check_message(std::string_view body, const SendOptions& options, WallTime now);
 Error check_receive(const ReceiveOptions& options);
 Error check_receive_and_delete(const ReceiveOptions& options);
 Error check_nack(const NackOptions& options);
 Error check_extend(Milliseconds duration);
-/// A group that a call is about.
+/// Validates the group id of a call that operates on one group.
 Error check_group(std::string_view group_id);
 Error check_batch(std::size_t count, std::string_view what);
 

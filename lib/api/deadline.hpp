@@ -1,5 +1,5 @@
 #pragma once
-// From durations that users give to points of time.
+// Converts user-supplied durations to deadlines.
 
 #include <algorithm>
 #include <chrono>
@@ -8,8 +8,8 @@
 
 namespace peerq::detail {
 
-/// When `duration` from `now` has passed: `never()` for what nanoseconds cannot count, `now` for less than
-/// nothing. Chrono's own conversion from milliseconds would wrap around.
+/// Returns `now + duration`: `never()` if the duration overflows nanoseconds, and `now` if it is negative.
+/// Chrono's own conversion from milliseconds would wrap around.
 constexpr SteadyTime deadline_after(SteadyTime now, Milliseconds duration) noexcept {
   constexpr auto longest = std::chrono::duration_cast<Milliseconds>(std::chrono::nanoseconds::max());
   if (duration >= longest) return SteadyTime::never();

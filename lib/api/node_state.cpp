@@ -25,7 +25,7 @@ constexpr auto abandon_time = std::chrono::milliseconds(80);
 NodeState::NodeState(NodeStateDependencies parts) : parts_(std::move(parts)), owner_(::getpid()) {}
 
 NodeState::~NodeState() {
-  // A fork has neither the threads nor the locks of its parent: what cannot be ended is left alone.
+  // A forked child has neither the threads nor the locks of its parent, so it leaks what it cannot stop.
   if (forked()) new (std::nothrow) NodeStateDependencies(std::move(parts_));
 }
 
@@ -53,7 +53,7 @@ void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds time
   core().submit(std::move(request));
 }
 
-/// What no request may be: a call in a fork, or one under a number that no session has.
+/// Rejects a call from a forked child, and one with an invalid session request number.
 Error NodeState::check_request(const node::Request& request) const {
   if (forked()) return errc::forked;
   const auto& origin = request.origin;
@@ -112,7 +112,7 @@ void NodeState::count_file_uses(int change) {
   file_uses_changed_.notify_all();
 }
 
-/// They look at `ended` many times a second, and let go of the files then.
+/// Calls that hold a `FileUse` poll `ended` many times a second, and release the files once it is true.
 void NodeState::await_file_uses(SteadyTime until) {
   std::unique_lock lock(mutex_);
   const auto gone = [this] { return file_uses_ == 0; };
@@ -149,7 +149,8 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   return closed;
 }
 
-/// After `close` or `abandon` of the core. False when that takes longer: it then goes on by itself.
+/// Stops the node after the core was closed or abandoned. Returns false if that is not done by `until`; it
+/// then continues in the background.
 bool NodeState::end(SteadyTime until) noexcept {
   const bool quiet = core().quiet(until);
   if (quiet && !parts_.real_time) {
@@ -164,7 +165,8 @@ bool NodeState::end(SteadyTime until) noexcept {
   }
 }
 
-/// On a thread of its own: the disk may be slow, a lane in a handler that blocks, or the very one that calls.
+/// Uses a separate thread, because the disk may be slow, and an executor thread may be blocked in a handler
+/// or be the caller itself.
 /// **Errors** as std::thread.
 bool NodeState::end_in_background(SteadyTime until) {
   std::promise<void> promise;
@@ -183,10 +185,11 @@ bool NodeState::end_in_background(SteadyTime until) {
   return ended.wait_for(left) == std::future_status::ready;
 }
 
-/// The system gives no thread.
+/// The fallback when no thread can be started.
 void NodeState::end_inline() noexcept {
   if (parts_.executor->runs_caller()) {
-    // Nobody can join the lane that this is: it stays, refuses everything, and keeps the directory.
+    // This executor thread cannot join itself. Leak the node: it rejects all calls and keeps the directory
+    // locked.
     new (std::nothrow) std::shared_ptr<NodeState>(shared_from_this());
     return;
   }

@@ -1,5 +1,5 @@
 #pragma once
-// What the facade's handles share: the node's core and what belongs to it, and the states behind the handles.
+// The state behind the public handles: that of a node or client, of a queue, and of a delivery.
 
 #include <sys/types.h>
 
@@ -26,24 +26,25 @@
 
 namespace peerq::detail {
 
-/// What a node is made of. Built by the composition root (open.cpp) and by the test kit.
+/// Supplied by the composition roots (open/node.cpp, open/client.cpp) and by the test kit.
 struct NodeStateDependencies {
-  /// The core of this process, or a server's.
+  /// Executes requests: the node in this process, or a client of a server.
   std::shared_ptr<node::Service> core;
   std::shared_ptr<port::Executor> executor;
   std::unique_ptr<port::ReceiptSealer> sealer;
   std::shared_ptr<port::Entropy> entropy;
-  /// A host's executor, for as long as handles live.
+  /// Objects that must live as long as any handle, such as the host's executor.
   std::shared_ptr<void> keep_alive;
-  /// See OpenParts.
+  /// See `NodeDependencies::real_time`.
   bool real_time = false;
-  /// Whose directory it is; a client has none.
+  /// The identity of the data directory; a client has none.
   std::optional<port::Identity> identity = {};
-  /// Of calls that are given no other.
+  /// The timeout of calls that specify none.
   Milliseconds call_timeout = limits::timeout_default;
 };
 
-/// Shared by all handles of a node; the core is shut when the `Node` goes, this goes with the last handle.
+/// Shared by all handles of a node. The core stops when the `Node` is destroyed; this object lives until the
+/// last handle is.
 /// **Thread** any.
 class NodeState : public std::enable_shared_from_this<NodeState> {
  public:
@@ -59,13 +60,14 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
 
   /// Blocks until the request is finished; `request->error` is the outcome.
   void call(const std::shared_ptr<node::Request>& request, Milliseconds timeout);
-  /// Hands the request over; `on_done` runs once.
+  /// Submits the request without blocking; its `on_done` runs exactly once.
   void submit(std::shared_ptr<node::Request> request, Milliseconds timeout, RunOn where);
   void cancel(std::shared_ptr<node::Request> request);
   /// Runs `task` at `at`, or now if that has passed, where completion handlers run. Dropped when the node
   /// ends before that.
   void call_at(SteadyTime at, UniqueFunction<void(node::Request&)> task, RunOn where);
-  /// Answers a call that was refused before it became a request, where its answer would have come.
+  /// Fails an asynchronous call that never became a request, on the thread where its result would have
+  /// arrived.
   template <class T>
   void refuse(UniqueFunction<void(Result<T>)> answer, Error error, RunOn where) {
     auto answer_now = [answer = std::move(answer), error = std::move(error)](node::Request&) mutable {
@@ -74,20 +76,21 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
     call_at(SteadyTime{}, std::move(answer_now), where);
   }
   void confirm_clock();
-  /// One that no session has had.
+  /// Returns a random session id, which is never 0 or the maximum.
   SessionId new_session_id();
   ReceiveShares& shares() noexcept { return shares_; }
   IssuedReceipts& receipts() noexcept { return receipts_; }
 
   Result<void> close(std::chrono::milliseconds timeout);
-  /// After a recovery that failed: nothing ever ran.
+  /// Shuts down after a failed recovery, when no request has run yet.
   void discard() { shut(); }
-  /// Within 100 ms: whatever is under way then ends on a thread of its own.
+  /// Stops the node without a clean close and returns within 100 ms. Work still in flight then finishes on a
+  /// background thread.
   void abandon() noexcept;
 
   void add(const std::shared_ptr<ConsumerState>& consumer);
 
-  /// Held by a call that uses the node's files outside of the core: closing waits for it, as long as it may.
+  /// Held by a call that uses the node's files outside the core. Closing waits for it until its deadline.
   class FileUse {
    public:
     explicit FileUse(NodeState& state) : state_(&state) { state.count_file_uses(1); }
@@ -101,7 +104,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// The node is closed, or about to be.
   bool ended() const noexcept { return ended_.load(std::memory_order_relaxed); }
 
-  /// Whether this process is a fork of the one that opened the node: it has neither its threads nor its
+  /// Whether this process is a fork of the one that opened the node. A fork has neither its threads nor its
   /// locks.
   bool forked() const noexcept;
 
@@ -120,8 +123,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
   IssuedReceipts receipts_;
-  /// Guards `consumers_`, `guests_` and the use of `entropy`; never held while calling anything
-  /// (docs/decisions.md, mutexes).
+  /// Guards `consumers_`, `file_uses_` and the use of `entropy`. No other code is called while it is held.
   std::mutex mutex_;
   std::vector<std::weak_ptr<ConsumerState>> consumers_;
   int file_uses_ = 0;
@@ -132,28 +134,28 @@ inline engine::Origin origin_of(const RequestId& request) noexcept {
   return {.session = request.session, .sequence = request.number, .principal = {}};
 }
 
-/// Behind `Queue`.
+/// The state behind a `Queue`.
 struct QueueHandle {
   std::shared_ptr<NodeState> node;
   QueueId id;
   ShardId shard;
-  /// See `QueueOptions::home`: as created.
+  /// `QueueOptions::home`, as the queue was created.
   std::uint64_t home = 0;
   std::string name;
   /// Fixed at creation.
   bool fifo = false;
-  /// Whether the queue makes deduplication ids of bodies, as far as this handle was told: with it, the ids of
-  /// a send are made before the core, which knows for sure, has to do it. Shared by what was made of it.
+  /// The last known value of `content_based_deduplication`. If set, the sender computes the digests, which
+  /// saves the node that work; the node's value is authoritative. Shared by all copies of this handle.
   std::shared_ptr<std::atomic<bool>> content_based = std::make_shared<std::atomic<bool>>(false);
-  /// As they were when the handle was made: for texts only.
+  /// The limits when the handle was created; used only in error messages.
   std::uint64_t max_message_size = 0;
   std::optional<std::uint64_t> max_messages;
   std::optional<std::uint64_t> max_bytes;
-  /// Of calls that are given no other.
+  /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
-  /// The request of a session that its calls are; none by default.
+  /// The session request under which this handle's calls run (`Queue::in`); none by default.
   engine::Origin origin;
-  /// The same queue without it: for deliveries. Null = this one.
+  /// The same handle without `origin`, which deliveries use. Null if this handle is already plain.
   std::shared_ptr<const QueueHandle> plain_handle;
 };
 
@@ -163,19 +165,19 @@ inline const HandlePointer& plain(const HandlePointer& handle) noexcept {
   return handle->plain_handle == nullptr ? handle : handle->plain_handle;
 }
 
-/// What every request to a queue has.
+/// Addresses a request to the queue.
 inline void address(node::Request& request, const QueueHandle& queue) {
   request.queue = queue.id;
   request.shard = queue.shard;
 }
 
-/// The same, of a call that changes something: once, if it is a session's (S18).
+/// The same for a call that changes state, so that a session request is applied only once (S18).
 inline void address_once(node::Request& request, const QueueHandle& queue) {
   address(request, queue);
   request.origin = queue.origin;
 }
 
-/// The lease that what one receive brought of a group shares in a FIFO queue: extend of one extends all
+/// The lease shared by the messages of a FIFO group that were received together. Extending one extends all
 /// (S44).
 struct GroupLease {
   std::atomic<std::int64_t> deadline_ns{0};
@@ -193,7 +195,7 @@ enum class OwnSettlement : std::uint8_t {
   nack,
 };
 
-/// Behind `Delivery`. Constant except for the deadline and `own_settlement`.
+/// The state behind a `Delivery`. Constant except for the deadline and `own_settlement`.
 struct DeliveryState {
   std::shared_ptr<const QueueHandle> queue;
   SharedBytes message;
@@ -201,17 +203,17 @@ struct DeliveryState {
   MessageId id;
   engine::LeaseRef lease;
   std::uint32_t epoch = 0;
-  /// A server's, for its receipt; 0 in a node.
+  /// The MAC that a server issued for the receipt; 0 for an embedded node.
   std::uint64_t seal = 0;
   std::uint32_t receive_count = 0;
   WallTime first_sent;
   std::string group_id;
   std::uint8_t priority = limits::priority_default;
-  /// Counts while there is no `group_lease`, whose deadline is all its messages'.
+  /// Used only without a `group_lease`, which otherwise holds the deadline.
   std::atomic<std::int64_t> own_deadline_ns{0};
   std::shared_ptr<GroupLease> group_lease;
   Failure failure;
-  /// What the receive was granted.
+  /// The lease duration that the receive was granted.
   Milliseconds lease_length{0};
   /// Tells a consumer that its handler may have settled the message.
   std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
@@ -222,7 +224,7 @@ struct DeliveryState {
     }
   }
 
-  /// By this process's clock, never later than the log's.
+  /// The end of the lease by this process's clock; never later than the deadline in the log.
   SteadyTime deadline() const noexcept {
     const auto& at = group_lease == nullptr ? own_deadline_ns : group_lease->deadline_ns;
     return {at.load(std::memory_order_relaxed)};
@@ -233,7 +235,7 @@ struct DeliveryState {
   }
 };
 
-/// The way from handles to their states, and back.
+/// Converts between the public handles and their private state.
 struct Access {
   static const std::shared_ptr<DeliveryState>& state(const Delivery& delivery) noexcept {
     return delivery.state_;
@@ -249,7 +251,7 @@ struct Access {
     return Session(std::move(node), id);
   }
   static Node node(std::shared_ptr<NodeState> state) { return Node(std::move(state)); }
-  /// The handle goes, and the node stays open.
+  /// Empties the handle without closing the node.
   static void detach(QueueService& service) noexcept { service.state_.reset(); }
   static const std::shared_ptr<NodeState>& state(const QueueService& service) noexcept {
     return service.state_;
@@ -259,7 +261,7 @@ struct Access {
 
 Queue handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config);
 Failure failure_of(const engine::NoteRow& note);
-/// The counters alone.
+/// Fills in only the counters.
 QueueStatistics statistics_of(const engine::QueueRow& row);
 MessageStatus status_of(engine::MessageState state) noexcept;
 

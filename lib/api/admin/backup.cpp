@@ -1,4 +1,5 @@
-// Node::backup: the core says when everything acknowledged is durable, the store's copier does the rest.
+// Backups. The node reports when all acknowledged writes are durable; the store's copier then copies the
+// files.
 
 #include "peerq/backup.hpp"
 

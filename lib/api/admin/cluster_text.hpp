@@ -1,5 +1,5 @@
 #pragma once
-// A cluster's id for people.
+// Formats a cluster id for display.
 
 #include <string>
 

@@ -1,4 +1,4 @@
-// What a directory holds, in the words of the API.
+// Inspects a data directory and converts the findings to the API's types.
 
 #include <array>
 

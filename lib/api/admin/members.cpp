@@ -1,4 +1,4 @@
-// The peers of a cluster: how it is with them, and who they are to be.
+// QueueService: cluster status and membership changes.
 
 #include <fmt/format.h>
 

@@ -12,28 +12,31 @@ namespace peerq::detail {
 
 namespace {
 
-/// Numbers that the old directory may have given since (S58).
+/// Sequence numbers to skip, because the original directory may have issued them since the copy (S58).
 constexpr std::uint64_t skipped = std::uint64_t{1} << 32;
-/// Ids of queues come in blocks of this; the next block is one of so many.
+/// Queue ids are allocated in blocks of `queue_block`. The new block is chosen at random among the next
+/// `queue_blocks`.
 constexpr std::uint64_t queue_block = std::uint64_t{1} << 32;
 constexpr std::uint64_t queue_blocks = std::uint64_t{1} << 24;
-/// A message takes at least so many bytes in a log entry; what falls due in an entry are at most so many.
+/// Bounds on the messages that one log entry can create: each takes at least `message_bytes_min` bytes, and
+/// at most `due_messages_max` more fall due.
 constexpr std::uint64_t message_bytes_min = 8;
 constexpr std::uint64_t due_messages_max = 1'000;
 
 }  // namespace
 
-/// What a shard's log adds to the last checkpoint, as far as a new life has to know it.
+/// The state at the end of a shard's log, as far as the new epoch depends on it.
 struct NewEpochBuilder::ShardEnd {
   Stamps stamps;
-  /// No message has a greater number.
+  /// An upper bound on the sequence numbers in use.
   std::uint64_t greatest_number = 0;
 };
 
 namespace {
 
-/// Behind what the old directory may give, and of two new lives of one old one each elsewhere: 65,536 numbers
-/// for each millisecond of the calendar, as in every shard that starts anew.
+/// Returns the first sequence number of the new epoch. It lies beyond any that the original directory may
+/// issue. As in every shard that starts anew, it also advances by 65,536 per millisecond of the wall clock,
+/// so that two copies of one directory start at different numbers.
 std::uint64_t next_number(std::uint64_t greatest) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
@@ -59,7 +62,7 @@ Result<std::vector<port::LogWrite>> NewEpochBuilder::writes(const std::optional<
     port::LogWrite& write = out.emplace_back();
     write.shard = shard;
     if (has_members) {
-      // A term that nobody had: what a lost peer has at the same place is something else.
+      // Use a new term, so that these entries cannot match a lost peer's entries at the same index.
       log.hard.term = Term(std::max(log.hard.term, log.last_term).value + 1);
       write = single_member_write(shard, log, *self);
       log.last = write.records.back().index;

@@ -1,6 +1,6 @@
 #pragma once
-// What a directory's log says when it goes on as another one than it was (S58): from a backup, or without the
-// peers that it had.
+// Builds the log entries with which a data directory starts a new epoch (S58): after a restore from a backup,
+// or after the loss of the other peers.
 
 #include <array>
 #include <memory>
@@ -21,12 +21,13 @@ namespace peerq::detail {
 /// **Thread** one at a time; blocks on the disk.
 class NewEpochBuilder {
  public:
-  /// All of them outlive the object.
+  /// The arguments must outlive this object.
   NewEpochBuilder(const storage::InspectedStore& found, port::Log& log, port::Entropy& entropy);
 
-  /// What comes behind the last entry of each shard: numbers go on where nobody can have been, and receipts
-  /// given before are stale. `self` is the only member from then on; none: this node is alone.
-  /// **Errors** corrupt; limit_exceeded: the numbers are used up.
+  /// Returns the entries to append to each shard. They advance sequence numbers and queue ids past any that
+  /// may have been issued, and make earlier receipts stale. `self` becomes the only member; without it the
+  /// node is standalone.
+  /// **Errors** corrupt; limit_exceeded: the sequence numbers are exhausted.
   Result<std::vector<port::LogWrite>> writes(const std::optional<port::Server>& self);
 
  private:

@@ -1,5 +1,5 @@
 #pragma once
-// Between a user's progress callback and stop token, and those who do long tasks.
+// Adapts the user's progress callback and stop token to the hook that long storage tasks call.
 
 #include <stop_token>
 

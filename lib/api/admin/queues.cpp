@@ -1,4 +1,4 @@
-// Node: the queues of a directory.
+// QueueService: creating, opening, changing and deleting queues; node statistics; closing.
 
 #include "peerq/node.hpp"
 
@@ -30,7 +30,8 @@ Result<void> called(NodeState& state, const std::shared_ptr<CatalogRequest>& req
   return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
 }
 
-/// Which queue has this name now. 0: none that can be opened, and what is asked by name will be told why.
+/// Returns the id of the queue that has this name now, or 0 if it cannot be opened. The request that follows
+/// then goes by name, and reports the reason.
 Result<QueueId> id_of(NodeState& state, std::string_view name) {
   const auto request = named(Kind::find_queue, name);
   if (called(state, request)) return request->configs.front().id;
@@ -124,7 +125,7 @@ Result<Queue> QueueService::create_or_update_queue(std::string_view name, const 
 }
 
 Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOptions& options) {
-  // Whoever answers a session may open its queue for replies.
+  // Reply queues have reserved names, but a worker may open one in order to reply.
   Error error = node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name);
   if (error.code != errc::ok) return error;
   auto request = named(Kind::find_queue, name);
@@ -179,7 +180,7 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
 
 Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptions& options) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  // When the answer is lost the call is made again, and must not meet a new queue of this name.
+  // Delete by id: a retry after a lost reply must not delete a new queue of the same name.
   const auto id = id_of(*state_, name);
   if (!id) return id.error();
   auto request = named(Kind::delete_queue, name);

@@ -1,4 +1,4 @@
-// A peer goes on without a majority that is lost: as the only member of another cluster.
+// Recovery from a lost majority: a surviving peer becomes the only member of a new cluster.
 
 #include <fmt/format.h>
 
@@ -49,7 +49,7 @@ class LostMajority {
   }
 
  private:
-  /// Nobody may use it meanwhile, and nothing in it may be damaged.
+  /// Locks and opens the directory. Fails if it is in use or corrupt.
   Result<void> open() {
     const auto facts = directory_.inspect(file_system_);
     if (!facts) return facts.error();
@@ -79,7 +79,7 @@ class LostMajority {
         end);
   }
 
-  /// All in one commit: the directory is the old cluster's or the new one's.
+  /// Uses one commit, so that after a crash the directory belongs to either the old cluster or the new one.
   Result<ClusterId> start_new_cluster(const port::Server& self) {
     const auto entropy = security::make_system_entropy();
     const auto writes = detail::NewEpochBuilder(store_.found, *store_.log, *entropy).writes(self);

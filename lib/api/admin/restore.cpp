@@ -1,4 +1,4 @@
-// Makes a data directory out of a backup, with an identity of its own (S58).
+// Restores a backup into a data directory with a new cluster identity (S58).
 
 #include <optional>
 #include <utility>
@@ -16,8 +16,8 @@ namespace peerq {
 
 namespace {
 
-/// A peer's cluster may still be there, and must not get a twin by a restore: the peer has no vote until
-/// somebody says that the others are lost.
+/// The peer's cluster may still exist, and a restore must not create a second one. So the restored peer has
+/// no vote until an administrator declares the others lost.
 std::optional<port::Server> restored_member(const detail::LogMembers& members, PeerId self) {
   if (members.peers.empty() || members.is_standalone() || members.is_joining()) return std::nullopt;
   port::Server out{self, "unknown", port::ServerRole::spare};
@@ -27,7 +27,7 @@ std::optional<port::Server> restored_member(const detail::LogMembers& members, P
   return out;
 }
 
-/// The new cluster's id.
+/// Finishes the restore and returns the new cluster id.
 Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory) {
   const auto entropy = security::make_system_entropy();
   port::Identity identity = directory.found().identity->identity;

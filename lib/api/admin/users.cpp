@@ -1,4 +1,4 @@
-// Node: users and their rights.
+// QueueService: users and their rights.
 
 #include "peerq/users.hpp"
 
@@ -51,7 +51,7 @@ Result<void> put(detail::NodeState& node, std::string_view name, const UserChang
     request->keys = std::move(*keys);
   }
   if (what.password) request->password.emplace();
-  // Before the long part, and before the name stands in a log.
+  // Validate before the slow password hash, and before the name is written to a log.
   const engine::PutUser command{.name = name, .create = create, .keys = request->keys};
   if (Error error = engine::validate(command); error.code != errc::ok) return error;
   if (what.password && !what.password->empty()) {

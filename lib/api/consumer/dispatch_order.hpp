@@ -52,27 +52,27 @@ using HeldPtr = std::shared_ptr<Held>;
 /// **Thread** one at a time: guarded by its consumer's mutex.
 class DispatchOrder {
  public:
-  /// Received; those of a group in their order.
+  /// Adds a received message. Messages of one group must be added in their order.
   void add(HeldPtr held);
-  /// How many could be taken now.
+  /// The number of messages that `take` could return now.
   std::size_t ready() const noexcept { return ready_.size(); }
-  /// The next to be handled. There is one.
+  /// Returns the next message to handle and marks it as begun. Requires `ready() > 0`.
   HeldPtr take();
-  /// It was handled and has left: the next of its group is up.
+  /// The message was handled and settled, so the next one of its group becomes ready.
   void finish(const Held& held);
-  /// Takes out what shares `held`'s lease and was not begun; in order.
+  /// Removes and returns, in order, the messages that share the lease of `held` and have not begun.
   std::vector<HeldPtr> drop_lease_of(const Held& held);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
   std::vector<HeldPtr> drop_waiting(std::size_t keep);
-  /// Groups of which something is held.
+  /// The number of FIFO groups with at least one held message.
   std::size_t groups() const noexcept { return groups_.size(); }
 
  private:
   struct Group {
-    /// Whose turn it is, begun or not.
+    /// The head of the group: either ready or being handled.
     HeldPtr current;
     std::deque<HeldPtr> waiting;
-    /// Of the last that was added.
+    /// The lease of the most recently added message, and its renewal state.
     const GroupLease* newest = nullptr;
     std::shared_ptr<LeaseRenewal> newest_renewal;
   };

@@ -26,7 +26,7 @@ std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, st
   const std::size_t receives = receives_max - receives_;
   std::size_t count = std::min<std::size_t>((available + receives - 1) / receives, limits::receive_messages_max);
   if (fifo_ && groups < concurrency_) {
-    // A receive may bring a single group, which occupies one handler: leave room for each other idle handler.
+    // A receive may bring a single group, which occupies one handler: reserve one per other idle handler.
     const std::size_t reserved = concurrency_ - groups - 1;
     count = count > reserved ? count - reserved : 1;
   }

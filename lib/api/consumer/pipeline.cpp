@@ -362,7 +362,7 @@ void ConsumerPipeline::stop(const Error& cause) {
   advance();
 }
 
-/// The messages that handlers have.
+/// The messages that are being handled.
 ConsumerPipeline::HeldList ConsumerPipeline::running() const {
   const std::lock_guard lock(mutex_);
   HeldList out;

@@ -27,7 +27,8 @@ Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness fresh
   return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
-/// Default deny: only this process and this system user need no login.
+/// Denies by default: only this process and this system user need no login, unless the server is insecure. A
+/// client certificate counts as a login.
 class ClientAuthenticator final : public remote::Doorkeeper {
  public:
   ClientAuthenticator(std::shared_ptr<node::Service> service, bool insecure,

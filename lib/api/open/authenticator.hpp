@@ -1,5 +1,5 @@
 #pragma once
-// Who a client of this node is.
+// Authenticates the clients of this node.
 
 #include <memory>
 
@@ -9,8 +9,8 @@
 
 namespace peerq::detail {
 
-/// `insecure`: who brings no login is the owner. `authenticator` checks passwords and keys; null = the
-/// default one, which starts threads.
+/// With `insecure`, a client without credentials is treated as the owner. `authenticator` checks passwords
+/// and keys; null selects the default one, which starts threads.
 std::shared_ptr<remote::Doorkeeper> make_client_authenticator(
     std::shared_ptr<node::Service> node, bool insecure,
     std::unique_ptr<port::Authenticator> authenticator = nullptr);

@@ -12,7 +12,7 @@ namespace peerq::detail {
 
 namespace {
 
-/// The name of a queue that only this directory would have; empty: there is none.
+/// Returns the name of a queue whose messages a cluster would not replicate, or "" if there is none.
 Result<std::string> find_unreplicated_queue(port::Store& store) {
   auto& catalog = store.catalog();
   std::string after;
@@ -24,7 +24,7 @@ Result<std::string> find_unreplicated_queue(port::Store& store) {
     }
     after = page.back().name;
   }
-  // What the tables have yet to learn.
+  // Also search the log entries that have not yet been applied to the catalog.
   auto state = store.log().state(catalog_shard);
   if (!state) return std::move(state).error();
   const LogIndex first = std::max(next(catalog.applied()), state->first);

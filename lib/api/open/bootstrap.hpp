@@ -1,5 +1,5 @@
 #pragma once
-// How the log of a directory begins to be one of several: before anybody replicates it.
+// Prepares the log of a data directory for a cluster, before replication starts.
 
 #include <string>
 
@@ -9,14 +9,15 @@
 
 namespace peerq::detail {
 
-/// Of a new peer: what its directory was made with gives way to what the others say.
+/// For a joining peer: discards the entries that its directory was created with, so that the leader can fill
+/// the log.
 Result<void> clear_initial_log(port::Log& log);
 
-/// A node that was alone is the only peer of a cluster, at this address, with all that it holds.
-/// **Errors** invalid_argument: it has queues that no cluster keeps. **Durable** on return.
+/// Turns a standalone node, with all its data, into the only member of a cluster at `address`.
+/// **Errors** invalid_argument: a queue's durability is not `sync`. **Durable** on return.
 Result<void> bootstrap_cluster(port::Store& store, const std::string& address);
 
-/// The entry behind the last one: only this peer is in the cluster.
+/// Returns a write that appends a configuration entry with `self` as the only member.
 port::LogWrite single_member_write(ShardId shard, const port::ShardLogState& log, const port::Server& self);
 
 }  // namespace peerq::detail

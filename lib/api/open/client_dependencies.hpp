@@ -1,5 +1,5 @@
 #pragma once
-// What a client is assembled from; the test kit assembles one from simulated parts.
+// The dependencies of a client. The test kit supplies simulated ones.
 
 #include <memory>
 #include <string>
@@ -18,11 +18,11 @@ struct ClientDependencies {
   std::shared_ptr<port::Executor> executor;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<const remote::Identification> identification;
-  /// As in `OpenParts`.
+  /// See `NodeDependencies::real_time`.
   bool real_time = false;
 };
 
-/// Makes the first connection. **Errors** as `Client::connect`.
+/// Creates the client and makes its first connection. **Errors** as `Client::connect`.
 Result<Client> assemble_client(ClientDependencies parts, const std::vector<std::string>& addresses,
                                const ClientOptions& options);
 

@@ -12,7 +12,7 @@ using port::LoginMethod;
 using remote::Handshake;
 using remote::Identification;
 
-/// The transport's word will do.
+/// Sends no credentials: the server relies on the identity that the transport reports.
 class ByTransport final : public Identification {
  public:
   Result<port::Login> login(const Handshake&, const port::PeerIdentity&) const override {

@@ -1,5 +1,5 @@
 #pragma once
-// How a client says who it is.
+// How a client proves its identity to a server.
 
 #include <memory>
 #include <string_view>
@@ -11,11 +11,12 @@
 
 namespace peerq::detail {
 
-/// What a proof is bound to. `other` is the other side. **Ownership** a view of the arguments.
+/// The values that a login proof is bound to. `other` is the remote end of the connection.
+/// **Ownership** a view of the arguments.
 port::LoginFacts login_context_of(const remote::Handshake& handshake, std::string_view user,
                           const port::PeerIdentity& other);
 
-/// **Errors** invalid_argument; config_insecure: others can read the key's file.
+/// **Errors** invalid_argument; config_insecure: other users can read the key file.
 Result<std::shared_ptr<const remote::Identification>> make_identification(const Credentials& credentials);
 
 }  // namespace peerq::detail

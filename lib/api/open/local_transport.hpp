@@ -1,5 +1,5 @@
 #pragma once
-// All transports of a peer as one, which takes another way to peers of this machine.
+// Combines the transports of a peer into one, which dials peers on this machine at their local addresses.
 
 #include <map>
 #include <memory>
@@ -13,10 +13,10 @@
 
 namespace peerq::detail {
 
-/// Whoever has an address has asked for its scheme. **Thread** any.
+/// Callers must check an address with `has_scheme` before they pass it. **Thread** any.
 class LocalTransport final : public port::Transport {
  public:
-  /// There is a transport for each of `local_addresses` (`ClusterOptions`).
+  /// `transports` must cover every address in `local_addresses` (see `ClusterOptions`).
   LocalTransport(std::vector<std::shared_ptr<port::Transport>> transports,
                  std::map<std::string, std::string> local_addresses) noexcept
       : transports_(std::move(transports)), local_addresses_(std::move(local_addresses)) {}

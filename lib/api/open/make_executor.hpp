@@ -1,5 +1,5 @@
 #pragma once
-// Whose threads a node or a client works on.
+// Chooses the executor that a node or a client runs on.
 
 #include <memory>
 
@@ -11,7 +11,7 @@
 
 namespace peerq::detail {
 
-/// The host's, or some of their own when `host` is null. **Errors** limit_exceeded.
+/// Wraps the host's executor, or starts threads if `host` is null. **Errors** limit_exceeded.
 inline Result<std::shared_ptr<port::Executor>> make_executor(const std::shared_ptr<HostExecutor>& host,
                                                              const std::shared_ptr<Observer>& observer) {
   if (host != nullptr) return std::shared_ptr<port::Executor>(runtime::make_hosted_executor(*host));

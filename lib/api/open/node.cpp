@@ -1,4 +1,4 @@
-// The composition root: which implementation stands behind each port in a real process.
+// The composition root of a node: chooses the implementation of each port for a real process.
 
 #include <array>
 #include <filesystem>
@@ -32,13 +32,13 @@ namespace peerq {
 
 namespace {
 
-/// What the store and the executor refer to, for as long as the node lives.
+/// Objects that the store and the executor refer to. They must live as long as the node.
 struct HostEnvironment {
   storage::SystemFileSystem file_system;
   std::shared_ptr<HostExecutor> host;
 };
 
-/// Files are opened later too, when the process may have gone to another directory.
+/// Some files are opened later, when the working directory may have changed.
 std::string absolute_path(const std::string& path) {
   std::error_code failed;
   auto absolute = std::filesystem::absolute(path, failed).string();
@@ -114,7 +114,8 @@ Result<void> start_threads(detail::NodeDependencies& parts, const HostEnvironmen
   return {};
 }
 
-/// Threads begin when the directory is known to be free: a fork of its process could not even have any.
+/// Starts threads only after the directory is locked: a fork of the process that holds it may be unable to
+/// start any.
 Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDependencies parts,
                         const std::shared_ptr<HostEnvironment>& environment) {
   if (auto opened = open_directory(options, parts, environment); !opened) return opened.error();
@@ -131,7 +132,7 @@ Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDepe
   return detail::assemble(std::move(parts));
 }
 
-/// What is damaged is neither served nor rebuilt in place: what to do instead.
+/// Adds advice to an error about corruption that the peer cannot repair in place.
 Error with_recovery_advice(Error error, const std::string& address) {
   if (error.code != errc::corrupt) return error;
   error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " + address +
@@ -143,7 +144,7 @@ Error with_recovery_advice(Error error, const std::string& address) {
 
 namespace detail {
 
-/// Of a shard that other peers have too. One with a damaged log is there to be rebuilt.
+/// Opens the replica of a replicated shard. A replica with a corrupt log is kept, so that it can be rebuilt.
 Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entropy, std::size_t cache_bytes) {
   const port::StateMachine& machine =
       id == catalog_shard ? static_cast<port::StateMachine&>(core.store->catalog()) : core.store->queues(id);
@@ -152,7 +153,7 @@ Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entrop
                                          .seed = static_cast<std::uint32_t>(entropy.number()),
                                          .election_timeout = core.handover_time,
                                          .cache_bytes_max = cache_bytes,
-                                         // Each peer goes by its own copy for logins and rights.
+                                         // Each peer checks logins and rights in its own copy.
                                          .announces_commits = id == catalog_shard,
                                          .applied = machine.applied()};
   node::GroupPart& group = core.groups[id.value] = {};
@@ -244,7 +245,8 @@ Result<Node> Node::open(const NodeOptions& options) {
   if (auto started = start_threads(parts, *environment); !started) return started.error();
   const ClusterOptions cluster = with_standard_addresses(*options.cluster);
   auto peer = open_peer(cluster, std::move(store_options), parts, environment);
-  // No node took the executor over. A task of it may hold the last other reference, and cannot join itself.
+  // No node took ownership of the executor. One of its tasks may hold the last other reference, and a thread
+  // cannot join itself.
   if (!peer && parts.executor != nullptr) parts.executor->stop();
   if (!peer) return with_recovery_advice(std::move(peer).error(), cluster.address);
   return peer;

@@ -1,5 +1,5 @@
 #pragma once
-// What a node is assembled from; the test kit assembles one from simulated parts.
+// The dependencies of a node. The test kit supplies simulated ones.
 
 #include <memory>
 #include <string_view>
@@ -29,40 +29,40 @@ struct NodeDependencies {
   std::shared_ptr<Observer> observer;
   std::shared_ptr<port::Entropy> entropy;
   std::unique_ptr<port::Store> store;
-  /// Whatever must live as long as the node: a host's executor, the file system's seam.
+  /// Objects that must live as long as the node, such as the host's executor and the file system.
   std::shared_ptr<void> keep_alive;
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  /// Time passes by itself, and lanes run on other threads; not so in a simulation.
+  /// True if the clock advances by itself and the executor has threads; false in a simulation.
   bool real_time = false;
   /// See NodeOptions.
   Milliseconds call_timeout = limits::timeout_default;
-  /// Null: the system's.
+  /// Time zone data; null selects the system's.
   std::shared_ptr<const port::Calendar> calendar = nullptr;
 
-  // Of a peer among others.
+  // Only for a member of a cluster.
 
-  /// Null = there are none.
+  /// Null for a standalone node.
   std::shared_ptr<port::PeerNetwork> network = nullptr;
   Milliseconds election_timeout{300};
-  /// Of each shard's log, kept in memory for peers that are a little behind.
+  /// Bytes of each shard's log that are cached in memory for followers that are slightly behind.
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
-  /// Tests have peers of other versions.
+  /// Lets tests simulate peers of other versions.
   engine::EntryVersions entry_versions = {};
-  /// Is given the core, which hears what other peers say, before anything is said. Returns who is asked by
-  /// this process: the core, or who stands before it.
+  /// Called with the core, which receives the peer messages, before any is sent. Returns the service that
+  /// this process submits requests to: the core itself, or a router in front of it.
   UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::Core>&)> make_service = {};
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.
 Result<Node> assemble(NodeDependencies parts);
 
-/// In place of an address, of a peer that is alone.
+/// The placeholder address in the configuration of a standalone node.
 inline constexpr std::string_view standalone_address = "local";
 
-/// The same, of a new peer of a cluster whose log has yet to begin.
+/// The placeholder address of a joining peer that has not yet received the cluster's log.
 inline constexpr std::string_view joining_address = "joining";
 
-/// Body of the configuration entry of a directory with this one peer.
+/// The body of the configuration entry that a standalone node's log starts with.
 SharedBytes initial_configuration();
 
 }  // namespace peerq::detail

@@ -32,7 +32,8 @@ namespace {
 constexpr Milliseconds election_timeout_min{250};
 constexpr Milliseconds election_timeout_max{60'000};
 
-/// The id under which founders meet: who names others is none of them.
+/// The provisional cluster id under which the initial members meet. A peer with a different list of addresses
+/// gets a different id, and is rejected.
 ClusterId founding_id(const std::vector<std::string>& addresses) {
   std::string text = "peerq founding 1";
   for (const auto& address : addresses) text.append(1, '\0').append(address);
@@ -71,7 +72,7 @@ Result<LogMembers> members_of(port::Log& log) {
 
 struct PeerOpening::Joined {
   port::Identity identity;
-  /// Of sends that wait for another peer, as of those that wait here.
+  /// Limits the sends that wait for another peer, as it limits those that wait on this one.
   std::uint64_t max_waiting_bytes = 0;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<remote::KnownPeers> known = std::make_shared<remote::KnownPeers>();
@@ -133,7 +134,7 @@ Error PeerOpening::check() const {
   return {};
 }
 
-/// The others would turn this peer away without saying why.
+/// Checked here because the other peers would reject this one without giving a reason.
 Result<void> PeerOpening::check_certificate(PeerId self) const {
   std::vector<std::string> addresses = options_.peers;
   addresses.push_back(options_.address);
@@ -208,7 +209,7 @@ remote::FoundingParts PeerOpening::founding_parts(const NodeDependencies& parts,
           .founders = std::move(founders)};
 }
 
-/// Only founders are answered meanwhile.
+/// Listens meanwhile, but answers only the other initial members.
 Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependencies& parts, PeerId self) const {
   const auto founders = this->founders({.peer = self});
   const auto placeholder = std::make_shared<remote::Client>(node::Surroundings{.clock = parts.clock,
@@ -242,7 +243,7 @@ Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependenc
   return founding;
 }
 
-/// Asks a cluster that is there to be let in.
+/// Asks an existing cluster for admission, and waits until this peer has been added.
 Result<port::Founding> PeerOpening::request_join(const NodeDependencies& parts, PeerId self) const {
   auto known = std::make_shared<remote::KnownPeers>();
   known->agree(remote::places_of(options_.peers));
@@ -279,7 +280,7 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   if (auto certified = check_certificate(store.identity().peer); !certified) return certified;
   const auto members = members_of(store.log());
   if (!members) return members.error();
-  // A newcomer may have got just so far in the log of the peer that began the cluster.
+  // A joining peer may have replicated only the part of the log in which the first peer was the only member.
   if (members->peers.empty() || members->peers.front().id != store.identity().peer) return {};
   if (members->is_restored()) {
     return invalid(
@@ -320,7 +321,8 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
       return invalid("this directory belongs to the peer at " + member.address +
                      ", but the configured address is " + options_.address);
   }
-  // Also when the log has forgotten who began it: founders who hear of no cluster make a second one.
+  // Answer even if the log no longer names the initial members: those that find no cluster would bootstrap a
+  // second one.
   port::Founding answer{
       .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->initial_members)};
   if (!joins()) joined.founders = founders(std::move(answer));
@@ -347,8 +349,8 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   return {};
 }
 
-/// What the core does not serve is passed on by clients of its own: to who leads, and to peers that alone
-/// have a queue.
+/// Creates the router. It uses clients of its own to forward what the core cannot serve: to the leader, or to
+/// the home peer of a queue that is not replicated.
 std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::Core>& core) {
   Joined& joined = *joined_;
   joined.core = core;

@@ -1,5 +1,5 @@
 #pragma once
-// What makes a node that is being opened a peer of a cluster.
+// Opens a node as a member of a cluster.
 
 #include <memory>
 #include <optional>
@@ -14,46 +14,48 @@
 
 namespace peerq::detail {
 
-/// Whose log it is.
+/// The cluster membership as recorded in the catalog's log.
 struct LogMembers {
-  /// By the newest that it says of that.
+  /// The members in the latest configuration.
   std::vector<port::Server> peers;
-  /// Who began it; none when it does not reach back so far.
+  /// The members in the first entry; empty if the log no longer has that entry.
   std::vector<port::Server> initial_members;
 
-  /// A new peer's, which has heard nothing yet.
+  /// The log has no entries: a joining peer has not yet received any.
   bool is_empty = false;
-  /// Of a record that cannot be read, and may say something else; ok: there is none.
+  /// Set if a record is unreadable, and so may hide a later configuration.
   Error damage = {};
 
-  /// A node without others.
+  /// The node is not in a cluster.
   bool is_standalone() const { return peers.size() == 1 && peers.front().address == standalone_address; }
   bool is_joining() const { return peers.size() == 1 && peers.front().address == joining_address; }
-  /// Made of a peer's backup, and not recovered yet.
+  /// The directory was restored from a peer's backup and has not yet been recovered.
   bool is_restored() const { return peers.size() == 1 && peers.front().role == port::ServerRole::spare; }
 };
 
 Result<LogMembers> members_of(port::Log& log);
 
-/// The steps in which a peer is opened, in this order.
+/// The steps of opening a peer. Call the methods in the order of their declaration.
 class PeerOpening {
  public:
   /// **Errors** invalid_argument, config_insecure.
   static Result<PeerOpening> begin(const ClusterOptions& options);
 
-  /// If there is no directory, waits for the other founders, or to be let in by a cluster that is there; and
-  /// sets with what it is to begin.
+  /// If there is no data directory yet, waits for the other initial members, or for admission to an existing
+  /// cluster. Then sets the identity and the initial configuration in `store`.
   /// **Errors** timeout, peer_rejected; invalid_argument: the certificate is another peer's; in_use,
   /// config_insecure: as port::Transport::listen.
   Result<void> bootstrap(const NodeDependencies& parts, port::StoreOptions& store);
-  /// In place of `found`, for a new peer that a cluster has already admitted with this answer.
+  /// Replaces `bootstrap` for a joining peer that a cluster has already admitted with this reply.
   void set_join_reply(port::Founding answer) { join_reply_ = std::move(answer); }
-  /// The store is open: what was a node alone becomes the first peer of a cluster, a new peer's log begins
-  /// with what it hears. **Errors** invalid_argument; corrupt: and nobody else has what is damaged.
+  /// Once the store is open: turns a standalone node into the first member of a cluster, or clears the log of
+  /// a joining peer.
+  /// **Errors** invalid_argument; corrupt: no other peer has a copy of the corrupt data.
   Result<void> prepare(port::Store& store) const;
-  /// The store is open: the node is to have others. **Errors** invalid_argument: it is another peer's.
+  /// Adds the peer network and the router to the node's dependencies.
+  /// **Errors** invalid_argument: the directory belongs to another peer.
   Result<void> join(NodeDependencies& parts);
-  /// The node runs: starts listening. `authenticator`: see `make_doorkeeper`.
+  /// Once the node runs: starts listening. For `authenticator` see `make_client_authenticator`.
   Result<void> serve(std::unique_ptr<port::Authenticator> authenticator = nullptr);
 
  private:
@@ -61,7 +63,7 @@ class PeerOpening {
 
   Error check() const;
   Result<void> check_certificate(PeerId self) const;
-  /// A cluster that is there.
+  /// Whether this peer joins an existing cluster, that is, its address is not in `peers`.
   bool joins() const;
   Result<port::Founding> request_join(const NodeDependencies& parts, PeerId self) const;
   remote::FoundingParts founding_parts(const NodeDependencies& parts,
@@ -79,10 +81,10 @@ class PeerOpening {
   std::shared_ptr<const port::Credentials> credentials_;
   std::shared_ptr<const port::ProtocolCodec> protocol_;
 
-  /// Who let this one in.
+  /// The reply of the member that admitted this peer.
   std::optional<port::Founding> join_reply_;
 
-  // Since `join`.
+  // Set by `join`.
   struct Joined;
   std::shared_ptr<Joined> joined_;
 };

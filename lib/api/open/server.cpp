@@ -37,7 +37,7 @@ class ServerState {
   remote::Server& server() const noexcept { return *server_; }
 
  private:
-  /// Receipts are sealed with its key.
+  /// Kept alive because its key authenticates the receipts.
   const std::shared_ptr<NodeState> node_;
   const std::vector<std::shared_ptr<port::Transport>> transports_;
   const std::shared_ptr<remote::Server> server_;

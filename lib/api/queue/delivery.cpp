@@ -1,4 +1,4 @@
-// Delivery: what is known of a received message.
+// Delivery: the accessors of a received message.
 
 #include "peerq/delivery.hpp"
 

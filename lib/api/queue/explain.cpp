@@ -1,4 +1,4 @@
-// Queue: why a message is not handed out now, for programs and for people.
+// Queue::explain: why a message is not being delivered, as data and as text.
 
 #include "peerq/explain.hpp"
 
@@ -37,7 +37,7 @@ HoldKind kind_of(engine::HoldKind kind) noexcept {
   return HoldKind::expired;
 }
 
-/// What lease time says is left is told by the calendar, as it stands now.
+/// A duration left on the lease clock is converted to a point in time with the current wall clock.
 Hold hold_of(const detail::QueueHandle& queue, const engine::Hold& hold, const node::QueryRequest& answer,
              WallTime now) {
   Hold out{.kind = kind_of(hold.kind), .until = {}, .receipt = {}};
@@ -53,7 +53,7 @@ Hold hold_of(const detail::QueueHandle& queue, const engine::Hold& hold, const n
   return out;
 }
 
-/// Bytes that are no printable ASCII are shown as hex.
+/// Escapes bytes that are not printable ASCII as hex.
 std::string shown(std::string_view group) {
   std::string out;
   for (const char c : group) {

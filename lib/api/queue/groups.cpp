@@ -1,4 +1,4 @@
-// Queue: message groups as an operator works with them, and cancel.
+// Queue: listing, pausing and parking message groups, and cancelling messages.
 
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"

@@ -74,7 +74,7 @@ void add_message(const QueueHandle& queue, std::string_view body, const SendOpti
                       .group_id = kept(options.group_id, to),
                       .deduplication_id = kept(options.deduplication_id, to),
                       .outcome_until = {}});
-  // One for each message from the first on, or none: the gate makes them all.
+  // Digests must cover every message from the first on. Otherwise admission computes them all.
   if (queue.content_based->load(std::memory_order_relaxed) && to.digests.size() + 1 == to.items.size())
     to.digests.push_back(core.digest().of(parts.body));
 }

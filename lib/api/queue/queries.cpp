@@ -1,4 +1,4 @@
-// Queue: looking at it without touching it, and operating it.
+// Queue: read-only queries (options, statistics, peek, list, get), and purge, pause and kick.
 
 #include <algorithm>
 #include <limits>
@@ -21,7 +21,7 @@ using node::QueryRequest;
 using detail::address;
 using detail::address_once;
 
-/// Both states of a ready message are one to the user.
+/// The engine has two states for a ready message; the API has one.
 std::optional<engine::MessageState> state_of(std::optional<MessageStatus> status) {
   if (!status) return std::nullopt;
   switch (*status) {
@@ -65,8 +65,8 @@ Result<MessageSummary> summary_of(const port::Codec& codec, const engine::Messag
   return out;
 }
 
-/// One page of the engine's may be short: it looks at so many rows and no more. Reads on until `wanted` is
-/// filled, or for as long as a call may take.
+/// The engine scans a bounded number of rows, so its page may be short. Reads further pages until `wanted` is
+/// filled or the call's timeout has passed.
 Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted, bool stale_ok) {
   const auto& core = queue.node->core();
   const SteadyTime until = detail::deadline_after(core.clock().steady(), queue.timeout);
@@ -81,7 +81,7 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
     queue.node->call(request, queue.timeout);
     if (request->error.code != errc::ok) return request->error;
     const LogIndex applied = request->page.applied;
-    out.applied = std::min(out.applied, applied.value);  // a client may have gone to another peer meanwhile
+    out.applied = std::min(out.applied, applied.value);  // a client may have switched peers meanwhile
     for (const auto& info : request->page.messages) {
       auto summary = summary_of(core.codec(), info, applied, wanted.with_payload);
       if (!summary) return std::move(summary).error();

@@ -17,10 +17,10 @@ namespace {
 using node::ReceiveRequest;
 using Deliveries = std::vector<Delivery>;
 
-/// "For ever" cannot be added to anything; nobody waits longer than this.
+/// Caps a duration, so that adding to an unlimited one cannot overflow.
 Milliseconds longest(Milliseconds time) { return std::min(time, limits::expiry_max); }
 
-/// Of the groups of FIFO queues in one receive.
+/// The shared lease of each FIFO group in one receive.
 using GroupLeases = std::map<std::pair<QueueId, std::string>, std::shared_ptr<GroupLease>>;
 
 std::shared_ptr<GroupLease> lease_of(const QueueHandle& queue, const engine::Grant& grant,
@@ -134,8 +134,8 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
       out.push_back(std::move(*delivery));
       continue;
     }
-    // A damaged message is never served, and its shard stops, unless that is another peer's; what of the
-    // batch is whole is still good (S55).
+    // A corrupt message is never delivered, and stops its shard unless that is on another peer. The intact
+    // messages of the batch are still returned (S55).
     if (request.home == PeerId()) (*queue)->node->core().report_damage(request.shard, delivery.error());
     if (grants.size() == 1) return std::move(delivery).error();
   }

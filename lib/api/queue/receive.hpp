@@ -1,5 +1,5 @@
 #pragma once
-// What single and several queues' receives share.
+// Shared by receives from one queue and from several.
 
 #include <memory>
 #include <span>
@@ -9,16 +9,17 @@
 
 namespace peerq::detail {
 
-/// How long a receive may take in all; `timeout` counts where its options have none.
+/// The total time that a receive may take, including its wait. `timeout` applies if the options have none.
 Milliseconds whole_timeout(const ReceiveOptions& options, Milliseconds timeout);
-/// Until when it waits for a first message.
+/// The deadline of the wait for a first message.
 SteadyTime wait_until(const NodeState& node, const ReceiveOptions& options);
 
-/// What a finished receive was granted, each with the handle of its queue, which must be among `queues`.
+/// Converts the grants of a finished receive to deliveries. `queues` must have the handle of each grant's
+/// queue.
 Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
                                             std::span<const HandlePointer> queues);
 
-/// Hands the request over; `answer` runs once. The caller's stop token ends it, or the time `whole`.
+/// Submits the request; `answer` runs exactly once. The stop token or the timeout `whole` ends it early.
 void submit_receive(const std::shared_ptr<NodeState>& node,
                     const std::shared_ptr<node::ReceiveRequest>& request, std::vector<HandlePointer> queues,
                     Milliseconds whole, const std::stop_token& stop,

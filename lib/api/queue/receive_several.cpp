@@ -1,10 +1,10 @@
-// Node: receiving from several queues (S27).
+// QueueService: receiving from several queues (S27).
 //
-// Queues of one shard are one request: the engine shares by the parts that this call is planned to give, so
-// that the weights hold over many calls (receive_shares.hpp). Queues of several shards are one request each,
-// made and collected here: first each shard in turn is asked for what is there, beginning with one that the
-// weights choose; when nothing is there, all wait, and the first that gets something ends the others. What
-// was won beyond `max_messages` and `max_bytes` is released, uncounted.
+// Queues of one shard need a single request. The engine divides it by the quotas planned for this call, so
+// that the weights hold over many calls (receive_shares.hpp). Queues of several shards need one request per
+// shard. The shards are first polled in turn, starting with one chosen by weight. If all are empty, a request
+// waits on each, and the first to get messages cancels the others. Messages beyond `max_messages` and
+// `max_bytes` are released, which does not count as a receive.
 
 #include <fmt/format.h>
 
@@ -26,14 +26,14 @@ using detail::NodeState;
 using node::ReceiveRequest;
 using Deliveries = std::vector<Delivery>;
 
-/// The queues of one shard, and in a cluster of one home.
+/// The queues that share a shard and, in a cluster, a home peer.
 struct Part {
   ShardId shard;
   std::uint64_t home = 0;
   std::uint64_t weight = 0;
   std::vector<HandlePointer> queues;
   std::vector<engine::WeightedQueue> weighted;
-  /// What this call may give of each.
+  /// The quota of each queue in this call.
   std::vector<engine::WeightedQueue> plan = {};
 };
 
@@ -109,7 +109,7 @@ void plan(NodeState& node, std::vector<Part>& parts, std::uint32_t max_messages)
   for (Part& part : parts) part.plan = node.shares().plan(part.weighted, max_messages);
 }
 
-/// The call has ended: what came otherwise than planned is put right.
+/// After the call: corrects the credits for the difference between the plan and what was delivered.
 void end_plan(NodeState& node, const Part& part, const Result<Deliveries>& got) {
   std::vector<std::uint32_t> given(part.plan.size());
   if (got) {
@@ -128,7 +128,7 @@ std::uint64_t counted_bytes(const NodeState& node, const Delivery& delivery) {
   return view ? port::counted_size({view->body, view->attributes, view->reply_to, view->correlation_id}) : 0;
 }
 
-/// How many of the first deliveries may be kept: at least one.
+/// Returns how many leading deliveries fit the limits. The first one always does.
 std::size_t within(const NodeState& node, const Deliveries& got, const ReceiveOptions& options) {
   std::uint64_t left = options.max_bytes;
   std::size_t count = 0;
@@ -140,7 +140,7 @@ std::size_t within(const NodeState& node, const Deliveries& got, const ReceiveOp
   return count;
 }
 
-/// Nobody takes these: back to their queues, uncounted (S27).
+/// Returns surplus deliveries to their queues, without counting the receive (S27).
 void release(NodeState& node, std::span<const Delivery> deliveries) {
   for (const auto& delivery : deliveries) {
     const auto& state = *Access::state(delivery);
@@ -155,8 +155,8 @@ void release(NodeState& node, std::span<const Delivery> deliveries) {
   }
 }
 
-/// A receive from queues of several shards, until its answer.
-/// **Thread** any: requests end on whatever thread.
+/// One receive from the queues of several shards. It keeps itself alive until it has answered.
+/// **Thread** any: requests complete on arbitrary threads.
 class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive> {
  public:
   using Answer = UniqueFunction<void(Result<Deliveries>)>;
@@ -184,7 +184,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
     }
   };
 
-  /// Asks shard after shard for what is there.
+  /// Receives from shard `index` without waiting.
   void poll(std::size_t index) {
     auto options = options_;
     options.max_messages -= static_cast<std::uint32_t>(got_.size());
@@ -217,7 +217,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
     return got_.size() >= options_.max_messages || bytes >= options_.max_bytes;
   }
 
-  /// Nothing was there: all wait.
+  /// All shards were empty: waits on all of them at once.
   void wait() {
     std::vector<std::shared_ptr<ReceiveRequest>> requests;
     for (std::size_t i = 0; i < parts_.size(); ++i) {
@@ -252,7 +252,8 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
     if (last) end();
   }
 
-  /// What one request brought. That it was cancelled for another's sake is no error.
+  /// Collects the result of one request. Its error is ignored if another request has already ended the
+  /// receive.
   void take(std::size_t index, node::Request& done) {
     auto result = detail::deliveries_of(static_cast<ReceiveRequest&>(done), parts_[index].queues);
     if (result) {
@@ -301,19 +302,19 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   const SteadyTime wait_until_;
   Answer answer_;
   std::optional<std::stop_callback<OnStop>> on_stop_;
-  /// Guards what follows while several requests are under way; never held while calling anything that may end
+  /// Guards the fields below while several requests are in flight. Never held during a call that may complete
   /// one.
   std::mutex mutex_;
   std::vector<std::shared_ptr<ReceiveRequest>> running_;
   std::size_t waiting_ = 0;
   bool stopped_ = false;
-  /// One has got something, or failed: the others only have to end.
+  /// One request has received messages or failed, so the others only need to finish.
   bool ending_ = false;
   Deliveries got_;
   Error error_;
 };
 
-/// The shard to begin with: each as often as its weight says.
+/// Chooses the shard to poll first, each in proportion to its weight.
 void rotate_by_weight(NodeState& node, std::vector<Part>& parts) {
   std::vector<engine::WeightedQueue> shards;
   for (const auto& part : parts)

@@ -6,7 +6,7 @@ namespace peerq::detail {
 
 namespace {
 
-/// Then all begin anew: nobody has so many sets in use, only sets of queues that come and go.
+/// At this many sets all credits are reset. Only the sets of short-lived queues accumulate that far.
 constexpr std::size_t sets_max = 1'024;
 
 std::int64_t sum_of(const ReceiveShares::Queues& queues) {
@@ -52,7 +52,7 @@ ReceiveShares::Queues ReceiveShares::plan(const Queues& queues, std::uint32_t ma
   return out;
 }
 
-/// Credit stays within a round: whoever had nothing for long does not take everything when it has.
+/// Credit is clamped to one round, so that a queue that was empty for long cannot starve the others later.
 void ReceiveShares::ended(const Queues& queues, const Queues& plan, std::span<const std::uint32_t> given) {
   const std::lock_guard lock(mutex_);
   Credits& credits = credits_of(queues);

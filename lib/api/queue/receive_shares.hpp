@@ -1,10 +1,10 @@
 #pragma once
-// How the queues of receives from several share what is handed out, over many calls (S27).
+// Divides receives from several queues by weight, across many calls (S27).
 //
-// A call that asks for few messages cannot give each queue its weight's part; so what a call may give is
-// planned from where the calls before left off, smoothly: each message that is handed out gives every queue
-// its weight in credit, and the one with most of it pays for all. What came otherwise than planned is put
-// right when the call has ended. Kept in memory, for each set of queues and weights.
+// A call for a few messages cannot give each queue its exact share, so its quotas continue from the earlier
+// calls by smooth weighted round-robin: for each message every queue earns its weight as credit, and the
+// queue with the most credit is chosen and pays the sum of the weights. Deviations from the plan are
+// corrected when the call ends. Credits are kept in memory, for each set of queues and weights.
 
 #include <cstdint>
 #include <map>
@@ -22,9 +22,10 @@ class ReceiveShares {
  public:
   using Queues = std::vector<engine::WeightedQueue>;
 
-  /// Parts of up to `max_messages`, as weights; who has most credit first, who has no part last.
+  /// Divides `max_messages` into quotas, returned as weights. Queues with the most credit come first, and
+  /// those without a quota last.
   Queues plan(const Queues& queues, std::uint32_t max_messages);
-  /// What a planned call gave, in the plan's order.
+  /// Records how many messages each queue delivered; `given` is in the order of `plan`.
   void ended(const Queues& queues, const Queues& plan, std::span<const std::uint32_t> given);
 
  private:

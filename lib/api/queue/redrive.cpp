@@ -23,7 +23,7 @@ Error in_field(const char* field, const Error& error) {
   return {error.code, std::string(field) + " " + error.detail};
 }
 
-/// 0 = none is named.
+/// Returns 0 if no target is named.
 Result<QueueId> target_of(const QueueHandle& queue, const std::string& name) {
   if (name.empty()) return QueueId(0);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return in_field("target", error);
@@ -70,7 +70,7 @@ bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo&
   return command.causes == 0 || (command.causes >> static_cast<unsigned>(note.cause) & 1U) != 0;
 }
 
-/// Which queues that dead-lettered messages are still there: each is looked up once.
+/// Caches whether the source queues of dead letters still exist, so that each is looked up once.
 class RedriveSources {
  public:
   explicit RedriveSources(const QueueHandle& queue) noexcept : queue_(&queue) {}
@@ -79,7 +79,7 @@ class RedriveSources {
     if (const auto known = known_.find(note.source); known != known_.end()) return known->second;
     const auto found = find_config(*queue_, note.source_name);
     const errc code = found ? errc::ok : found.error().code;
-    // Who may not see it may redrive to it all the same.
+    // A user who may not see the queue may still redrive to it.
     const bool hidden = code == errc::permission_denied;
     if (!found && !hidden && code != errc::queue_not_found) return found.error();
     return known_[note.source] = hidden || (found && found->id == note.source);

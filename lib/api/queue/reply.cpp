@@ -1,4 +1,4 @@
-// Session and Delivery: replies in queues (S77), the free form of request and reply.
+// Session and Delivery: request and reply through reply queues (S77).
 
 #include <algorithm>
 
@@ -23,7 +23,7 @@ bool is_gone(const Error& error) { return error == errc::queue_not_found || erro
 
 }  // namespace
 
-/// The session is looked at after the queue is there: if it ends later, it finds the queue and deletes it.
+/// Checks the session after creating the queue: if the session ends later, it finds the queue and deletes it.
 Result<Queue> Session::reply_queue() const {
   auto create = std::make_shared<CatalogRequest>(Kind::create_queue);
   create->name = node::reply_queue_name(id_);

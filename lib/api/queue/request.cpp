@@ -1,4 +1,4 @@
-// Queue: the requester's side of request and reply (S77); the worker's is in queue_done.cpp.
+// Queue: the requester's side of request and reply (S77). The worker's side is in done.cpp.
 
 #include <fmt/format.h>
 
@@ -28,7 +28,7 @@ Error check(const QueueHandle& queue, std::string_view body, const RequestOption
   return detail::check_message(queue, body, options.message);
 }
 
-/// The message of a request: nobody works on it when nobody waits any longer.
+/// Builds the send of a request. The message expires with the timeout, when the requester stops waiting.
 std::shared_ptr<SendRequest> make_send(const QueueHandle& queue, std::string_view body,
                                        const RequestOptions& options) {
   auto request = std::make_shared<SendRequest>();
@@ -54,7 +54,8 @@ Milliseconds time_left(const QueueHandle& queue, SteadyTime until) {
   return std::max(std::chrono::duration_cast<Milliseconds>(left), limits::timeout_min);
 }
 
-/// What became of the send. Whoever stopped a send that waited for room is not told about the room.
+/// The result of the send. If the caller stopped it while it waited for capacity, the error is `cancelled`
+/// rather than `queue_full`.
 Result<Sent> sent_by(const QueueHandle& queue, const SendRequest& request, const std::stop_token& stop) {
   const bool gave_up = request.error.code == errc::queue_full && stop.stop_requested();
   if (gave_up) return errc::cancelled;
@@ -95,7 +96,7 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& requ
   return out;
 }
 
-/// The message was sent, so a wait that ends early leaves its outcome open (S57).
+/// The message was sent, so a wait that ends early means that its outcome is unknown (S57).
 Result<RequestOutcome> requested(const QueueHandle& queue, OutcomeRequest& request) {
   const auto open = [&](std::string_view why) {
     return Error(errc::outcome_unknown,

@@ -32,16 +32,16 @@ Result<std::shared_ptr<SendRequest>> make_single(const QueueHandle& queue, std::
   return request;
 }
 
-/// A batch, and which of its messages were refused before anything was sent.
+/// A batch, and the errors of the messages that failed validation.
 struct Batch {
-  /// Of the others; null when there are none.
+  /// The request for the valid messages; null if there are none.
   std::shared_ptr<SendRequest> request;
-  /// One for each message of the caller; empty when none was refused.
+  /// One entry for each of the caller's messages; empty if all are valid.
   std::vector<Error> refused = {};
 };
 
-/// What is wrong with each message. In a FIFO queue, those of a group after a refused one of it are refused
-/// with its code: sent, they would overtake it when it is sent again (S14).
+/// Validates each message. In a FIFO queue, the later messages in the group of an invalid one fail with its
+/// code, because they would otherwise overtake it when it is sent again (S14).
 std::vector<Error> check_each(const QueueHandle& queue, std::span<const Message> messages) {
   std::vector<Error> refused(messages.size());
   std::map<std::string_view, std::size_t> first_refused;
@@ -90,7 +90,7 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
   return batch;
 }
 
-/// The whole failed; atomic batches fail with the code of a message.
+/// The error of a request that failed as a whole. An atomic batch fails with the code of one message.
 Error whole_error(const QueueHandle& queue, const node::Request& request) {
   if (request.error.code != errc::queue_full || !request.error.detail.empty()) return request.error;
   return detail::full_error(queue);
@@ -104,10 +104,10 @@ Result<Sent> single_result(const QueueHandle& queue, const node::Request& reques
   return detail::sent_of(queue, send, 0, request.reply.items[0]);
 }
 
-/// Of the messages that were sent.
+/// The results of the messages that were submitted.
 Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const SendRequest& send) {
   detail::note_options(queue, send);
-  // The gate refuses a message that is alone in its request as a whole.
+  // If the only message of a request is too large, admission rejects the whole request.
   const bool alone = !send.atomic && send.items.size() == 1 && send.error.code == errc::message_too_large;
   if (alone) return std::vector<Result<Sent>>{send.error};
   if (send.error.code != errc::ok) return whole_error(queue, send);
@@ -119,7 +119,7 @@ Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const Sen
   return out;
 }
 
-/// A result for each message of the caller.
+/// Merges validation errors and results into one result for each of the caller's messages.
 Result<std::vector<Result<Sent>>> batch_result(const QueueHandle& queue, const SendRequest* send,
                                                std::vector<Error>&& refused) {
   Result<std::vector<Result<Sent>>> sent{std::vector<Result<Sent>>()};

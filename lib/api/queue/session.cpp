@@ -1,8 +1,8 @@
-// Node and Session: opening, keeping and closing sessions (S18).
+// QueueService and Session: opening, keeping alive and closing sessions (S18).
 //
-// A session is kept by every shard of queues for itself. It is opened on all of them at once: a shard that
-// does not know a session could otherwise not tell one that it never saw from one that has ended there, whose
-// requests may have been made.
+// Each queue shard tracks sessions separately. A session is opened on all shards up front. Otherwise a shard
+// could not tell a session that it has never seen from one that has ended, whose requests may already have
+// been applied.
 
 #include "peerq/session.hpp"
 
@@ -22,7 +22,7 @@ using detail::NodeState;
 using node::SessionRequest;
 using Verb = SessionRequest::Verb;
 
-/// The one whose word counts first: it forgets nothing that was acknowledged.
+/// The authoritative shard, because it never loses an acknowledged write.
 constexpr ShardId home = data_shard;
 constexpr std::array shards{data_shard, interval_shard, memory_shard};
 
@@ -36,7 +36,7 @@ Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb, c
   return request->error;
 }
 
-/// A shard that stopped says so to every request; sessions of the others go on without it.
+/// A stopped shard fails every request with one of these errors. Sessions continue on the other shards.
 bool has_stopped(const Error& error) { return error == errc::corrupt || error == errc::version_mismatch; }
 
 Error open_everywhere(NodeState& node, SessionId session, const SessionOptions& options) {
@@ -47,7 +47,8 @@ Error open_everywhere(NodeState& node, SessionId session, const SessionOptions& 
   return {};
 }
 
-/// Where it has ended, or was lost, its requests are refused: that is no reason to refuse it here.
+/// Only the authoritative shard can fail this call. Another shard that has ended or lost the session rejects
+/// its requests itself.
 Error keep_everywhere(NodeState& node, SessionId session) {
   for (const ShardId shard : shards) {
     Error error = call_shard(node, session, shard, Verb::keep);

@@ -9,14 +9,15 @@ namespace peerq::detail {
 
 namespace {
 
-/// A reason is kept up to its limit, cut at a byte (S36).
+/// A reason is truncated to its limit, at a byte boundary (S36).
 std::string_view truncated_reason(std::string_view reason) { return reason.substr(0, limits::reason_size_max); }
 
 engine::SettleItem item_of(engine::LeaseRef lease, const SettleAction& action, const std::string& reason) {
   return {.lease = lease, .value_ms = action.value_ms, .reason = as_bytes(reason), .result = {}};
 }
 
-/// Extends move the local deadline: it counts from the entry's stamp, so it is never later than the log's.
+/// An extension moves the local deadline. It counts from the entry's timestamp, so it is never later than the
+/// deadline in the log.
 void note_extended(DeliveryState& delivery, const node::Request& request, const engine::ItemReply& item) {
   if (item.code != errc::ok) return;
   delivery.set_deadline(request.stamped_at + Milliseconds(item.granted_ms));
@@ -182,7 +183,7 @@ SettleAction nack_action(const NackOptions& options) {
   return {engine::Verb::nack, options.delay ? options.delay->count() : -1, options.reason};
 }
 
-/// Longer than any lease may last is cut by the engine to what the queue allows (S35).
+/// The engine shortens an extension that exceeds the queue's limit (S35).
 SettleAction extend_action(Milliseconds duration) {
   return {engine::Verb::extend, std::min<Milliseconds>(duration, limits::max_lease_time_max).count(), {}};
 }
@@ -195,7 +196,7 @@ void settle_async(const Delivery& delivery, const SettleAction& action, UniqueFu
   state->note(attempt_of(action));
   auto request = settle_request(*state->queue, action);
   add_lease(*request, action, state->lease, state->epoch, state->seal);
-  // The reason is the request's own now; `verb` is all that the answer needs.
+  // The request has its own copy of the reason, and the completion does not need it.
   const SettleAction short_action{action.verb, action.value_ms, {}};
   request->on_done = [answer = std::move(answer), state, short_action, map](node::Request& r) mutable {
     answer(mapped(settled(*state, short_action, r), map));

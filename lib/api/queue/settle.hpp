@@ -1,5 +1,5 @@
 #pragma once
-// How the facade's many ways to settle a lease become one request.
+// Builds one kind of request for all the ways to settle a lease.
 
 #include <memory>
 #include <span>
@@ -17,7 +17,7 @@ struct SettleAction {
 };
 
 std::shared_ptr<node::SettleRequest> settle_request(const QueueHandle& queue, const SettleAction& action);
-/// `seal` is a server's, else 0.
+/// `seal` is the MAC that a server issued for the receipt, or 0.
 void add_lease(node::SettleRequest& request, const SettleAction& action, engine::LeaseRef lease,
                std::uint32_t epoch, std::uint64_t seal);
 Result<engine::ItemReply> settled(DeliveryState& delivery, const SettleAction& action,

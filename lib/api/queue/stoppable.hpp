@@ -1,8 +1,8 @@
 #pragma once
-// Requests that a caller's stop token ends.
+// Requests that the caller's stop token can cancel.
 //
-// The token is watched before the request is under way: a stop that comes earlier is seen by the core as a
-// cancel that comes first.
+// The stop callback is registered before the request is submitted. If the stop comes first, the core sees the
+// cancellation before the request.
 
 #include <memory>
 #include <optional>
@@ -14,7 +14,7 @@
 
 namespace peerq::detail {
 
-/// Hands the request over and blocks.
+/// Submits the request and blocks until it has finished.
 inline void call(NodeState& node, const std::shared_ptr<node::Request>& request, Milliseconds timeout,
                  const std::stop_token& stop) {
   const auto cancel = [&] { node.cancel(request); };
@@ -22,7 +22,7 @@ inline void call(NodeState& node, const std::shared_ptr<node::Request>& request,
   node.call(request, timeout);
 }
 
-/// Hands the request over; `ended` gets it, once.
+/// Submits the request; `ended` is called with it exactly once.
 template <class R, class Ended>
 void submit(const std::shared_ptr<NodeState>& node, const std::shared_ptr<R>& request, Milliseconds timeout,
             const std::stop_token& stop, RunOn where, Ended ended) {

@@ -1,4 +1,4 @@
-// Node: deletes and sends that happen together or not at all (S76).
+// QueueService: atomic transactions of deletes and sends (S76).
 
 #include <fmt/format.h>
 
@@ -19,7 +19,7 @@ using node::TransactRequest;
 using HandlePointer = std::shared_ptr<const QueueHandle>;
 using Sents = std::vector<Sent>;
 
-/// The request, and whose answers its messages get.
+/// The request, and the queue handles that are needed to interpret its reply.
 struct BuiltTransaction {
   std::shared_ptr<TransactRequest> request;
   /// One for each part of the request.
@@ -47,7 +47,7 @@ Error check_size(const Transaction& transaction) {
                       engine::size_text(limits::send_bytes_max))};
 }
 
-/// Every queue must be of this node, and all on one shard: an entry belongs to one log.
+/// All queues must belong to this node and to one shard, because a transaction is a single log entry.
 Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTransaction& made) {
   if (queue.node.get() != &node) {
     return {errc::invalid_argument,
@@ -62,7 +62,7 @@ Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTr
                       queue.name, what)};
 }
 
-/// The part of the request for this queue; parts are few.
+/// Finds or adds the part for this queue. There are few parts, so the search is linear.
 Result<std::size_t> part_of(const NodeState& node, const HandlePointer& queue, BuiltTransaction& made) {
   auto& parts = made.request->parts;
   for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -94,7 +94,7 @@ Error add_erases(const NodeState& node, const Transaction& transaction, BuiltTra
   return {};
 }
 
-/// Counts first: what the items point into must not move.
+/// Counts the sends first, because the items point into payloads that must not be reallocated.
 Error add_sends(const NodeState& node, const Transaction& transaction, BuiltTransaction& made) {
   const auto& sends = Access::sends(transaction);
   std::vector<std::size_t> part_of_send;
@@ -183,7 +183,7 @@ void QueueService::transact_async(const Transaction& transaction, const Transact
   auto request = made->request;
   request->on_done = [queues = std::move(made->queues),
                       answer = std::move(answer)](node::Request& r) mutable {
-    // The request is alive while it calls; a pointer of its own would keep it for ever.
+    // A non-owning pointer: the request is alive during its callback, and owning it here would form a cycle.
     const std::shared_ptr<TransactRequest> same(std::shared_ptr<void>(), static_cast<TransactRequest*>(&r));
     answer(result_of({.request = same, .queues = std::move(queues)}));
   };
