@@ -1,5 +1,5 @@
-// peerq_bench: measures suites against their floors. README.md beside this file says what and how.
-// Exit status: 0 measured, whatever the figures say; 1 could not measure; 2 wrong usage.
+// peerq_bench: measures the suites against their baselines, which the output calls floors. See README.md.
+// Exit status: 0 measured, whatever the results; 1 could not measure; 2 wrong usage.
 
 #include <fmt/format.h>
 

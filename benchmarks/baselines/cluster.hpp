@@ -1,7 +1,7 @@
 #pragma once
-// The floor of the suite cluster: what a program does that only replicates. This process keeps a batch on its
-// disk and sends it to two others, which do the same; it goes on when a majority has it. No terms, no
-// elections, no checksums, no queue.
+// The baseline of the cluster suite: replication and nothing else. This process writes a batch to its disk
+// and sends it to two others, which do the same; it continues once a majority has the batch. There are no
+// terms, elections, checksums or queues.
 
 #include <array>
 #include <cstddef>

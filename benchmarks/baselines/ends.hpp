@@ -1,5 +1,5 @@
 #pragma once
-// What a program would write that has no transport module: the floors of the suite transport.
+// The baselines of the transport suite: minimal connections written without a transport module.
 
 #include <memory>
 #include <string>

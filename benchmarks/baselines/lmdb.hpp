@@ -1,6 +1,6 @@
 #pragma once
-// The floor of everything durable: plain LMDB in its default, synchronous mode, values appended at the end of
-// a table. What a user of LMDB alone gets: no leases, no checksums, no tables of state.
+// The baseline of all durable cases: plain LMDB in its default, synchronous mode, appending values to a
+// table. It has no leases, checksums or state tables.
 
 #include <lmdb.h>
 

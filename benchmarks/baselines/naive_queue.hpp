@@ -1,6 +1,6 @@
 #pragma once
-// The engine suite's floor: the least that a program of one thread could do for itself. A deque of bodies, a
-// map of those in flight. No priorities, delays, deadlines, counters, receipts.
+// The baseline of the engine suite: a minimal single-threaded queue, with a deque of bodies and a map of
+// those in flight. It has no priorities, delays, deadlines, counters or receipts.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
-// Blocking TCP sockets over loopback, as the floors of the suites transport and cluster have them.
-// **Errors** all throws CannotMeasure, with what the system says.
+// Blocking TCP sockets over loopback, for the baselines of the transport and cluster suites.
+// **Errors** every function throws CannotMeasure with the system's message.
 
 #include <cstdint>
 

@@ -1,6 +1,6 @@
 #pragma once
-// What a user would otherwise write: a table with leases in SQLite (WAL, synchronous=FULL), a connection per
-// thread.
+// A queue as a user would build it on SQLite: a table with leases (WAL, synchronous=FULL) and one connection
+// per thread.
 
 #include <sqlite3.h>
 

@@ -1,4 +1,4 @@
-// Suite backlog: queues that are deep. Everything runs in processes of its own (backlog_child.hpp).
+// The backlog suite: deep queues. Every case runs in child processes (backlog_child.hpp).
 
 #include <fmt/format.h>
 #include <unistd.h>

@@ -1,6 +1,6 @@
 #pragma once
-// What the suite backlog does in processes of their own, so that memory, opening and kills are those of a
-// program that does nothing else. Each prints its figures as lines "name number".
+// The child processes of the backlog suite. They do nothing else, so that memory use, opening time and kills
+// are measured in isolation. Each prints its figures as lines "name number".
 
 #include <string>
 #include <vector>

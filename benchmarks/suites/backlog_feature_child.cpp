@@ -1,4 +1,4 @@
-// The processes of backlog_features.cpp.
+// The child processes of backlog_features.cpp.
 
 #include <fmt/format.h>
 

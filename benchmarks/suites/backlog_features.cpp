@@ -1,4 +1,5 @@
-// Suite backlog: deep queues that use a feature, against a plain one; a purge beside another queue's traffic.
+// The backlog suite: deep queues that use a feature against a plain one, and a purge during another queue's
+// traffic.
 
 #include "benchmarks/suites/backlog_features.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// The cases of the suite backlog whose queues use a feature, and what they do in processes of their own.
+// The cases of the backlog suite whose queues use a feature, and their child processes.
 
 #include <string>
 #include <vector>

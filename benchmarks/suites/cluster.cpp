@@ -1,5 +1,5 @@
-// Suite cluster: three peers in processes of their own, against a program that only replicates
-// (bare_cluster.hpp), and how long nobody is served when the leader is killed.
+// The cluster suite: three peers in separate processes against plain replication (baselines/cluster.hpp), and
+// the length of the outage when the leader is killed.
 
 #include <algorithm>
 #include <atomic>

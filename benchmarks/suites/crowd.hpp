@@ -1,5 +1,5 @@
 #pragma once
-// Clients that have logged in and take their time, thousands of them, in a process of their own.
+// Thousands of slow, authenticated clients in a separate process.
 
 #include <cstddef>
 #include <memory>

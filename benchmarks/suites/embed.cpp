@@ -1,4 +1,4 @@
-// Suite embed: what it costs to have peerq in a program: compile time, size, threads, memory, opening.
+// The embed suite: the cost of embedding peerq in compile time, size, threads, memory and opening time.
 
 #include <fmt/format.h>
 

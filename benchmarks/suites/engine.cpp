@@ -1,4 +1,4 @@
-// Suite engine: the queue as a function, without log, threads or API, against a deque and a map.
+// The engine suite: the state machine without log, threads or API, against a deque and a map.
 
 #include <fmt/format.h>
 

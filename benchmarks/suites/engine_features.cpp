@@ -1,4 +1,4 @@
-// Suite engine: queues that use a feature, against the plain standard queue over the same tables.
+// The engine suite: queues that use a feature, against a plain standard queue on the same tables.
 
 #include "benchmarks/suites/engine_features.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// Loads of the engine suite that use a feature of queues.
+// Workloads of the engine suite that use a queue feature.
 
 #include <cstddef>
 #include <string>

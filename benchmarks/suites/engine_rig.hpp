@@ -1,6 +1,6 @@
 #pragma once
-// A shard's state machine with one queue, driven by entries as a log would: send, receive, delete.
-// The entries' bytes are real ones; encoding and decoding them is not what is measured here.
+// A shard's state machine with one queue, driven by send, receive and delete entries as a log would drive it.
+// The entries have their real bytes, but encoding and decoding them is not measured.
 
 #include <atomic>
 #include <cstddef>

@@ -1,5 +1,5 @@
-// Suite local: one process through the API, durable queues against bare LMDB on the same disk.
-// Queues in memory and the comparison with SQLite are in local_memory.cpp and local_sqlite.cpp.
+// The local suite: durable queues through the API in one process, against plain LMDB on the same disk.
+// In-memory queues and the comparison with SQLite are in local_memory.cpp and local_sqlite.cpp.
 
 #include "benchmarks/suites/local.hpp"
 

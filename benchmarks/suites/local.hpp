@@ -1,5 +1,5 @@
 #pragma once
-// The cases of the suite local that have files of their own.
+// The cases of the local suite that are in separate files.
 
 namespace peerq::bench {
 

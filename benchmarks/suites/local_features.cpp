@@ -1,4 +1,4 @@
-// Suite local: queues that use a feature, against a plain standard queue of the same node.
+// The local suite: queues that use a feature, against a plain standard queue of the same node.
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-// Suite local: queues in memory against what a program does with a mutex and a condition variable.
+// The local suite: in-memory queues against a queue built from a mutex and a condition variable.
 
 #include <condition_variable>
 #include <deque>

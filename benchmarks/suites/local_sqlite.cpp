@@ -1,4 +1,5 @@
-// Suite local: the lifecycle against SQLite, the usual embedded answer, with the same batches and threads.
+// The local suite: the message lifecycle against SQLite, the usual embedded alternative, with the same
+// batches and threads.
 
 #include <thread>
 

@@ -1,5 +1,5 @@
-// Suite transport: the modules against what a program would write without them, and clients in another
-// process against the same load from inside the serving one.
+// The transport suite: each transport module against a minimal connection, and clients in another process
+// against the same load inside the server's process.
 
 #include <fmt/format.h>
 

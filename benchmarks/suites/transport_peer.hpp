@@ -1,6 +1,6 @@
 #pragma once
-// The other process of the suite transport: it dials, puts frames or messages through, and prints how fast
-// that went. Those of the suite cluster are started in the same way.
+// The child process of the transport suite: it connects, sends frames or messages, and prints the measured
+// speed. The cluster suite starts its processes in the same way.
 
 #include <string>
 #include <vector>

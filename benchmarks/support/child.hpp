@@ -1,5 +1,5 @@
 #pragma once
-// Other processes: measurements that need one of their own, the compiler, strip.
+// Runs child processes: isolated measurements, the compiler and strip.
 
 #include <sys/types.h>
 

@@ -1,6 +1,6 @@
 #pragma once
-// What the suite transport puts over connections: frames from one end to the other, whatever carries them.
-// The end that begins measures; the other one answers each frame, or the last of many.
+// The workload of the transport suite: frames between two ends, over any kind of connection. The initiating
+// end measures; the other end replies to each frame, or to the last of a series.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,6 +1,5 @@
 #pragma once
-// Hears from a node how many commits its log made and how many bytes each one had, so that a floor can do the
-// same.
+// An observer that counts a node's log commits and their sizes, so that a baseline can reproduce them.
 
 #include <cstdint>
 #include <mutex>

@@ -1,5 +1,5 @@
 #pragma once
-// What the machine and this process are.
+// Information about the machine and this process.
 
 #include <cstddef>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// Single sends of 1 KiB: one after the other, or many of them under way at once.
+// Single sends of 1 KiB, either sequential or with many in flight.
 
 #include <cstddef>
 

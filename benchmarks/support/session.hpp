@@ -1,5 +1,5 @@
 #pragma once
-// A run of the program: its settings, and the rows that the suites report.
+// One run of the program: its settings, and the rows that the suites report.
 
 #include <cstddef>
 #include <cstdio>

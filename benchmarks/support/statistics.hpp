@@ -1,6 +1,5 @@
 #pragma once
-// What is made of many measurements: medians, percentiles, and the rounds in which value and floor take
-// turns.
+// Medians, percentiles, and the rounds in which a case alternates with its baseline.
 
 #include <chrono>
 #include <cstddef>

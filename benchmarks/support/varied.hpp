@@ -1,5 +1,5 @@
 #pragma once
-// What makes messages differ: numbers and texts that look random and are the same in every run.
+// Pseudo-random numbers and texts that make messages differ and are the same in every run.
 
 #include <cstddef>
 #include <cstdint>

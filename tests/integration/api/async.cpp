@@ -1,4 +1,4 @@
-// Calls with completion handlers: where these run, and that nothing is missing beside the blocking calls.
+// Asynchronous calls: where their completion handlers run, and that they cover what the blocking calls do.
 
 #include <catch2/catch_test_macros.hpp>
 #include <functional>

@@ -1,4 +1,4 @@
-// Senders that wait for room, on real files (S15).
+// Senders that wait for capacity in a full queue, on real files (S15).
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>

@@ -1,5 +1,5 @@
-// How often the bytes of a body are copied between its sender and the log, and between the log and its
-// receiver: the test program puts its memcpy before that of the C library, also for the libraries below.
+// Counts how often a body is copied between the sender and the log, and between the log and the receiver. The
+// test program interposes its own memcpy, which the libraries then call too.
 
 #include <dlfcn.h>
 

@@ -1,4 +1,4 @@
-// Where the data directory is.
+// How the path of the data directory is resolved.
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <string>

@@ -1,5 +1,5 @@
-// How a node and its consumers end when something is in the way: handlers that block, threads that cannot be
-// had, a slow disk, a fork.
+// Shutting down a node and its consumers under adverse conditions: blocked handlers, no available threads, a
+// slow disk, a fork.
 
 #include <sys/wait.h>
 #include <unistd.h>

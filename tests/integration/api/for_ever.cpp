@@ -1,4 +1,4 @@
-// "For ever": the longest duration there is, wherever one may be given.
+// The maximum duration, passed to every call that takes a duration.
 
 #include <catch2/catch_test_macros.hpp>
 #include <future>

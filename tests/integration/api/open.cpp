@@ -1,4 +1,4 @@
-// Directories that cannot be used: what an open says, and that it changes nothing.
+// Opening an unusable directory reports the reason and changes nothing.
 
 #include <sys/stat.h>
 #include <sys/wait.h>

@@ -1,4 +1,4 @@
-// Replies in queues through the API (S77): sessions' own reply queues, and those that somebody made.
+// Reply queues through the API (S77): those of sessions, and those that a user created.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

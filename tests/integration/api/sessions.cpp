@@ -1,4 +1,4 @@
-// Sessions on real files: requests that are made again are applied once (S18, S60, S61, S70).
+// Sessions on real files: a repeated request is applied once (S18, S60, S61, S70).
 
 #include <sys/wait.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-// Every call has a timeout: of its options, of its handle, or of its node or client.
+// Every call has a timeout, taken from its options, its handle, or its node or client.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

@@ -1,4 +1,4 @@
-// What the API tells of times and ids, and kick by id (S16, S46, S58, S67, S79).
+// The times and ids that the API reports, and kick by id (S16, S46, S58, S67, S79).
 
 #include <array>
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-// Three applications that name each other are one queue service, over each way that connects them.
+// Three nodes that list each other as peers form one queue service, over each transport.
 
 #include <algorithm>
 #include <array>

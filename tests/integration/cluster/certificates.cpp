@@ -1,4 +1,4 @@
-// Over TLS a peer is who its certificate says, from the first word of a founder or a newcomer on.
+// Over TLS a peer's certificate determines its identity, from the first message of bootstrapping or joining.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

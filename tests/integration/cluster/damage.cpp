@@ -1,4 +1,4 @@
-// A peer whose files are damaged gets what it lost from the others, and keeps the damaged files.
+// A peer with corrupt files recovers its data from the other peers, and quarantines those files.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-// Queues of a cluster that live on one peer (S82), over each way that connects the peers.
+// Queues of a cluster that are stored on a single peer (S82), over each transport.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

@@ -1,4 +1,4 @@
-// Peers come to a cluster and leave it while it goes on, over each way that connects them.
+// Peers join and leave a running cluster, over each transport.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

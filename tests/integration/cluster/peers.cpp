@@ -1,4 +1,4 @@
-// Peers of one cluster over each way that connects them, in real time.
+// The peers of one cluster over each transport, in real time.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

@@ -1,4 +1,4 @@
-// States that other peers stream, at their real size and under a real node.
+// Installing snapshots that other peers stream, at realistic sizes and on a real node.
 #include <catch2/catch_test_macros.hpp>
 
 #include <algorithm>

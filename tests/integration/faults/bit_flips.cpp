@@ -1,4 +1,4 @@
-// Damaged files, in small; ./run soak --only corrupt is the long form.
+// A short test with corrupt files; ./run soak --only corrupt is the long form.
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>

@@ -1,4 +1,4 @@
-// Ten thousand connections from another process that say nothing, or a byte now and then.
+// Ten thousand connections from another process that are idle or send only an occasional byte.
 
 #include <fmt/format.h>
 #include <malloc.h>

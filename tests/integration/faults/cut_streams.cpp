@@ -1,4 +1,4 @@
-// Clients whose connection breaks after any byte of what they say.
+// Clients whose connection breaks after an arbitrary byte of their output.
 
 #include <fmt/format.h>
 #include <sys/socket.h>

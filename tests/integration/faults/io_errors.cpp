@@ -1,4 +1,4 @@
-// I/O errors, at some of the calls; ./run soak --only errors does all.
+// I/O errors at a sample of the calls; ./run soak --only errors covers all of them.
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>

@@ -1,4 +1,4 @@
-// kill -9 of peers, in small; ./run soak --only kill --peers 3 is the long form.
+// A short kill -9 test of cluster peers; ./run soak --only kill --peers 3 is the long form.
 
 #include "support/crash/kill_peers.hpp"
 

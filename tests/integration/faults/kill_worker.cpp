@@ -1,4 +1,4 @@
-// The worker processes of the crash tests are this very program, started with this test case and a task.
+// The worker process of the crash tests: this same program, started with this test case and a task.
 
 #include <unistd.h>
 

@@ -1,4 +1,4 @@
-// Power loss, in small; ./run soak --only power is the long form.
+// A short power loss test; ./run soak --only power is the long form.
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdio>

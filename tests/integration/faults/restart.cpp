@@ -1,4 +1,4 @@
-// A server that is killed and closed under many clients, each of which sends all the time.
+// A server is killed or closed while many clients send continuously.
 
 #include <fmt/format.h>
 #include <netinet/in.h>

@@ -1,6 +1,6 @@
 #pragma once
-// Senders that go on whatever happens to the server, and what they were told, to be compared with what is
-// there in the end.
+// Senders that continue through server failures and record their results, for comparison with the final
+// contents of the queue.
 
 #include <algorithm>
 #include <atomic>

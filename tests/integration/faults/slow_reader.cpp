@@ -1,4 +1,4 @@
-// A client that asks and asks, and never reads an answer.
+// A client that keeps sending requests and never reads a reply.
 
 #include <poll.h>
 #include <sys/socket.h>

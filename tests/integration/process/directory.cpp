@@ -1,4 +1,4 @@
-// The surroundings of a data directory: its parent, its file system, and its removal while it is open.
+// The environment of a data directory: its parent, its file system, and its removal while it is open.
 
 #include <sys/stat.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-// Backups of a running node, and what is made of them.
+// Backing up a running node, and restoring the backups.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>

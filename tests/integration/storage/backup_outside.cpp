@@ -1,4 +1,4 @@
-// Backups and inspections of a node in another process, which runs, or was killed.
+// Backing up and inspecting the directory of another process that is running or was killed.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-// Directories that older versions left, byte for byte as they left them.
+// Opens exact copies of data directories that older versions wrote.
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>

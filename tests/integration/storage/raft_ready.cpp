@@ -1,5 +1,5 @@
-// A directory of this version can become a Raft peer as it is: its log takes entries of later terms and
-// configurations, and its records, snapshot metadata and state say index and term everywhere.
+// A data directory can become a Raft peer unchanged: its log accepts entries of later terms and
+// configurations, and its records, snapshot metadata and state all carry an index and a term.
 
 #include <catch2/catch_test_macros.hpp>
 

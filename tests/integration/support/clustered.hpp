@@ -1,7 +1,7 @@
 #pragma once
-// Nodes of this process that are one cluster, over the way that PEERQ_TEST_WAY names: `inproc` (the default),
-// `shm`, `tcp` or `tls`. Each has a directory, threads and connections of its own. Tests that are tagged
-// [cluster] run in each of them.
+// A cluster of nodes in this process, over the transport that PEERQ_TEST_WAY names: `inproc` (the default),
+// `shm`, `tcp` or `tls`. Each node has its own directory, threads and connections. Tests tagged [cluster] run
+// over each transport.
 
 #include <chrono>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// Waiting for what another thread brings about.
+// Waits for a condition that another thread makes true.
 
 #include <chrono>
 #include <future>

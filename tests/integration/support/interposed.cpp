@@ -1,4 +1,4 @@
-// Functions of the C library that a test may let fail or take long.
+// Replacements for C library functions, which a test can make fail or run slowly.
 
 #include "integration/support/interposed.hpp"
 

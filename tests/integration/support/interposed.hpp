@@ -1,5 +1,5 @@
 #pragma once
-// Faults of the system under a node of this process: the test program puts itself before the C library.
+// Injects system faults into a node of this process by interposing C library functions.
 
 #include <atomic>
 #include <chrono>

@@ -1,6 +1,6 @@
 #pragma once
-// Queues on a directory of their own, reached in the way that PEERQ_TEST_WAY names: `node` (the default), or
-// as a client of it over `inproc`, `shm`, `tcp` or `tls`. Tests that are tagged [ways] run in each of them.
+// Queues in a temporary directory, reached as PEERQ_TEST_WAY says: directly (`node`, the default), or through
+// a client over `inproc`, `shm`, `tcp` or `tls`. Tests tagged [ways] run with each value.
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>

@@ -1,5 +1,5 @@
 #pragma once
-// A connection's handler that writes down what happens, and waits for it.
+// A connection handler that records events and lets a test wait for them.
 
 #include <chrono>
 #include <condition_variable>

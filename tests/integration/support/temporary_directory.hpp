@@ -1,5 +1,5 @@
 #pragma once
-// A directory for one test, gone with it.
+// A directory that is removed when its test ends.
 
 #include <stdlib.h>
 

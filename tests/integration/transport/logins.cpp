@@ -1,4 +1,4 @@
-// Who is let in, and as whom: each way to a server with each thing that a client can show.
+// Authentication: which clients are accepted, and as which user, for each transport and kind of credential.
 
 #include <sys/stat.h>
 #include <sys/wait.h>

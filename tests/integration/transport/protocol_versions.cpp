@@ -1,4 +1,4 @@
-// Clients of other versions at a server of this one. What the first version wrote is kept byte for byte in
+// Clients of other protocol versions against this server. The exact bytes that the first version sent are in
 // tests/unit/wire/golden/protocol_1.
 
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-// How much a server takes on for one client, and that the client goes on all the same.
+// A server limits the resources of each client, and a client at those limits still makes progress.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-// Shared memory with processes that die, stop or lie; ./run soak --only shm is the long form.
+// Shared memory with processes that die, stop or misbehave; ./run soak --only shm is the long form.
 
 #include <poll.h>
 

@@ -1,5 +1,5 @@
-// What only TCP has: names, several addresses, silence, descriptors. All else:
-// tests/conformance/transport_tcp.cpp.
+// Behaviour specific to TCP: host names, multiple addresses, silent connections and file descriptors. The
+// rest is in tests/conformance/transport_tcp.cpp.
 #include "peerq/transports/tcp.hpp"
 
 #include <arpa/inet.h>

@@ -1,4 +1,5 @@
-// What TLS must refuse, and what each side says about it. All else: tests/conformance/transport_tls.cpp.
+// The connections that TLS must reject, and the error on each side. The rest is in
+// tests/conformance/transport_tls.cpp.
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>

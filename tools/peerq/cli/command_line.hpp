@@ -1,5 +1,5 @@
 #pragma once
-// What surrounds the commands: global options, help, the configuration file, and the report of an error.
+// The framework around the commands: global options, help, the configuration file and error reports.
 
 #include <string>
 #include <string_view>

@@ -1,5 +1,5 @@
 #pragma once
-// Applies the records of an export to a server or a directory, and knows how far it has come.
+// Applies the records of an export to a server or a directory, and tracks its progress.
 
 #include <cstdint>
 #include <map>

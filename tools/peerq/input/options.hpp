@@ -1,5 +1,5 @@
 #pragma once
-// Connects the readers of input_*.hpp to command line options. Each `take_` function replaces the typed text
+// Connects the readers in this folder to command line options. Each `take_` function replaces the typed text
 // by a form that CLI11 converts correctly, or makes parsing fail with the reader's message.
 
 #include <CLI/CLI.hpp>

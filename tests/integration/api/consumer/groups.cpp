@@ -1,4 +1,4 @@
-// Consumers of FIFO queues: the order inside a group, whatever becomes of its messages (S42-S44).
+// Consumers of FIFO queues keep the order within a group, however its messages are settled (S42-S44).
 
 #include <algorithm>
 #include <atomic>

@@ -1,4 +1,4 @@
-// Leases in the hands of a consumer: when they are extended, and when their handlers are told.
+// When a consumer extends its leases, and when it tells a handler that a lease is lost.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
