@@ -7,9 +7,9 @@
 #include <cstdlib>
 
 #include "benchmarks/suites/backlog_child.hpp"
+#include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/machine.hpp"
 #include "benchmarks/support/session.hpp"
-#include "benchmarks/suites/transport_peer.hpp"
 
 namespace {
 

@@ -10,9 +10,9 @@
 #include <chrono>
 #include <optional>
 
+#include "benchmarks/baselines/lmdb.hpp"
 #include "benchmarks/baselines/socket.hpp"
 #include "benchmarks/support/exchange.hpp"
-#include "benchmarks/baselines/lmdb.hpp"
 #include "benchmarks/support/session.hpp"
 
 namespace peerq::bench {

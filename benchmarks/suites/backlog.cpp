@@ -6,9 +6,9 @@
 #include "benchmarks/suites/backlog_features.hpp"
 #include "benchmarks/support/child.hpp"
 #include "benchmarks/support/machine.hpp"
-#include "peerq/base/limits.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
+#include "peerq/base/limits.hpp"
 
 namespace peerq::bench {
 

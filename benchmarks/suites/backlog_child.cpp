@@ -9,8 +9,8 @@
 #include "benchmarks/support/child.hpp"
 #include "benchmarks/support/load.hpp"
 #include "benchmarks/support/machine.hpp"
-#include "peerq/node.hpp"
 #include "benchmarks/support/session.hpp"
+#include "peerq/node.hpp"
 
 namespace peerq::bench {
 

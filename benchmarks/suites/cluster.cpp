@@ -10,9 +10,9 @@
 
 #include "benchmarks/baselines/cluster.hpp"
 #include "benchmarks/suites/cluster_members.hpp"
+#include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/many_sends.hpp"
 #include "benchmarks/support/session.hpp"
-#include "benchmarks/suites/transport_peer.hpp"
 
 namespace peerq::bench {
 

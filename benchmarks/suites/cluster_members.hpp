@@ -10,8 +10,8 @@
 
 #include "benchmarks/support/child.hpp"
 #include "benchmarks/support/log_counters.hpp"
-#include "peerq/node.hpp"
 #include "benchmarks/support/scratch.hpp"
+#include "peerq/node.hpp"
 #include "support/net/local_peers.hpp"
 
 namespace peerq::bench {

@@ -4,9 +4,9 @@
 
 #include <optional>
 
+#include "benchmarks/baselines/naive_queue.hpp"
 #include "benchmarks/suites/engine_features.hpp"
 #include "benchmarks/suites/engine_rig.hpp"
-#include "benchmarks/baselines/naive_queue.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
 

@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "benchmarks/baselines/lmdb.hpp"
+#include "benchmarks/baselines/sqlite_queue.hpp"
 #include "benchmarks/support/load.hpp"
 #include "benchmarks/support/many_sends.hpp"
 #include "benchmarks/support/open_queue.hpp"
 #include "benchmarks/support/session.hpp"
-#include "benchmarks/baselines/sqlite_queue.hpp"
 
 namespace peerq::bench {
 

@@ -4,12 +4,12 @@
 
 #include <memory>
 
-#include "benchmarks/support/load.hpp"
 #include "benchmarks/suites/local.hpp"
-#include "peerq/node.hpp"
+#include "benchmarks/support/load.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
 #include "benchmarks/support/varied.hpp"
+#include "peerq/node.hpp"
 
 namespace peerq::bench {
 

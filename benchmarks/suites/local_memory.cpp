@@ -6,8 +6,8 @@
 #include <string>
 #include <thread>
 
-#include "benchmarks/support/load.hpp"
 #include "benchmarks/suites/local.hpp"
+#include "benchmarks/support/load.hpp"
 #include "benchmarks/support/open_queue.hpp"
 #include "benchmarks/support/session.hpp"
 

@@ -3,11 +3,11 @@
 
 #include <thread>
 
-#include "benchmarks/support/load.hpp"
+#include "benchmarks/baselines/sqlite_queue.hpp"
 #include "benchmarks/suites/local.hpp"
+#include "benchmarks/support/load.hpp"
 #include "benchmarks/support/open_queue.hpp"
 #include "benchmarks/support/session.hpp"
-#include "benchmarks/baselines/sqlite_queue.hpp"
 
 namespace peerq::bench {
 

@@ -6,9 +6,9 @@
 #include <optional>
 #include <utility>
 
+#include "benchmarks/support/session.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "peerq/transports/shm.hpp"
-#include "benchmarks/support/session.hpp"
 
 namespace peerq::bench {
 

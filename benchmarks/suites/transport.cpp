@@ -13,13 +13,13 @@
 #include "benchmarks/baselines/ends.hpp"
 #include "benchmarks/suites/crowd.hpp"
 #include "benchmarks/suites/module_ends.hpp"
+#include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/open_queue.hpp"
-#include "peerq/port/framing.hpp"
-#include "peerq/server.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
+#include "peerq/port/framing.hpp"
+#include "peerq/server.hpp"
 #include "support/certificates.hpp"
-#include "benchmarks/suites/transport_peer.hpp"
 
 namespace peerq::bench {
 

@@ -2,14 +2,14 @@
 
 #include "benchmarks/baselines/cluster.hpp"
 #include "benchmarks/baselines/ends.hpp"
-#include "benchmarks/support/child.hpp"
 #include "benchmarks/suites/cluster_members.hpp"
 #include "benchmarks/suites/crowd.hpp"
+#include "benchmarks/suites/module_ends.hpp"
+#include "benchmarks/support/child.hpp"
 #include "benchmarks/support/load.hpp"
 #include "benchmarks/support/many_sends.hpp"
-#include "benchmarks/suites/module_ends.hpp"
-#include "peerq/client.hpp"
 #include "benchmarks/support/session.hpp"
+#include "peerq/client.hpp"
 
 namespace peerq::bench {
 

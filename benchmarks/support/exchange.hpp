@@ -5,8 +5,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "peerq/base/bytes.hpp"
 #include "benchmarks/support/statistics.hpp"
+#include "peerq/base/bytes.hpp"
 
 namespace peerq::bench {
 

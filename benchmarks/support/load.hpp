@@ -12,8 +12,8 @@
 #include <stop_token>
 #include <string>
 
-#include "peerq/queue.hpp"
 #include "benchmarks/support/statistics.hpp"
+#include "peerq/queue.hpp"
 
 namespace peerq::bench {
 

@@ -3,8 +3,8 @@
 
 #include <cstddef>
 
-#include "peerq/queue.hpp"
 #include "benchmarks/support/statistics.hpp"
+#include "peerq/queue.hpp"
 
 namespace peerq::bench {
 

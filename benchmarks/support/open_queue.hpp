@@ -5,8 +5,8 @@
 #include <string>
 
 #include "benchmarks/support/log_counters.hpp"
-#include "peerq/node.hpp"
 #include "benchmarks/support/scratch.hpp"
+#include "peerq/node.hpp"
 
 namespace peerq::bench {
 

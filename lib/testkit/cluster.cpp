@@ -5,9 +5,9 @@
 #include <random>
 #include <string>
 
+#include "api/node_state.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
-#include "api/node_state.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
 #include "node/core.hpp"
@@ -280,12 +280,12 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.entry_versions = machine.versions;
   const auto decorate = [&](detail::NodeDependencies& own) {
     own.network = std::make_shared<Network>(*this, peer, std::move(own.network));
-    own.make_service = [&machine,
-                     router = std::move(own.make_service)](const std::shared_ptr<node::Core>& core) mutable {
-      machine.listener = core;
-      machine.core = core.get();
-      return router ? router(core) : core;
-    };
+    own.make_service =
+        [&machine, router = std::move(own.make_service)](const std::shared_ptr<node::Core>& core) mutable {
+          machine.listener = core;
+          machine.core = core.get();
+          return router ? router(core) : core;
+        };
   };
   const auto open = [&] {
     if (!options_.full_stack) {

@@ -2,8 +2,8 @@
 
 #include <unistd.h>
 
-#include "api/open/authenticator.hpp"
 #include "api/node_state.hpp"
+#include "api/open/authenticator.hpp"
 #include "remote/transport_for.hpp"
 #include "security/credentials.hpp"
 #include "security/system_entropy.hpp"

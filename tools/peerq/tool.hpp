@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "tools/peerq/input/options.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

@@ -3,8 +3,8 @@
 
 #include "peerq/backup.hpp"
 
-#include "api/node_state.hpp"
 #include "api/admin/progress.hpp"
+#include "api/node_state.hpp"
 #include "peerq/node.hpp"
 #include "storage/directory_copier.hpp"
 
@@ -40,7 +40,7 @@ Result<BackupSummary> Node::backup(const std::string& directory, const BackupOpt
     return Error(errc::not_supported, "this kind of storage does not support backups");
   const auto copier = std::exchange(request->copier, nullptr);
   port::Look look = [&, report = detail::progress_hook(options.progress, options.stop)](auto so_far,
-                                                                               auto all) mutable {
+                                                                                        auto all) mutable {
     return state->ended() ? Result<void>(errc::closed) : report(so_far, all);
   };
   return copy(*copier, directory, options, std::move(look));

@@ -3,8 +3,8 @@
 #include <array>
 
 #include "api/admin/cluster_text.hpp"
-#include "api/node_state.hpp"
 #include "api/admin/progress.hpp"
+#include "api/node_state.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/cluster.hpp"
 #include "security/system_entropy.hpp"

@@ -20,7 +20,8 @@ namespace {
 
 using engine::MemberVerb;
 
-std::shared_ptr<node::MembersRequest> members_request(MemberVerb verb, std::uint64_t peer, std::string_view address) {
+std::shared_ptr<node::MembersRequest> members_request(MemberVerb verb, std::uint64_t peer,
+                                                      std::string_view address) {
   auto request = std::make_shared<node::MembersRequest>();
   request->verb = verb;
   request->peer = PeerId(peer);

@@ -5,8 +5,8 @@
 
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
-#include "api/open/peer.hpp"
 #include "api/admin/progress.hpp"
+#include "api/open/peer.hpp"
 #include "peerq/backup.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/restored_directory.hpp"
@@ -46,10 +46,11 @@ Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory) {
 Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                const RestoreOptions& options) {
   storage::SystemFileSystem file_system;
-  auto directory = storage::RestoredDirectory::copy(
-      from, to,
-      {.bytes_per_second = options.bytes_per_second, .look = detail::progress_hook(options.progress, options.stop)},
-      file_system);
+  auto directory =
+      storage::RestoredDirectory::copy(from, to,
+                                       {.bytes_per_second = options.bytes_per_second,
+                                        .look = detail::progress_hook(options.progress, options.stop)},
+                                       file_system);
   if (!directory) return std::move(directory).error();
   const std::uint64_t bytes = (*directory)->found().log_bytes + (*directory)->found().state_bytes;
   const auto cluster = start_new_cluster(**directory);

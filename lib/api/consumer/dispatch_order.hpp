@@ -29,7 +29,9 @@ struct Held {
   /// The lease that it shares with others of its group, or null.
   const GroupLease* group_lease() const noexcept { return Access::state(delivery)->group_lease.get(); }
   LeaseRenewal& renewal() noexcept { return shared_renewal == nullptr ? own_renewal : *shared_renewal; }
-  const LeaseRenewal& renewal() const noexcept { return shared_renewal == nullptr ? own_renewal : *shared_renewal; }
+  const LeaseRenewal& renewal() const noexcept {
+    return shared_renewal == nullptr ? own_renewal : *shared_renewal;
+  }
 
   Delivery delivery;
   /// The source of the handler's stop token.

@@ -24,7 +24,8 @@ std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, st
   if (paused_ || receives_ >= receives_max || held + requested_ >= capacity) return std::nullopt;
   const std::size_t available = capacity - held - requested_;
   const std::size_t receives = receives_max - receives_;
-  std::size_t count = std::min<std::size_t>((available + receives - 1) / receives, limits::receive_messages_max);
+  std::size_t count =
+      std::min<std::size_t>((available + receives - 1) / receives, limits::receive_messages_max);
   if (fifo_ && groups < concurrency_) {
     // A receive may bring a single group, which occupies one handler: reserve one per other idle handler.
     const std::size_t reserved = concurrency_ - groups - 1;

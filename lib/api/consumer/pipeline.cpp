@@ -252,8 +252,9 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     ++statistics_.handled;
     if (decision.failed) ++statistics_.failed;
   }
-  apply_decision(with_.queue, held->delivery, decision,
-            [self = shared_from_this(), held](const Settlement& result) { self->settled(held, result); });
+  apply_decision(
+      with_.queue, held->delivery, decision,
+      [self = shared_from_this(), held](const Settlement& result) { self->settled(held, result); });
   advance();
 }
 

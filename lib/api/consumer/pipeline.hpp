@@ -16,12 +16,12 @@
 #include <unordered_set>
 #include <vector>
 
+#include "api/consumer/dispatch_order.hpp"
 #include "api/consumer/errors.hpp"
 #include "api/consumer/intake.hpp"
 #include "api/consumer/leases.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/consumer/threads.hpp"
-#include "api/consumer/dispatch_order.hpp"
 
 namespace peerq::detail {
 

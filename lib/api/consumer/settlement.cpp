@@ -114,7 +114,7 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
 }
 
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
-               SettlementAnswer answer) {
+                    SettlementAnswer answer) {
   if (decision.own == OwnSettlement::none)
     return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
   // A delete succeeds even after a nack (S32), but an extension succeeds only while the lease is live. So an

@@ -35,7 +35,7 @@ struct Settlement {
 
 /// Does not block. Calls `answer` once, on any thread.
 void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
-               UniqueFunction<void(const Settlement&)> answer);
+                    UniqueFunction<void(const Settlement&)> answer);
 
 /// `Queue::options` without blocking. Calls `answer` once, on any thread.
 void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer);

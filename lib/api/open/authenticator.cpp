@@ -23,7 +23,8 @@ Error users_unknown() {
 
 /// A peer that is behind may not know of a new user, password or key, so its rejection is not final.
 Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness freshness) {
-  if (principal || principal.error().code != errc::auth_failed || freshness == port::Freshness::current) return principal;
+  if (principal || principal.error().code != errc::auth_failed || freshness == port::Freshness::current)
+    return principal;
   return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
@@ -32,7 +33,7 @@ Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness fresh
 class ClientAuthenticator final : public remote::Doorkeeper {
  public:
   ClientAuthenticator(std::shared_ptr<node::Service> service, bool insecure,
-                 std::unique_ptr<port::Authenticator> authenticator)
+                      std::unique_ptr<port::Authenticator> authenticator)
       : service_(std::move(service)), authenticator_(std::move(authenticator)), insecure_(insecure) {}
 
   void identify(const remote::Handshake& handshake, const port::Login& login,
@@ -73,8 +74,8 @@ class ClientAuthenticator final : public remote::Doorkeeper {
 
 }  // namespace
 
-std::shared_ptr<remote::Doorkeeper> make_client_authenticator(std::shared_ptr<node::Service> node, bool insecure,
-                                                    std::unique_ptr<port::Authenticator> authenticator) {
+std::shared_ptr<remote::Doorkeeper> make_client_authenticator(
+    std::shared_ptr<node::Service> node, bool insecure, std::unique_ptr<port::Authenticator> authenticator) {
   if (authenticator == nullptr) authenticator = security::make_authenticator(security::make_credentials());
   return std::make_shared<ClientAuthenticator>(std::move(node), insecure, std::move(authenticator));
 }

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "api/arguments.hpp"
-#include "api/open/client_dependencies.hpp"
 #include "api/deadline.hpp"
+#include "api/node_state.hpp"
+#include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
-#include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/client.hpp"
@@ -39,13 +39,13 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .transports = options.transports,
                                                    .addresses = addresses});
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = client,
-                                                     .executor = std::move(parts.executor),
-                                                     .sealer = security::make_carried_receipts(),
-                                                     .entropy = parts.entropy,
-                                                     .keep_alive = options.executor,
-                                                     .real_time = parts.real_time,
-                                                     .identity = {},
-                                                     .call_timeout = options.call_timeout});
+                                                                 .executor = std::move(parts.executor),
+                                                                 .sealer = security::make_carried_receipts(),
+                                                                 .entropy = parts.entropy,
+                                                                 .keep_alive = options.executor,
+                                                                 .real_time = parts.real_time,
+                                                                 .identity = {},
+                                                                 .call_timeout = options.call_timeout});
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
   if (auto connected = client->connect(deadline); !connected) {
     state->abandon();

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "api/arguments.hpp"
-#include "api/open/make_executor.hpp"
 #include "api/node_state.hpp"
+#include "api/open/make_executor.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
 #include "calendar/system_calendar.hpp"
@@ -117,7 +117,7 @@ Result<void> start_threads(detail::NodeDependencies& parts, const HostEnvironmen
 /// Starts threads only after the directory is locked: a fork of the process that holds it may be unable to
 /// start any.
 Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDependencies parts,
-                        const std::shared_ptr<HostEnvironment>& environment) {
+                             const std::shared_ptr<HostEnvironment>& environment) {
   if (auto opened = open_directory(options, parts, environment); !opened) return opened.error();
   const auto members = detail::members_of(parts.store->log());
   if (!members) return members.error();
@@ -182,8 +182,9 @@ Result<void> make_replicators(node::CoreParts& core) {
 }
 
 SharedBytes initial_configuration() {
-  return replication::encode_configuration(
-      {{.id = PeerId(1), .address = std::string(standalone_address), .role = replication::ServerRole::voter}});
+  return replication::encode_configuration({{.id = PeerId(1),
+                                             .address = std::string(standalone_address),
+                                             .role = replication::ServerRole::voter}});
 }
 
 Result<Node> assemble(NodeDependencies parts) {
@@ -210,13 +211,13 @@ Result<Node> assemble(NodeDependencies parts) {
   if (parts.make_service) service = parts.make_service(core);
   auto recovered = core->recover();
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
-                                                     .executor = std::move(parts.executor),
-                                                     .sealer = std::move(sealer),
-                                                     .entropy = std::move(parts.entropy),
-                                                     .keep_alive = std::move(parts.keep_alive),
-                                                     .real_time = parts.real_time,
-                                                     .identity = identity,
-                                                     .call_timeout = parts.call_timeout});
+                                                                 .executor = std::move(parts.executor),
+                                                                 .sealer = std::move(sealer),
+                                                                 .entropy = std::move(parts.entropy),
+                                                                 .keep_alive = std::move(parts.keep_alive),
+                                                                 .real_time = parts.real_time,
+                                                                 .identity = identity,
+                                                                 .call_timeout = parts.call_timeout});
   if (!recovered) {
     state->discard();
     return std::move(recovered).error();

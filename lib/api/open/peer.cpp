@@ -194,8 +194,8 @@ std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding ans
   }
   auto known = std::make_shared<remote::KnownPeers>();
   known->agree(places);
-  auto authenticator =
-      std::make_shared<remote::PeerAuthenticator>(bootstrap_rules(founding_id(addresses), own), std::move(known));
+  auto authenticator = std::make_shared<remote::PeerAuthenticator>(
+      bootstrap_rules(founding_id(addresses), own), std::move(known));
   return std::make_shared<remote::Founders>(std::move(authenticator), std::move(answer));
 }
 
@@ -210,19 +210,20 @@ remote::FoundingParts PeerOpening::founding_parts(const NodeDependencies& parts,
 }
 
 /// Listens meanwhile, but answers only the other initial members.
-Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependencies& parts, PeerId self) const {
+Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependencies& parts,
+                                                             PeerId self) const {
   const auto founders = this->founders({.peer = self});
   const auto placeholder = std::make_shared<remote::Client>(node::Surroundings{.clock = parts.clock,
-                                                                          .executor = parts.executor,
-                                                                          .codec = wire::make_codec(),
-                                                                          .digest = nullptr,
-                                                                          .calendar = nullptr,
-                                                                          .observer = parts.observer},
-                                                       remote::ClientParts{.protocol = protocol_,
-                                                                           .entropy = parts.entropy,
-                                                                           .identification = nullptr,
-                                                                           .transports = {},
-                                                                           .addresses = {}});
+                                                                               .executor = parts.executor,
+                                                                               .codec = wire::make_codec(),
+                                                                               .digest = nullptr,
+                                                                               .calendar = nullptr,
+                                                                               .observer = parts.observer},
+                                                            remote::ClientParts{.protocol = protocol_,
+                                                                                .entropy = parts.entropy,
+                                                                                .identification = nullptr,
+                                                                                .transports = {},
+                                                                                .addresses = {}});
   const auto server = std::make_shared<remote::Server>(remote::ServerParts{.service = placeholder,
                                                                            .protocol = protocol_,
                                                                            .sealer = nullptr,
@@ -323,8 +324,9 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   }
   // Answer even if the log no longer names the initial members: those that find no cluster would bootstrap a
   // second one.
-  port::Founding answer{
-      .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->initial_members)};
+  port::Founding answer{.peer = joined.identity.peer,
+                        .identity = joined.identity,
+                        .members = std::move(members->initial_members)};
   if (!joins()) joined.founders = founders(std::move(answer));
   auto newcomers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::Joining>(remote::Joining{
@@ -391,18 +393,18 @@ Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticat
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
   const bool trusts_all = options_.insecure && key_ == nullptr;
-  auto server = std::make_shared<remote::Server>(
-      remote::ServerParts{.service = joined.router,
-                          .protocol = protocol_,
-                          .sealer = security::make_receipt_sealer(identity.receipt_key),
-                          .entropy = joined.entropy,
-                          .doorkeeper = make_client_authenticator(joined.router, trusts_all, std::move(authenticator)),
-                          .cluster = identity.cluster,
-                          .peer = identity.peer,
-                          .peers = joined.authenticator,
-                          .peer_listener = joined.core,
-                          .founders = joined.founders,
-                          .joining = joined.joining});
+  auto server = std::make_shared<remote::Server>(remote::ServerParts{
+      .service = joined.router,
+      .protocol = protocol_,
+      .sealer = security::make_receipt_sealer(identity.receipt_key),
+      .entropy = joined.entropy,
+      .doorkeeper = make_client_authenticator(joined.router, trusts_all, std::move(authenticator)),
+      .cluster = identity.cluster,
+      .peer = identity.peer,
+      .peers = joined.authenticator,
+      .peer_listener = joined.core,
+      .founders = joined.founders,
+      .joining = joined.joining});
   joined.router->serve(server);
   return listen(*server);
 }

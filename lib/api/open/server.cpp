@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "api/open/authenticator.hpp"
 #include "api/node_state.hpp"
+#include "api/open/authenticator.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/server.hpp"

@@ -162,7 +162,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   using Answer = UniqueFunction<void(Result<Deliveries>)>;
 
   MultiShardReceive(std::shared_ptr<NodeState> node, std::vector<Part> parts, const ReceiveOptions& options,
-         Answer answer)
+                    Answer answer)
       : node_(std::move(node)),
         parts_(std::move(parts)),
         options_(options),

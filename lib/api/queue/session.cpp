@@ -26,7 +26,8 @@ using Verb = SessionRequest::Verb;
 constexpr ShardId home = data_shard;
 constexpr std::array shards{data_shard, interval_shard, memory_shard};
 
-Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb, const SessionOptions& options = {}) {
+Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb,
+                 const SessionOptions& options = {}) {
   auto request = std::make_shared<SessionRequest>();
   request->shard = shard;
   request->session = session;

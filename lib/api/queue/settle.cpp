@@ -10,7 +10,9 @@ namespace peerq::detail {
 namespace {
 
 /// A reason is truncated to its limit, at a byte boundary (S36).
-std::string_view truncated_reason(std::string_view reason) { return reason.substr(0, limits::reason_size_max); }
+std::string_view truncated_reason(std::string_view reason) {
+  return reason.substr(0, limits::reason_size_max);
+}
 
 engine::SettleItem item_of(engine::LeaseRef lease, const SettleAction& action, const std::string& reason) {
   return {.lease = lease, .value_ms = action.value_ms, .reason = as_bytes(reason), .result = {}};
@@ -190,8 +192,8 @@ SettleAction extend_action(Milliseconds duration) {
 
 /// Settles one delivery without blocking.
 template <class T>
-void settle_async(const Delivery& delivery, const SettleAction& action, UniqueFunction<void(Result<T>)> answer,
-                  RunOn where, T (*map)(const engine::ItemReply&)) {
+void settle_async(const Delivery& delivery, const SettleAction& action,
+                  UniqueFunction<void(Result<T>)> answer, RunOn where, T (*map)(const engine::ItemReply&)) {
   const auto& state = Access::state(delivery);
   state->note(attempt_of(action));
   auto request = settle_request(*state->queue, action);
@@ -206,8 +208,9 @@ void settle_async(const Delivery& delivery, const SettleAction& action, UniqueFu
 
 template <class T>
 void settle_batch_async(const QueueHandle& queue, std::span<const Delivery> deliveries,
-                        const SettleAction& action, UniqueFunction<void(Result<std::vector<Result<T>>>)> answer,
-                        RunOn where, T (*map)(const engine::ItemReply&)) {
+                        const SettleAction& action,
+                        UniqueFunction<void(Result<std::vector<Result<T>>>)> answer, RunOn where,
+                        T (*map)(const engine::ItemReply&)) {
   auto request = batch_request(queue, deliveries, action);
   if (!request) return queue.node->refuse(std::move(answer), std::move(request).error(), where);
   std::vector<Delivery> extended;

@@ -15,10 +15,10 @@
 #include "api/node_state.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/eventually.hpp"
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "storage/table_reader.hpp"
 #include "support/storage/store_driver.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "integration/support/eventually.hpp"
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "security/login_key.hpp"
 #include "support/certificates.hpp"
 #include "support/test_peer.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -19,11 +19,11 @@
 #include <thread>
 
 #include "integration/support/eventually.hpp"
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/node.hpp"
 #include "support/history/body.hpp"
 #include "support/storage/page_size.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

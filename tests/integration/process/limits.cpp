@@ -25,13 +25,13 @@
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
+#include "integration/support/temporary_directory.hpp"
+#include "integration/support/warning_log.hpp"
 #include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "storage/files.hpp"
 #include "support/net/process_facts.hpp"
-#include "integration/support/temporary_directory.hpp"
-#include "integration/support/warning_log.hpp"
 
 namespace peerq::test {
 namespace {

@@ -3,12 +3,12 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/open_store.hpp"
 #include "storage/system_file_system.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {

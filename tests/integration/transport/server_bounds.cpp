@@ -15,9 +15,9 @@
 
 #include "integration/faults/sender.hpp"
 #include "integration/support/opened.hpp"
+#include "integration/support/recorder.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
-#include "integration/support/recorder.hpp"
 #include "remote/transport_for.hpp"
 #include "support/joined.hpp"
 #include "support/net/process_facts.hpp"

@@ -36,9 +36,7 @@ struct PeerDirectory {
 
 TEST_CASE("a new peer's log is empty, and stays so when it is opened before it has heard anything") {
   PeerDirectory directory;
-  const auto open = [&] {
-    return directory.open(detail::joining_address.data(), port::ServerRole::standby);
-  };
+  const auto open = [&] { return directory.open(detail::joining_address.data(), port::ServerRole::standby); };
   CHECK(detail::members_of(open()->log()).value().is_joining());  // a crash right behind its making
   {
     const auto store = open();
@@ -54,7 +52,9 @@ TEST_CASE("a new peer's log is empty, and stays so when it is opened before it h
 
 TEST_CASE("a node that was alone becomes a cluster's first peer by one entry more") {
   PeerDirectory directory;
-  const auto open = [&] { return directory.open(detail::standalone_address.data(), port::ServerRole::voter); };
+  const auto open = [&] {
+    return directory.open(detail::standalone_address.data(), port::ServerRole::voter);
+  };
   {
     const auto store = open();
     CHECK(detail::members_of(store->log()).value().is_standalone());

@@ -1,7 +1,7 @@
 #include "served_node.hpp"
 
-#include "api/open/identification.hpp"
 #include "api/node_state.hpp"
+#include "api/open/identification.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "remote/client.hpp"
@@ -29,12 +29,12 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                                                    .addresses = addresses,
                                                    .max_waiting_bytes = max_waiting_bytes});
   client->connect(SteadyTime::never()).value();
-  return detail::Access::client(
-      std::make_shared<detail::NodeState>(detail::NodeStateDependencies{.core = client,
-                                                            .executor = std::move(executor),
-                                                            .sealer = security::make_carried_receipts(),
-                                                            .entropy = simulation.entropy(),
-                                                            .keep_alive = nullptr}));
+  return detail::Access::client(std::make_shared<detail::NodeState>(
+      detail::NodeStateDependencies{.core = client,
+                                    .executor = std::move(executor),
+                                    .sealer = security::make_carried_receipts(),
+                                    .entropy = simulation.entropy(),
+                                    .keep_alive = nullptr}));
 }
 
 ServedNode::ServedNode(const std::vector<std::string>& at, const ServedNodeOptions& options)

@@ -7,8 +7,8 @@
 #include <iostream>
 #include <sstream>
 
-#include "tools/peerq/cli/command_line.hpp"
 #include "peerq/version.hpp"
+#include "tools/peerq/cli/command_line.hpp"
 
 namespace peerq::tool {
 

@@ -5,8 +5,8 @@
 #include <iostream>
 #include <set>
 
-#include "tools/peerq/cli/command_line.hpp"
 #include "peerq/version.hpp"
+#include "tools/peerq/cli/command_line.hpp"
 
 namespace peerq::tool {
 

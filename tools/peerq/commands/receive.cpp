@@ -12,8 +12,8 @@
 #include <iostream>
 #include <span>
 
-#include "tools/peerq/output/messages.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/output/messages.hpp"
 
 namespace peerq::tool {
 

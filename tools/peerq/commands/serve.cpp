@@ -15,9 +15,9 @@
 #include <mutex>
 #include <optional>
 
-#include "tools/peerq/cli/command_line.hpp"
 #include "peerq/server.hpp"
 #include "peerq/version.hpp"
+#include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/systemd.hpp"
 
 namespace peerq::tool {
