@@ -1,4 +1,4 @@
-// Suite backlog: queues that are deep. Everything runs in processes of its own (backlog_child.hpp).
+// The backlog suite: deep queues. Every case runs in child processes (backlog_child.hpp).
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -6,9 +6,9 @@
 #include "benchmarks/suites/backlog_features.hpp"
 #include "benchmarks/support/child.hpp"
 #include "benchmarks/support/machine.hpp"
-#include "peerq/base/limits.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
+#include "peerq/base/limits.hpp"
 
 namespace peerq::bench {
 

@@ -1,4 +1,4 @@
-// The processes of backlog_features.cpp.
+// The child processes of backlog_features.cpp.
 
 #include <fmt/format.h>
 
@@ -9,9 +9,9 @@
 #include "benchmarks/support/child.hpp"
 #include "benchmarks/support/load.hpp"
 #include "benchmarks/support/machine.hpp"
-#include "peerq/node.hpp"
 #include "benchmarks/support/session.hpp"
 #include "benchmarks/support/varied.hpp"
+#include "peerq/node.hpp"
 
 namespace peerq::bench {
 

@@ -1,5 +1,5 @@
-// Suite cluster: three peers in processes of their own, against a program that only replicates
-// (bare_cluster.hpp), and how long nobody is served when the leader is killed.
+// The cluster suite: three peers in separate processes against plain replication (baselines/cluster.hpp), and
+// the length of the outage when the leader is killed.
 
 #include <algorithm>
 #include <atomic>
@@ -10,9 +10,9 @@
 
 #include "benchmarks/baselines/cluster.hpp"
 #include "benchmarks/suites/cluster_members.hpp"
+#include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/many_sends.hpp"
 #include "benchmarks/support/session.hpp"
-#include "benchmarks/suites/transport_peer.hpp"
 
 namespace peerq::bench {
 

@@ -1,12 +1,12 @@
-// Suite engine: the queue as a function, without log, threads or API, against a deque and a map.
+// The engine suite: the state machine without log, threads or API, against a deque and a map.
 
 #include <fmt/format.h>
 
 #include <optional>
 
+#include "benchmarks/baselines/naive_queue.hpp"
 #include "benchmarks/suites/engine_features.hpp"
 #include "benchmarks/suites/engine_rig.hpp"
-#include "benchmarks/baselines/naive_queue.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
 

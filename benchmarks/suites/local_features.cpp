@@ -1,15 +1,15 @@
-// Suite local: queues that use a feature, against a plain standard queue of the same node.
+// The local suite: queues that use a feature, against a plain standard queue of the same node.
 
 #include <fmt/format.h>
 
 #include <memory>
 
-#include "benchmarks/support/load.hpp"
 #include "benchmarks/suites/local.hpp"
-#include "peerq/node.hpp"
+#include "benchmarks/support/load.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
 #include "benchmarks/support/varied.hpp"
+#include "peerq/node.hpp"
 
 namespace peerq::bench {
 

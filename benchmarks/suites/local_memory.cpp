@@ -1,4 +1,4 @@
-// Suite local: queues in memory against what a program does with a mutex and a condition variable.
+// The local suite: in-memory queues against a queue built from a mutex and a condition variable.
 
 #include <condition_variable>
 #include <deque>
@@ -6,8 +6,8 @@
 #include <string>
 #include <thread>
 
-#include "benchmarks/support/load.hpp"
 #include "benchmarks/suites/local.hpp"
+#include "benchmarks/support/load.hpp"
 #include "benchmarks/support/open_queue.hpp"
 #include "benchmarks/support/session.hpp"
 

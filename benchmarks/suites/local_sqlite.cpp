@@ -1,12 +1,13 @@
-// Suite local: the lifecycle against SQLite, the usual embedded answer, with the same batches and threads.
+// The local suite: the message lifecycle against SQLite, the usual embedded alternative, with the same
+// batches and threads.
 
 #include <thread>
 
-#include "benchmarks/support/load.hpp"
+#include "benchmarks/baselines/sqlite_queue.hpp"
 #include "benchmarks/suites/local.hpp"
+#include "benchmarks/support/load.hpp"
 #include "benchmarks/support/open_queue.hpp"
 #include "benchmarks/support/session.hpp"
-#include "benchmarks/baselines/sqlite_queue.hpp"
 
 namespace peerq::bench {
 

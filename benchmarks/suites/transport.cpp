@@ -1,5 +1,5 @@
-// Suite transport: the modules against what a program would write without them, and clients in another
-// process against the same load from inside the serving one.
+// The transport suite: each transport module against a minimal connection, and clients in another process
+// against the same load inside the server's process.
 
 #include <fmt/format.h>
 
@@ -13,13 +13,13 @@
 #include "benchmarks/baselines/ends.hpp"
 #include "benchmarks/suites/crowd.hpp"
 #include "benchmarks/suites/module_ends.hpp"
+#include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/open_queue.hpp"
-#include "peerq/port/framing.hpp"
-#include "peerq/server.hpp"
 #include "benchmarks/support/scratch.hpp"
 #include "benchmarks/support/session.hpp"
+#include "peerq/port/framing.hpp"
+#include "peerq/server.hpp"
 #include "support/certificates.hpp"
-#include "benchmarks/suites/transport_peer.hpp"
 
 namespace peerq::bench {
 

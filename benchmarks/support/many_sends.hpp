@@ -1,10 +1,10 @@
 #pragma once
-// Single sends of 1 KiB: one after the other, or many of them under way at once.
+// Single sends of 1 KiB, either sequential or with many in flight.
 
 #include <cstddef>
 
-#include "peerq/queue.hpp"
 #include "benchmarks/support/statistics.hpp"
+#include "peerq/queue.hpp"
 
 namespace peerq::bench {
 

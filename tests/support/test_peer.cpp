@@ -2,8 +2,8 @@
 
 #include <unistd.h>
 
-#include "api/open/authenticator.hpp"
 #include "api/node_state.hpp"
+#include "api/open/authenticator.hpp"
 #include "remote/transport_for.hpp"
 #include "security/credentials.hpp"
 #include "security/system_entropy.hpp"
@@ -49,7 +49,7 @@ TestPeer::TestPeer(const Node& node, const TestPeerOptions& options) : id(option
                           .protocol = protocol,
                           .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
                           .entropy = entropy,
-                          .doorkeeper = detail::make_doorkeeper(service, false),
+                          .doorkeeper = detail::make_client_authenticator(service, false),
                           .cluster = options.cluster,
                           .peer = id,
                           .peers = authenticator,

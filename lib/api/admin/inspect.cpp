@@ -1,10 +1,10 @@
-// What a directory holds, in the words of the API.
+// Inspects a data directory and converts the findings to the API's types.
 
 #include <array>
 
 #include "api/admin/cluster_text.hpp"
-#include "api/node_state.hpp"
 #include "api/admin/progress.hpp"
+#include "api/node_state.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/cluster.hpp"
 #include "security/system_entropy.hpp"
@@ -44,7 +44,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
   const auto found =
       storage::inspect_store(directory, {.check = options.check,
                                          .damages_max = options.max_damages,
-                                         .look = detail::looker(options.progress, options.stop)});
+                                         .look = detail::progress_hook(options.progress, options.stop)});
   if (!found) return found.error();
   Inspection out{.format = found->format,
                  .log_bytes = found->log_bytes,

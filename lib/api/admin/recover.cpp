@@ -1,4 +1,4 @@
-// A peer goes on without a majority that is lost: as the only member of another cluster.
+// Recovery from a lost majority: a surviving peer becomes the only member of a new cluster.
 
 #include <fmt/format.h>
 
@@ -36,20 +36,20 @@ class LostMajority {
       const bool uses_tls = member.address.starts_with("tls://");
       address = address.empty() ? member.address : detail::input::standard_address(address, uses_tls);
     }
-    if (members->is_empty || members->are_one() || members->are_new())
+    if (members->is_empty || members->is_standalone() || members->is_joining())
       return Error(errc::invalid_argument,
                    directory_.path() + " is not the data directory of a cluster peer");
     if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
       return Error(error.code, "the recovered peer needs an address: " + error.detail);
-    out.warning = warning(members->are_restored());
-    const auto cluster = begin_anew({self, address});
+    out.warning = warning(members->is_restored());
+    const auto cluster = start_new_cluster({self, address});
     if (!cluster) return cluster.error();
     out.cluster_id = detail::text_of(*cluster);
     return out;
   }
 
  private:
-  /// Nobody may use it meanwhile, and nothing in it may be damaged.
+  /// Locks and opens the directory. Fails if it is in use or corrupt.
   Result<void> open() {
     const auto facts = directory_.inspect(file_system_);
     if (!facts) return facts.error();
@@ -79,10 +79,10 @@ class LostMajority {
         end);
   }
 
-  /// All in one commit: the directory is the old cluster's or the new one's.
-  Result<ClusterId> begin_anew(const port::Server& self) {
+  /// Uses one commit, so that after a crash the directory belongs to either the old cluster or the new one.
+  Result<ClusterId> start_new_cluster(const port::Server& self) {
     const auto entropy = security::make_system_entropy();
-    const auto writes = detail::NewLife(store_.found, *store_.log, *entropy).writes(self);
+    const auto writes = detail::NewEpochBuilder(store_.found, *store_.log, *entropy).writes(self);
     if (!writes) return writes.error();
     storage::DirectoryIdentity now = *store_.found.identity;
     entropy->fill(now.identity.cluster.bytes);

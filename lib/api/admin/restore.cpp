@@ -1,12 +1,12 @@
-// Makes a data directory out of a backup, with an identity of its own (S58).
+// Restores a backup into a data directory with a new cluster identity (S58).
 
 #include <optional>
 #include <utility>
 
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
-#include "api/open/peer.hpp"
 #include "api/admin/progress.hpp"
+#include "api/open/peer.hpp"
 #include "peerq/backup.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/backup/restored_directory.hpp"
@@ -16,10 +16,10 @@ namespace peerq {
 
 namespace {
 
-/// A peer's cluster may still be there, and must not get a twin by a restore: the peer has no vote until
-/// somebody says that the others are lost.
+/// The peer's cluster may still exist, and a restore must not create a second one. So the restored peer has
+/// no vote until an administrator declares the others lost.
 std::optional<port::Server> restored_member(const detail::LogMembers& members, PeerId self) {
-  if (members.peers.empty() || members.are_one() || members.are_new()) return std::nullopt;
+  if (members.peers.empty() || members.is_standalone() || members.is_joining()) return std::nullopt;
   port::Server out{self, "unknown", port::ServerRole::spare};
   for (const port::Server& member : members.peers) {
     if (member.id == self) out.address = member.address;
@@ -27,14 +27,14 @@ std::optional<port::Server> restored_member(const detail::LogMembers& members, P
   return out;
 }
 
-/// The new cluster's id.
-Result<ClusterId> begin_anew(storage::RestoredDirectory& directory) {
+/// Finishes the restore and returns the new cluster id.
+Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory) {
   const auto entropy = security::make_system_entropy();
   port::Identity identity = directory.found().identity->identity;
   entropy->fill(identity.cluster.bytes);
   const auto members = detail::members_of(directory.log());
   if (!members) return members.error();
-  const auto writes = detail::NewLife(directory.found(), directory.log(), *entropy)
+  const auto writes = detail::NewEpochBuilder(directory.found(), directory.log(), *entropy)
                           .writes(restored_member(*members, identity.peer));
   if (!writes) return writes.error();
   if (auto finished = directory.finish(identity, *writes); !finished) return std::move(finished).error();
@@ -46,13 +46,14 @@ Result<ClusterId> begin_anew(storage::RestoredDirectory& directory) {
 Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                const RestoreOptions& options) {
   storage::SystemFileSystem file_system;
-  auto directory = storage::RestoredDirectory::copy(
-      from, to,
-      {.bytes_per_second = options.bytes_per_second, .look = detail::looker(options.progress, options.stop)},
-      file_system);
+  auto directory =
+      storage::RestoredDirectory::copy(from, to,
+                                       {.bytes_per_second = options.bytes_per_second,
+                                        .look = detail::progress_hook(options.progress, options.stop)},
+                                       file_system);
   if (!directory) return std::move(directory).error();
   const std::uint64_t bytes = (*directory)->found().log_bytes + (*directory)->found().state_bytes;
-  const auto cluster = begin_anew(**directory);
+  const auto cluster = start_new_cluster(**directory);
   if (!cluster) return cluster.error();
   return RestoreSummary{.bytes = bytes, .cluster_id = detail::text_of(*cluster)};
 }

@@ -16,7 +16,7 @@
 namespace peerq::detail {
 
 /// The state of the extensions of one lease.
-struct LeaseCare {
+struct LeaseRenewal {
   bool extending = false;
   /// No extension before this: the last one failed, or gave all that `max_lease_time` allows.
   SteadyTime extend_after{};
@@ -28,8 +28,10 @@ struct Held {
 
   /// The lease that it shares with others of its group, or null.
   const GroupLease* group_lease() const noexcept { return Access::state(delivery)->group_lease.get(); }
-  LeaseCare& care() noexcept { return shared_care == nullptr ? own_care : *shared_care; }
-  const LeaseCare& care() const noexcept { return shared_care == nullptr ? own_care : *shared_care; }
+  LeaseRenewal& renewal() noexcept { return shared_renewal == nullptr ? own_renewal : *shared_renewal; }
+  const LeaseRenewal& renewal() const noexcept {
+    return shared_renewal == nullptr ? own_renewal : *shared_renewal;
+  }
 
   Delivery delivery;
   /// The source of the handler's stop token.
@@ -44,37 +46,37 @@ struct Held {
 
   // Guarded by the lease keeper's mutex.
   bool loss_reported = false;
-  LeaseCare own_care;
-  std::shared_ptr<LeaseCare> shared_care;
+  LeaseRenewal own_renewal;
+  std::shared_ptr<LeaseRenewal> shared_renewal;
 };
 using HeldPtr = std::shared_ptr<Held>;
 
 /// **Thread** one at a time: guarded by its consumer's mutex.
-class ConsumerTurns {
+class DispatchOrder {
  public:
-  /// Received; those of a group in their order.
+  /// Adds a received message. Messages of one group must be added in their order.
   void add(HeldPtr held);
-  /// How many could be taken now.
+  /// The number of messages that `take` could return now.
   std::size_t ready() const noexcept { return ready_.size(); }
-  /// The next to be handled. There is one.
+  /// Returns the next message to handle and marks it as begun. Requires `ready() > 0`.
   HeldPtr take();
-  /// It was handled and has left: the next of its group is up.
-  void left(const Held& held);
-  /// Takes out what shares `held`'s lease and was not begun; in order.
+  /// The message was handled and settled, so the next one of its group becomes ready.
+  void finish(const Held& held);
+  /// Removes and returns, in order, the messages that share the lease of `held` and have not begun.
   std::vector<HeldPtr> drop_lease_of(const Held& held);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
   std::vector<HeldPtr> drop_waiting(std::size_t keep);
-  /// Groups of which something is held.
+  /// The number of FIFO groups with at least one held message.
   std::size_t groups() const noexcept { return groups_.size(); }
 
  private:
   struct Group {
-    /// Whose turn it is, begun or not.
+    /// The head of the group: either ready or being handled.
     HeldPtr current;
     std::deque<HeldPtr> waiting;
-    /// Of the last that was added.
+    /// The lease of the most recently added message, and its renewal state.
     const GroupLease* newest = nullptr;
-    std::shared_ptr<LeaseCare> newest_care;
+    std::shared_ptr<LeaseRenewal> newest_renewal;
   };
   using Groups = std::unordered_map<std::string, Group>;
 

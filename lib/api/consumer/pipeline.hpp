@@ -16,12 +16,12 @@
 #include <unordered_set>
 #include <vector>
 
+#include "api/consumer/dispatch_order.hpp"
 #include "api/consumer/errors.hpp"
 #include "api/consumer/intake.hpp"
 #include "api/consumer/leases.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/consumer/threads.hpp"
-#include "api/consumer/dispatch_order.hpp"
 
 namespace peerq::detail {
 
@@ -103,7 +103,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::condition_variable changed_;
   std::shared_ptr<HandlerRunner> runner_;
   ConsumerIntake intake_;
-  ConsumerTurns turns_;
+  DispatchOrder order_;
   /// Every message from its arrival until its settlement is durable.
   std::unordered_set<HeldPtr> held_;
   ConsumerActivity activity_;

@@ -113,8 +113,8 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, Interruption i
   return decision;
 }
 
-void carry_out(const Queue& queue, const Delivery& delivery, const Decision& decision,
-               SettlementAnswer answer) {
+void apply_decision(const Queue& queue, const Delivery& delivery, const Decision& decision,
+                    SettlementAnswer answer) {
   if (decision.own == OwnSettlement::none)
     return apply_outcome(queue, delivery, decision.outcome, std::move(answer));
   // A delete succeeds even after a nack (S32), but an extension succeeds only while the lease is live. So an

@@ -1,5 +1,5 @@
 #pragma once
-// All transports of a peer as one, which takes another way to peers of this machine.
+// Combines the transports of a peer into one, which dials peers on this machine at their local addresses.
 
 #include <map>
 #include <memory>
@@ -13,10 +13,10 @@
 
 namespace peerq::detail {
 
-/// Whoever has an address has asked for its scheme. **Thread** any.
+/// Callers must check an address with `has_scheme` before they pass it. **Thread** any.
 class LocalTransport final : public port::Transport {
  public:
-  /// There is a transport for each of `local_addresses` (`ClusterOptions`).
+  /// `transports` must cover every address in `local_addresses` (see `ClusterOptions`).
   LocalTransport(std::vector<std::shared_ptr<port::Transport>> transports,
                  std::map<std::string, std::string> local_addresses) noexcept
       : transports_(std::move(transports)), local_addresses_(std::move(local_addresses)) {}
@@ -33,7 +33,7 @@ class LocalTransport final : public port::Transport {
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
                                          std::shared_ptr<port::ConnectionHandler> handler) override {
-    const std::string& to = way_to(address);
+    const std::string& to = dial_address(address);
     return remote::transport_for(transports_, to)->dial(to, options, std::move(handler));
   }
 
@@ -42,12 +42,12 @@ class LocalTransport final : public port::Transport {
   }
 
   Result<void> check_peer_address(const std::string& address) const override {
-    const std::string& to = way_to(address);
+    const std::string& to = dial_address(address);
     return remote::transport_for(transports_, to)->check_peer_address(to);
   }
 
  private:
-  const std::string& way_to(const std::string& address) const {
+  const std::string& dial_address(const std::string& address) const {
     const auto local = local_addresses_.find(address);
     return local == local_addresses_.end() ? address : local->second;
   }

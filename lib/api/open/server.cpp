@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "api/open/authenticator.hpp"
 #include "api/node_state.hpp"
+#include "api/open/authenticator.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/server.hpp"
@@ -37,7 +37,7 @@ class ServerState {
   remote::Server& server() const noexcept { return *server_; }
 
  private:
-  /// Receipts are sealed with its key.
+  /// Kept alive because its key authenticates the receipts.
   const std::shared_ptr<NodeState> node_;
   const std::vector<std::shared_ptr<port::Transport>> transports_;
   const std::shared_ptr<remote::Server> server_;
@@ -54,7 +54,7 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);
   auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::Doorkeeper>> {
-    return detail::make_doorkeeper(state->service(), options.insecure);
+    return detail::make_client_authenticator(state->service(), options.insecure);
   });
   if (!doorkeeper) return std::move(doorkeeper).error();
   auto server = std::make_shared<remote::Server>(

@@ -1,10 +1,10 @@
-// Node: receiving from several queues (S27).
+// QueueService: receiving from several queues (S27).
 //
-// Queues of one shard are one request: the engine shares by the parts that this call is planned to give, so
-// that the weights hold over many calls (receive_shares.hpp). Queues of several shards are one request each,
-// made and collected here: first each shard in turn is asked for what is there, beginning with one that the
-// weights choose; when nothing is there, all wait, and the first that gets something ends the others. What
-// was won beyond `max_messages` and `max_bytes` is released, uncounted.
+// Queues of one shard need a single request. The engine divides it by the quotas planned for this call, so
+// that the weights hold over many calls (receive_shares.hpp). Queues of several shards need one request per
+// shard. The shards are first polled in turn, starting with one chosen by weight. If all are empty, a request
+// waits on each, and the first to get messages cancels the others. Messages beyond `max_messages` and
+// `max_bytes` are released, which does not count as a receive.
 
 #include <fmt/format.h>
 
@@ -26,14 +26,14 @@ using detail::NodeState;
 using node::ReceiveRequest;
 using Deliveries = std::vector<Delivery>;
 
-/// The queues of one shard, and in a cluster of one home.
+/// The queues that share a shard and, in a cluster, a home peer.
 struct Part {
   ShardId shard;
   std::uint64_t home = 0;
   std::uint64_t weight = 0;
   std::vector<HandlePointer> queues;
   std::vector<engine::WeightedQueue> weighted;
-  /// What this call may give of each.
+  /// The quota of each queue in this call.
   std::vector<engine::WeightedQueue> plan = {};
 };
 
@@ -77,8 +77,8 @@ Result<std::vector<Part>> parts_of(std::span<const WeightedQueue> queues, const 
     if (part == parts.end())
       part = parts.insert(
           part, Part{.shard = handle->shard, .home = handle->home, .queues = {}, .weighted = {}, .plan = {}});
-    const auto is_it = [&](const HandlePointer& other) { return other->id == handle->id; };
-    if (std::any_of(part->queues.begin(), part->queues.end(), is_it)) {
+    const auto matches = [&](const HandlePointer& other) { return other->id == handle->id; };
+    if (std::any_of(part->queues.begin(), part->queues.end(), matches)) {
       return Error(errc::invalid_argument, fmt::format("queue \"{}\" is listed twice", handle->name));
     }
     part->weight += weight;
@@ -109,14 +109,14 @@ void plan(NodeState& node, std::vector<Part>& parts, std::uint32_t max_messages)
   for (Part& part : parts) part.plan = node.shares().plan(part.weighted, max_messages);
 }
 
-/// The call has ended: what came otherwise than planned is put right.
+/// After the call: corrects the credits for the difference between the plan and what was delivered.
 void end_plan(NodeState& node, const Part& part, const Result<Deliveries>& got) {
   std::vector<std::uint32_t> given(part.plan.size());
   if (got) {
     for (const auto& delivery : *got) {
       const QueueId queue = Access::state(delivery)->queue->id;
-      const auto is_it = [&](const engine::WeightedQueue& one) { return one.queue == queue; };
-      const auto at = std::find_if(part.plan.begin(), part.plan.end(), is_it);
+      const auto matches = [&](const engine::WeightedQueue& one) { return one.queue == queue; };
+      const auto at = std::find_if(part.plan.begin(), part.plan.end(), matches);
       if (at != part.plan.end()) ++given[static_cast<std::size_t>(at - part.plan.begin())];
     }
   }
@@ -128,7 +128,7 @@ std::uint64_t counted_bytes(const NodeState& node, const Delivery& delivery) {
   return view ? port::counted_size({view->body, view->attributes, view->reply_to, view->correlation_id}) : 0;
 }
 
-/// How many of the first deliveries may be kept: at least one.
+/// Returns how many leading deliveries fit the limits. The first one always does.
 std::size_t within(const NodeState& node, const Deliveries& got, const ReceiveOptions& options) {
   std::uint64_t left = options.max_bytes;
   std::size_t count = 0;
@@ -140,7 +140,7 @@ std::size_t within(const NodeState& node, const Deliveries& got, const ReceiveOp
   return count;
 }
 
-/// Nobody takes these: back to their queues, uncounted (S27).
+/// Returns surplus deliveries to their queues, without counting the receive (S27).
 void release(NodeState& node, std::span<const Delivery> deliveries) {
   for (const auto& delivery : deliveries) {
     const auto& state = *Access::state(delivery);
@@ -155,14 +155,14 @@ void release(NodeState& node, std::span<const Delivery> deliveries) {
   }
 }
 
-/// A receive from queues of several shards, until its answer.
-/// **Thread** any: requests end on whatever thread.
-class Shards : public std::enable_shared_from_this<Shards> {
+/// One receive from the queues of several shards. It keeps itself alive until it has answered.
+/// **Thread** any: requests complete on arbitrary threads.
+class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive> {
  public:
   using Answer = UniqueFunction<void(Result<Deliveries>)>;
 
-  Shards(std::shared_ptr<NodeState> node, std::vector<Part> parts, const ReceiveOptions& options,
-         Answer answer)
+  MultiShardReceive(std::shared_ptr<NodeState> node, std::vector<Part> parts, const ReceiveOptions& options,
+                    Answer answer)
       : node_(std::move(node)),
         parts_(std::move(parts)),
         options_(options),
@@ -173,19 +173,19 @@ class Shards : public std::enable_shared_from_this<Shards> {
     if (options_.stop.stop_possible()) {
       on_stop_.emplace(options_.stop, OnStop{weak_from_this()});
     }
-    look(0);
+    poll(0);
   }
 
  private:
   struct OnStop {
-    std::weak_ptr<Shards> weak;
+    std::weak_ptr<MultiShardReceive> weak;
     void operator()() const {
       if (const auto self = weak.lock()) self->stop();
     }
   };
 
-  /// Asks shard after shard for what is there.
-  void look(std::size_t index) {
+  /// Receives from shard `index` without waiting.
+  void poll(std::size_t index) {
     auto options = options_;
     options.max_messages -= static_cast<std::uint32_t>(got_.size());
     for (const auto& delivery : got_) options.max_bytes -= counted_bytes(*node_, delivery);
@@ -196,16 +196,16 @@ class Shards : public std::enable_shared_from_this<Shards> {
       running_.assign(1, request);
     }
     if (error_.code != errc::ok) return end();
-    request->on_done = [self = shared_from_this(), index](node::Request& done) { self->looked(index, done); };
+    request->on_done = [self = shared_from_this(), index](node::Request& done) { self->polled(index, done); };
     node_->submit(std::move(request), detail::whole_timeout(options_, node_->call_timeout()),
                   RunOn::any_thread);
   }
 
-  void looked(std::size_t index, node::Request& done) {
+  void polled(std::size_t index, node::Request& done) {
     take(index, done);
     const bool full = is_full();
     if (full || (got_.empty() && error_.code != errc::ok)) return end();
-    if (index + 1 < parts_.size()) return look(index + 1);
+    if (index + 1 < parts_.size()) return poll(index + 1);
     if (got_.empty() && wait_until_ > node_->core().clock().steady()) return wait();
     end();
   }
@@ -217,7 +217,7 @@ class Shards : public std::enable_shared_from_this<Shards> {
     return got_.size() >= options_.max_messages || bytes >= options_.max_bytes;
   }
 
-  /// Nothing was there: all wait.
+  /// All shards were empty: waits on all of them at once.
   void wait() {
     std::vector<std::shared_ptr<ReceiveRequest>> requests;
     for (std::size_t i = 0; i < parts_.size(); ++i) {
@@ -252,7 +252,8 @@ class Shards : public std::enable_shared_from_this<Shards> {
     if (last) end();
   }
 
-  /// What one request brought. That it was cancelled for another's sake is no error.
+  /// Collects the result of one request. Its error is ignored if another request has already ended the
+  /// receive.
   void take(std::size_t index, node::Request& done) {
     auto result = detail::deliveries_of(static_cast<ReceiveRequest&>(done), parts_[index].queues);
     if (result) {
@@ -301,26 +302,26 @@ class Shards : public std::enable_shared_from_this<Shards> {
   const SteadyTime wait_until_;
   Answer answer_;
   std::optional<std::stop_callback<OnStop>> on_stop_;
-  /// Guards what follows while several requests are under way; never held while calling anything that may end
+  /// Guards the fields below while several requests are in flight. Never held during a call that may complete
   /// one.
   std::mutex mutex_;
   std::vector<std::shared_ptr<ReceiveRequest>> running_;
   std::size_t waiting_ = 0;
   bool stopped_ = false;
-  /// One has got something, or failed: the others only have to end.
+  /// One request has received messages or failed, so the others only need to finish.
   bool ending_ = false;
   Deliveries got_;
   Error error_;
 };
 
-/// The shard to begin with: each as often as its weight says.
-void turn(NodeState& node, std::vector<Part>& parts) {
+/// Chooses the shard to poll first, each in proportion to its weight.
+void rotate_by_weight(NodeState& node, std::vector<Part>& parts) {
   std::vector<engine::WeightedQueue> shards;
   for (const auto& part : parts)
     shards.push_back({part.queues.front()->id, static_cast<std::uint32_t>(part.weight)});
   const QueueId chosen = node.shares().plan(shards, 1).front().queue;
-  const auto is_it = [&](const Part& part) { return part.queues.front()->id == chosen; };
-  std::rotate(parts.begin(), std::find_if(parts.begin(), parts.end(), is_it), parts.end());
+  const auto matches = [&](const Part& part) { return part.queues.front()->id == chosen; };
+  std::rotate(parts.begin(), std::find_if(parts.begin(), parts.end(), matches), parts.end());
 }
 
 }  // namespace
@@ -340,19 +341,19 @@ Result<Deliveries> QueueService::receive_from(std::span<const WeightedQueue> que
     end_plan(*state_, parts->front(), got);
     return got;
   }
-  turn(*state_, *parts);
+  rotate_by_weight(*state_, *parts);
   struct Ended {
-    std::atomic<std::uint32_t> word{0};
+    std::atomic<std::uint32_t> flag{0};
     Result<Deliveries> result{Deliveries()};
   };
   const auto ended = std::make_shared<Ended>();
   const auto answer = [ended, state = state_](Result<Deliveries> result) {
     ended->result = std::move(result);
-    ended->word.store(1, std::memory_order_release);
-    state->core().executor().wake(ended->word);
+    ended->flag.store(1, std::memory_order_release);
+    state->core().executor().wake(ended->flag);
   };
-  std::make_shared<Shards>(state_, std::move(*parts), options, answer)->start();
-  state_->core().await_word(ended->word);
+  std::make_shared<MultiShardReceive>(state_, std::move(*parts), options, answer)->start();
+  state_->core().await_word(ended->flag);
   return std::move(ended->result);
 }
 
@@ -377,15 +378,15 @@ void QueueService::receive_from_async(std::span<const WeightedQueue> queues, con
     const Milliseconds whole = detail::whole_timeout(options, state_->call_timeout());
     return detail::submit_receive(state_, request, handles, whole, options.stop, std::move(ended), where);
   }
-  turn(*state_, *parts);
-  auto hand_over = [state = state_, answer = std::move(answer), where](Result<Deliveries> result) mutable {
+  rotate_by_weight(*state_, *parts);
+  auto deliver = [state = state_, answer = std::move(answer), where](Result<Deliveries> result) mutable {
     if (where == RunOn::any_thread) return answer(std::move(result));
     auto later = [answer = std::move(answer), result = std::move(result)](node::Request&) mutable {
       answer(std::move(result));
     };
     state->call_at(SteadyTime{}, std::move(later), where);
   };
-  std::make_shared<Shards>(state_, std::move(*parts), options, std::move(hand_over))->start();
+  std::make_shared<MultiShardReceive>(state_, std::move(*parts), options, std::move(deliver))->start();
 }
 
 }  // namespace peerq

@@ -23,7 +23,7 @@ Error in_field(const char* field, const Error& error) {
   return {error.code, std::string(field) + " " + error.detail};
 }
 
-/// 0 = none is named.
+/// Returns 0 if no target is named.
 Result<QueueId> target_of(const QueueHandle& queue, const std::string& name) {
   if (name.empty()) return QueueId(0);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return in_field("target", error);
@@ -63,14 +63,14 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   return command;
 }
 
-bool is_wanted(const engine::StartRedrive& command, const engine::MessageInfo& message) {
+bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo& message) {
   const engine::NoteRow& note = message.note;
   if (!message.dead_lettered || note.source.value == 0) return false;
   if (!command.source.empty() && command.source != note.source_name) return false;
   return command.causes == 0 || (command.causes >> static_cast<unsigned>(note.cause) & 1U) != 0;
 }
 
-/// Which queues that dead-lettered messages are still there: each is looked up once.
+/// Caches whether the source queues of dead letters still exist, so that each is looked up once.
 class RedriveSources {
  public:
   explicit RedriveSources(const QueueHandle& queue) noexcept : queue_(&queue) {}
@@ -79,7 +79,7 @@ class RedriveSources {
     if (const auto known = known_.find(note.source); known != known_.end()) return known->second;
     const auto found = find_config(*queue_, note.source_name);
     const errc code = found ? errc::ok : found.error().code;
-    // Who may not see it may redrive to it all the same.
+    // A user who may not see the queue may still redrive to it.
     const bool hidden = code == errc::permission_denied;
     if (!found && !hidden && code != errc::queue_not_found) return found.error();
     return known_[note.source] = hidden || (found && found->id == note.source);
@@ -127,7 +127,7 @@ Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) cons
     handle_->node->call(request, handle_->timeout);
     if (request->error.code != errc::ok) return request->error;
     for (const auto& message : request->page.messages) {
-      if (!is_wanted(*command, message)) continue;
+      if (!is_selected(*command, message)) continue;
       const auto moves = command->target.value != 0 ? Result(true) : sources.has(message.note);
       if (!moves) return moves.error();
       if (*moves && ++count == options.max_messages) return count;

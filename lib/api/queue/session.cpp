@@ -1,8 +1,8 @@
-// Node and Session: opening, keeping and closing sessions (S18).
+// QueueService and Session: opening, keeping alive and closing sessions (S18).
 //
-// A session is kept by every shard of queues for itself. It is opened on all of them at once: a shard that
-// does not know a session could otherwise not tell one that it never saw from one that has ended there, whose
-// requests may have been made.
+// Each queue shard tracks sessions separately. A session is opened on all shards up front. Otherwise a shard
+// could not tell a session that it has never seen from one that has ended, whose requests may already have
+// been applied.
 
 #include "peerq/session.hpp"
 
@@ -22,11 +22,12 @@ using detail::NodeState;
 using node::SessionRequest;
 using Verb = SessionRequest::Verb;
 
-/// The one whose word counts first: it forgets nothing that was acknowledged.
+/// The authoritative shard, because it never loses an acknowledged write.
 constexpr ShardId home = data_shard;
 constexpr std::array shards{data_shard, interval_shard, memory_shard};
 
-Error ask(NodeState& node, SessionId session, ShardId shard, Verb verb, const SessionOptions& options = {}) {
+Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb,
+                 const SessionOptions& options = {}) {
   auto request = std::make_shared<SessionRequest>();
   request->shard = shard;
   request->session = session;
@@ -36,21 +37,22 @@ Error ask(NodeState& node, SessionId session, ShardId shard, Verb verb, const Se
   return request->error;
 }
 
-/// A shard that stopped says so to every request; sessions of the others go on without it.
+/// A stopped shard fails every request with one of these errors. Sessions continue on the other shards.
 bool has_stopped(const Error& error) { return error == errc::corrupt || error == errc::version_mismatch; }
 
 Error open_everywhere(NodeState& node, SessionId session, const SessionOptions& options) {
   for (const ShardId shard : shards) {
-    Error error = ask(node, session, shard, Verb::open, options);
+    Error error = call_shard(node, session, shard, Verb::open, options);
     if (error.code != errc::ok && (shard == home || !has_stopped(error))) return error;
   }
   return {};
 }
 
-/// Where it has ended, or was lost, its requests are refused: that is no reason to refuse it here.
+/// Only the authoritative shard can fail this call. Another shard that has ended or lost the session rejects
+/// its requests itself.
 Error keep_everywhere(NodeState& node, SessionId session) {
   for (const ShardId shard : shards) {
-    Error error = ask(node, session, shard, Verb::keep);
+    Error error = call_shard(node, session, shard, Verb::keep);
     if (shard == home && error.code != errc::ok) return error;
   }
   return {};
@@ -81,7 +83,7 @@ Result<void> Session::keep_alive() const {
 Result<void> Session::close() const {
   Error first;
   for (const ShardId shard : shards) {
-    Error error = ask(*node_, id_, shard, Verb::close);
+    Error error = call_shard(*node_, id_, shard, Verb::close);
     if (error.code != errc::ok && !has_stopped(error) && first.code == errc::ok) first = std::move(error);
   }
   return first.code == errc::ok ? Result<void>() : Result<void>(std::move(first));

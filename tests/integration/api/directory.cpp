@@ -1,11 +1,11 @@
-// Where the data directory is.
+// How the path of the data directory is resolved.
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <string>
 
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 using namespace peerq;
 using peerq::test::TemporaryDirectory;

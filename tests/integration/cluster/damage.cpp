@@ -1,4 +1,4 @@
-// A peer whose files are damaged gets what it lost from the others, and keeps the damaged files.
+// A peer with corrupt files recovers its data from the other peers, and quarantines those files.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -15,10 +15,10 @@
 #include "api/node_state.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/eventually.hpp"
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "storage/inspect/table_reader.hpp"
 #include "support/storage/store_driver.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -1,4 +1,4 @@
-// A full disk: a real file system of 4 MiB, full to the last block, and the limit of the options.
+// A full disk: a real file system of 4 MiB that is filled to the last block, and the configured disk limit.
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -19,11 +19,11 @@
 #include <thread>
 
 #include "integration/support/eventually.hpp"
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/node.hpp"
 #include "support/history/body.hpp"
 #include "support/storage/page_size.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -1,4 +1,4 @@
-// The surroundings of a data directory: its parent, its file system, and its removal while it is open.
+// The environment of a data directory: its parent, its file system, and its removal while it is open.
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -11,9 +11,9 @@
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/interposed.hpp"
-#include "peerq/peerq.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "integration/support/warning_log.hpp"
+#include "peerq/peerq.hpp"
 
 namespace peerq::test {
 namespace {

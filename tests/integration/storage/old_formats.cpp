@@ -1,13 +1,13 @@
-// Directories that older versions left, byte for byte as they left them.
+// Opens exact copies of data directories that older versions wrote.
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <fstream>
 #include <string>
 
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "support/paths.hpp"
-#include "integration/support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

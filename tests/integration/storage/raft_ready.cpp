@@ -1,8 +1,9 @@
-// A directory of this version can become a Raft peer as it is: its log takes entries of later terms and
-// configurations, and its records, snapshot metadata and state say index and term everywhere.
+// A data directory can become a Raft peer unchanged: its log accepts entries of later terms and
+// configurations, and its records, snapshot metadata and state all carry an index and a term.
 
 #include <catch2/catch_test_macros.hpp>
 
+#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "replication/configuration.hpp"
 #include "security/system_entropy.hpp"
@@ -10,7 +11,6 @@
 #include "storage/open_store.hpp"
 #include "temporary_directory.hpp"
 #include "storage/system_file_system.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {

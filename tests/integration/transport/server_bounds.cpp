@@ -1,4 +1,4 @@
-// How much a server takes on for one client, and that the client goes on all the same.
+// A server limits the resources of each client, and a client at those limits still makes progress.
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
@@ -15,9 +15,9 @@
 
 #include "integration/faults/sender.hpp"
 #include "integration/support/opened.hpp"
+#include "integration/support/recorder.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
-#include "integration/support/recorder.hpp"
 #include "remote/transport_for.hpp"
 #include "support/joined.hpp"
 #include "support/net/process_facts.hpp"
