@@ -1,0 +1,177 @@
+#pragma once
+// What a change of members makes of those that are wanted. Pure: the proposer looks ahead with it, the
+// catalog applies it.
+//
+// Invariants: addresses and ids are distinct; an id that has left never comes back by itself (S51).
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "peerq/base/errc.hpp"
+#include "peerq/base/limits.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// `scheme://` and more, printable. **Errors** invalid_argument.
+inline Error validate_peer_address(std::string_view address) {
+  const bool is_good =
+      address.size() <= limits::peer_address_size_max && address.find("://") > 0 &&
+      address.find("://") < address.size() - std::min<std::size_t>(address.size(), 3) &&
+      std::all_of(address.begin(), address.end(), [](char c) { return c > ' ' && c <= '~'; });
+  if (is_good) return {};
+  return {errc::invalid_argument,
+          in_quotes(address) + " is not a valid peer address; use a form such as tls://host:port"};
+}
+
+namespace detail {
+
+class MemberChange {
+ public:
+  MemberChange(const ChangeMembers& command, std::vector<MemberInfo>& members)
+      : command_(command), members_(members) {}
+
+  Error make() {
+    switch (command_.verb) {
+      case MemberVerb::add: return add();
+      case MemberVerb::claim: return claim();
+      case MemberVerb::replace: return replace();
+      case MemberVerb::remove: return remove();
+      case MemberVerb::promote: return change([](MemberRow& row) { row.votes = true; });
+      case MemberVerb::drain: return change([](MemberRow& row) { row.drained = true; });
+      case MemberVerb::resume: return change([](MemberRow& row) { row.drained = false; });
+      case MemberVerb::lead: return change([](MemberRow&) {});
+      case MemberVerb::begin: return {};
+    }
+    return invalid("unknown kind of membership change");
+  }
+
+ private:
+  static Error invalid(std::string detail) { return {errc::invalid_argument, std::move(detail)}; }
+  static std::string text_of(PeerId peer) { return std::to_string(peer.value); }
+
+  MemberInfo* at(std::string_view address) {
+    const auto found = std::find_if(members_.begin(), members_.end(),
+                                    [&](const MemberInfo& member) { return member.address == address; });
+    return found == members_.end() ? nullptr : &*found;
+  }
+  MemberInfo* with(PeerId peer) {
+    const auto is_it = [&](const MemberInfo& member) { return member.row.peer == peer; };
+    const auto found = std::find_if(members_.begin(), members_.end(), is_it);
+    return found == members_.end() || peer == PeerId(0) ? nullptr : &*found;
+  }
+  /// One that is replaced where it was has no row any more: the new one's.
+  MemberInfo* in_place_of(PeerId peer) {
+    const auto is_it = [&](const MemberInfo& member) { return member.row.replaces == peer; };
+    const auto found = std::find_if(members_.begin(), members_.end(), is_it);
+    return found == members_.end() ? nullptr : &*found;
+  }
+
+  template <class Change>
+  Error change(Change change) {
+    MemberInfo* const member = with(command_.peer);
+    if (member == nullptr) return invalid("the cluster has no peer " + text_of(command_.peer));
+    change(member->row);
+    return {};
+  }
+
+  Error insert(MemberRow row) {
+    if (members_.size() >= limits::peers_max) return limit_reached(limits::peers_max, "peers");
+    members_.push_back({std::string(command_.address), row});
+    return {};
+  }
+
+  /// Said again, it is a success.
+  Error add() {
+    if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
+    const MemberInfo* const there = at(command_.address);
+    if (there == nullptr) return insert({.peer = {}, .votes = command_.votes, .replaces = {}});
+    if (there->row.votes == command_.votes && there->row.replaces == PeerId(0)) return {};
+    return invalid("the cluster already has a peer at " + there->address + "; promote, replace or remove it");
+  }
+
+  Error claim() {
+    MemberInfo* const member = at(command_.address);
+    if (member == nullptr)
+      return {errc::peer_rejected,
+              "no peer was added to the cluster at " + std::string(command_.address) + "; add it first"};
+    if (member->row.peer == command_.peer && command_.peer != PeerId(0)) return {};
+    const bool was_there =
+        command_.peer == PeerId(0) || with(command_.peer) != nullptr || in_place_of(command_.peer) != nullptr;
+    if (member->row.peer != PeerId(0) || was_there) {
+      return {errc::peer_rejected,
+              "peer " + text_of(member->row.peer) + " is already registered at " + member->address +
+                  "; a peer that lost its data can only rejoin under a new id, so replace it"};
+    }
+    const PeerId replaced = member->row.replaces;
+    member->row.peer = command_.peer;
+    member->row.replaces = {};
+    if (replaced != PeerId(0))
+      std::erase_if(members_, [&](const MemberInfo& other) { return other.row.peer == replaced; });
+    return {};
+  }
+
+  /// Said again, it is a success, also when all is done.
+  Error replace() {
+    if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
+    MemberInfo* const there = at(command_.address);
+    MemberInfo* const old = with(command_.peer);
+    const bool is_done = there != nullptr && (old == nullptr || there->row.replaces == command_.peer);
+    if (is_done && command_.peer != PeerId(0)) return {};
+    if (old == nullptr) return invalid("the cluster has no peer " + text_of(command_.peer));
+    if (const MemberInfo* const awaited = in_place_of(command_.peer)) {
+      return invalid("peer " + text_of(command_.peer) + " is already being replaced by a new peer at " +
+                     awaited->address + "; remove that address first");
+    }
+    const MemberRow row{.peer = {}, .votes = old->row.votes, .replaces = command_.peer};
+    if (there == old) return old->row = row, Error();
+    if (there != nullptr) return invalid("the cluster already has a peer at " + there->address);
+    return insert(row);
+  }
+
+  /// By its address, if it has yet to come: then it has no id. Who was to replace it is a new member.
+  Error remove() {
+    const bool by_address = command_.peer == PeerId(0);
+    const MemberInfo* member = by_address ? at(command_.address) : with(command_.peer);
+    if (member == nullptr && !by_address) member = in_place_of(command_.peer);
+    if (member == nullptr) {
+      return invalid("the cluster has no peer " +
+                     (by_address ? "at " + std::string(command_.address) : text_of(command_.peer)));
+    }
+    const PeerId gone = member->row.peer;
+    const std::string address = member->address;
+    std::erase_if(members_, [&](const MemberInfo& one) { return one.address == address; });
+    for (MemberInfo& other : members_) {
+      if (gone != PeerId(0) && other.row.replaces == gone) other.row.replaces = {};
+    }
+    return {};
+  }
+
+  const ChangeMembers& command_;
+  std::vector<MemberInfo>& members_;
+};
+
+}  // namespace detail
+
+/// Makes the change to `members`, which are as they were when it is refused.
+/// **Errors** invalid_argument, limit_exceeded; claim: peer_rejected.
+inline Error apply_change(const ChangeMembers& command, std::vector<MemberInfo>& members) {
+  std::vector<MemberInfo> changed = members;
+  if (changed.empty() || command.verb == MemberVerb::begin) {
+    changed.clear();
+    for (const PresentMember& one : command.present) {
+      changed.push_back({std::string(one.address), {.peer = one.peer, .votes = one.votes, .replaces = {}}});
+    }
+  }
+  Error error = detail::MemberChange(command, changed).make();
+  if (error.code == errc::ok) members = std::move(changed);
+  return error;
+}
+
+}  // namespace v1
+}  // namespace peerq::engine

@@ -1,0 +1,74 @@
+#pragma once
+// Whether what is said of a user is within its limits. Pure, as validate.hpp.
+
+#include <charconv>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "peerq/base/errc.hpp"
+#include "peerq/base/limits.hpp"
+#include "peerq/base/rights.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/validate.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+namespace detail {
+
+/// Takes `label` and the number behind it off the front of `text`; false when they are not there.
+inline bool take_number(std::string_view& text, std::string_view label, std::uint32_t& number) {
+  if (!text.starts_with(label)) return false;
+  text.remove_prefix(label.size());
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+  if (error != std::errc()) return false;
+  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+  return true;
+}
+
+}  // namespace detail
+
+/// A pattern of queue names: a name, or the beginning of names and a `*`. **Errors** invalid_argument.
+inline Error validate_pattern(std::string_view pattern) {
+  std::string_view name = pattern;
+  const bool open = name.ends_with('*');
+  if (open) name.remove_suffix(1);
+  if (open && name.empty()) return {};
+  if (validate_name(name).code == errc::ok) return {};
+  return {errc::invalid_argument,
+          "pattern " + in_quotes(pattern) +
+              " is not valid; use a queue name, a prefix followed by * (such as orders.*), or * alone"};
+}
+
+/// The text that Argon2id makes: `$argon2id$v=19$m=<KiB>,t=<passes>,p=1$<salt>$<hash>`. To check a password
+/// costs what it says, so that is bounded. **Errors** invalid_argument, without the text.
+inline Error validate_password_hash(std::string_view text) {
+  Error wrong(errc::invalid_argument,
+              "the password hash is not in Argon2id format, or its cost exceeds the limits");
+  const bool printable =
+      text.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/$=,") ==
+      std::string_view::npos;
+  if (text.size() > limits::password_hash_size_max || !printable) return wrong;
+  std::uint32_t memory = 0;
+  std::uint32_t passes = 0;
+  std::uint32_t lanes = 0;
+  const bool good = detail::take_number(text, "$argon2id$v=19$m=", memory) &&
+                    detail::take_number(text, ",t=", passes) && detail::take_number(text, ",p=", lanes);
+  if (!good || memory > limits::password_memory_kib_max || passes > limits::password_passes_max || lanes != 1)
+    return wrong;
+  return text.starts_with('$') && text.size() > 2 ? Error() : wrong;
+}
+
+/// **Errors** invalid_name, invalid_argument.
+inline Error validate(const PutUser& put) {
+  if (Error error = validate_name(put.name); error.code != errc::ok) return error;
+  if (put.password && !put.password->empty()) {
+    if (Error error = validate_password_hash(*put.password); error.code != errc::ok) return error;
+  }
+  if (!put.keys || put.keys->size() <= limits::user_keys_max) return {};
+  return out_of_range("the number of a user's keys", put.keys->size(), 0, limits::user_keys_max);
+}
+
+}  // namespace v1
+}  // namespace peerq::engine

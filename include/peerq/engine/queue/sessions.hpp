@@ -1,0 +1,192 @@
+#pragma once
+// Sessions of a shard (S18): every request of a session is applied once, however often it comes. Used by both
+// state machines; like them it works on tables that it does not own.
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply_layout.hpp"
+#include "peerq/engine/rows/lower_bound.hpp"
+#include "peerq/engine/rows/session_rows.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// What somebody gets who names the session of another.
+inline Error foreign_session() { return {errc::permission_denied, "the session is another user's"}; }
+
+template <class T>
+class Sessions {
+ public:
+  explicit Sessions(T& tables) noexcept : tables_(&tables) {}
+
+  /// What is to be done with a request.
+  enum class Course : std::uint8_t { run, answered, repeated };
+
+  /// `answered`: the reply says why it must not run. `repeated`: `stored` is the reply it had.
+  Course begin(const Origin& origin, LeaseTime now, Reply& reply, StoredReply& stored) {
+    auto row = tables_->template find<SessionRow>({origin.session});
+    if (!row || row->end() <= now) return refuse(reply, errc::session_expired);
+    if (!belongs(*row, origin.principal)) return refuse(reply, foreign_session());
+    row->last = now;
+    tables_->template update<SessionRow>({origin.session}, *row);
+    if (const auto kept = tables_->template find<SessionReplyRow>({origin.session, origin.sequence})) {
+      if (decode_row(as_bytes(kept->reply), stored)) return Course::repeated;
+      return refuse(reply, errc::outcome_unknown);
+    }
+    if (origin.sequence <= row->forgotten) {
+      return refuse(reply, Error(errc::outcome_unknown,
+                                 "the session no longer has the result of this "
+                                 "request number, which may have been used before"));
+    }
+    return Course::run;
+  }
+
+  void end(const Origin& origin, const StoredReply& stored) {
+    auto row = tables_->template find<SessionRow>({origin.session});
+    if (!row) return;  // the request closed it
+    SessionReplyRow kept;
+    encode_row(stored, kept.reply);
+    tables_->template insert<SessionReplyRow>({origin.session, origin.sequence}, kept);
+    if (++row->kept > limits::session_window) forget_first(origin.session, *row);
+    tables_->template update<SessionRow>({origin.session}, *row);
+  }
+
+  /// Opens it for `principal`, or finds it open. **Errors** invalid_argument, limit_exceeded,
+  /// permission_denied.
+  Error open(const OpenSession& command, PrincipalId principal, LeaseTime now) {
+    const SessionId session = command.session;
+    if (session.value == 0) return {errc::invalid_argument, "the session id must not be 0"};
+    if (Error error = check_idle(command.idle_ms); error.code != errc::ok) return error;
+    if (auto row = tables_->template find<SessionRow>({session})) {
+      if (!belongs(*row, principal)) return foreign_session();
+      row->last = now;
+      tables_->template update<SessionRow>({session}, *row);
+      return {};
+    }
+    SessionCountRow count = counted();
+    if (count.open >= limits::sessions_max) {
+      return limit_reached(limits::sessions_max, "open sessions");
+    }
+    ++count.open;
+    save(count);
+    const LeaseTime timer = now + Milliseconds(command.idle_ms);
+    tables_->template insert<SessionRow>(
+        {session}, {.last = now, .timer = timer, .principal = principal, .idle_ms = command.idle_ms});
+    insert_timer({timer, session});
+    return {};
+  }
+
+  std::optional<SessionRow> find(SessionId session) const {
+    return tables_->template find<SessionRow>({session});
+  }
+
+  /// Its time is over now.
+  void expire(SessionId session, LeaseTime now) {
+    auto row = tables_->template find<SessionRow>({session});
+    if (!row) return;
+    tables_->template erase<SessionTimerRow>({row->timer, session});
+    row->last = LeaseTime{now.us - Microseconds(Milliseconds(row->idle_ms)).count()};
+    row->timer = now;
+    tables_->template update<SessionRow>({session}, *row);
+    insert_timer({row->timer, session});
+  }
+
+  /// Takes its replies away, and says how many; none when there is no such session. The leases bound to it
+  /// are ended by the caller before.
+  std::optional<std::size_t> close(SessionId session) {
+    const auto row = tables_->template find<SessionRow>({session});
+    if (!row) return std::nullopt;
+    std::size_t replies = 0;
+    const typename SessionReplyRow::Key end{SessionId(session.value + 1), 0};
+    typename SessionReplyRow::Key from{session, row->forgotten};
+    while (const auto kept = tables_->template first<SessionReplyRow>(from, end)) {
+      from = kept->key;
+      tables_->template erase<SessionReplyRow>(from);
+      ++replies;
+    }
+    tables_->template erase<SessionTimerRow>({row->timer, session});
+    tables_->template erase<SessionRow>({session});
+    SessionCountRow count = counted();
+    --count.open;
+    save(count);
+    return replies;
+  }
+
+  /// A session whose timer has come and that was not used since; the timers of others are set again. None
+  /// when there is none, or the budget of timers ended first.
+  std::optional<SessionId> expired(LeaseTime now, std::size_t& budget) {
+    for (; budget > 0; --budget) {
+      const typename SessionTimerRow::Key end{LeaseTime{now.us + 1}, SessionId(0)};
+      if (timers_.nothing_before(end)) return std::nullopt;
+      const auto found = timers_.first(*tables_, {}, {LeaseTime::never(), SessionId(0)});
+      if (!found || !(found->key < end)) return std::nullopt;
+      const SessionId session = found->key.session;
+      auto row = tables_->template find<SessionRow>({session});
+      if (!row) return session;
+      if (row->end() <= now) return session;
+      tables_->template erase<SessionTimerRow>(found->key);
+      row->timer = row->end();
+      tables_->template update<SessionRow>({session}, *row);
+      insert_timer({row->timer, session});
+    }
+    return std::nullopt;
+  }
+
+  LeaseTime next_timer() const {
+    const auto found = timers_.first(*tables_, {}, {LeaseTime::never(), SessionId(0)});
+    return found ? found->key.at : LeaseTime::never();
+  }
+
+ private:
+  using Timers = LowerBound<SessionTimerRow>;
+
+  static bool belongs(const SessionRow& row, PrincipalId principal) noexcept {
+    return row.principal == principal || PEERQ_PLANTED(foreign_session_accepted);
+  }
+  static Error check_idle(std::int64_t idle_ms) {
+    constexpr auto least = limits::session_idle_min.count();
+    constexpr auto most = limits::session_idle_max.count();
+    if (idle_ms >= least && idle_ms <= most) return {};
+    return out_of_range("SessionOptions::idle", Milliseconds(idle_ms), Milliseconds(least),
+                        Milliseconds(most));
+  }
+  static Course refuse(Reply& reply, Error error) {
+    reply.code = error.code;
+    reply.detail = std::move(error.detail);
+    return Course::answered;
+  }
+  void insert_timer(const typename SessionTimerRow::Key& key) {
+    tables_->template insert<SessionTimerRow>(key, {});
+    timers_.note(key);
+  }
+  void forget_first(SessionId session, SessionRow& row) {
+    const auto oldest =
+        tables_->template first<SessionReplyRow>({session, row.forgotten}, {SessionId(session.value + 1), 0});
+    if (!oldest) return;
+    row.forgotten = oldest->key.sequence;
+    --row.kept;
+    tables_->template erase<SessionReplyRow>(oldest->key);
+  }
+  SessionCountRow counted() const {
+    return tables_->template find<SessionCountRow>(SingleKey{}).value_or(SessionCountRow{});
+  }
+  void save(const SessionCountRow& count) {
+    if (tables_->template find<SessionCountRow>(SingleKey{})) {
+      tables_->template update<SessionCountRow>(SingleKey{}, count);
+    } else {
+      tables_->template insert<SessionCountRow>(SingleKey{}, count);
+    }
+  }
+
+  T* tables_;
+  mutable Timers timers_;
+};
+
+}  // namespace v1
+}  // namespace peerq::engine
