@@ -566,9 +566,11 @@ class QueueEngine {
   /// The deduplication id asked about last is remembered, past its end.
   mutable bool old_send_ = false;
 
+#ifdef PEERQ_PLANTS
   // Planted bugs keep here what they hold back.
   std::vector<Newcomer> late_newcomers_;
   std::optional<std::pair<QueueId, Grant>> second_grant_;
+#endif
 };
 
 }  // namespace v1

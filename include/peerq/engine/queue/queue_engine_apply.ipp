@@ -32,7 +32,9 @@ void QueueEngine<T>::begin(const EntryView& entry, Effects& effects) {
   effects_ = &effects;
   more_due_ = false;
   trim();
+#ifdef PEERQ_PLANTS
   for (const Newcomer& newcomer : std::exchange(late_newcomers_, {})) arrive(newcomer);
+#endif
 }
 
 template <Tables T>

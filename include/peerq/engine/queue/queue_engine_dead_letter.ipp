@@ -92,7 +92,9 @@ void QueueEngine<T>::dead_letter(QueueContext& queue, const MessageKey& key, Mes
   erase_identity_rows(queue, key, row);
   queue.row.bytes -= row.counted_bytes;
   queue.row.dead_lettered += PEERQ_PLANTED(counter_drift) ? 2 : 1;
+#ifdef PEERQ_PLANTS
   if (PEERQ_PLANTED(dead_letter_in_two_steps)) return late_newcomers_.push_back(std::move(newcomer));
+#endif
   arrive(newcomer);
 }
 

@@ -39,10 +39,12 @@ void QueueEngine<T>::receive(const Receive& command, SessionId session, Reply& r
   handout.token = remembered ? queue->row.last_attempt_token + 1 : 0;
   if (command.bind_to_session) handout.session = session;
   reply.grants.reserve(std::min(handout.room, queue->row.ready));
+#ifdef PEERQ_PLANTS
   if (second_grant_ && second_grant_->first == queue->id) {
     reply.grants.push_back(std::move(second_grant_->second));
     second_grant_.reset();
   }
+#endif
   hand_out(*queue, handout);
   end_handout(*queue);
   if (remembered && !reply.grants.empty()) remember_attempt(*queue, command, reply, handout.token);
@@ -339,7 +341,9 @@ std::optional<Found<MessageRow>> QueueEngine<T>::fresh_before(QueueContext& queu
 template <Tables T>
 void QueueEngine<T>::lease(QueueContext& queue, Found<MessageRow>& found, Handout& handout) {
   auto& [key, row] = found;
+#ifdef PEERQ_PLANTS
   const bool returned = row.state == MessageState::ready;
+#endif
   spend(queue.config.options.rate, queue.row.bucket);
   if (row.group != 0) {
     GroupRow& group = need_group(queue, row.group).row;
@@ -362,8 +366,10 @@ void QueueEngine<T>::lease(QueueContext& queue, Found<MessageRow>& found, Handou
   row.session = handout.session;
   enter_flight(queue, key, row);
   fill(handout.reply->grants.emplace_back(), key, row);
+#ifdef PEERQ_PLANTS
   if (PEERQ_PLANTED(double_delivery) && returned)
     second_grant_.emplace(queue.id, handout.reply->grants.back());
+#endif
 }
 
 template <Tables T>
