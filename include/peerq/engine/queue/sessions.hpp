@@ -1,6 +1,6 @@
 #pragma once
-// Sessions of a shard (S18): every request of a session is applied once, however often it comes. Used by both
-// state machines; like them it works on tables that it does not own.
+// The session tables of a shard (S18). They let each request of a session be applied once, however often it
+// is retried. Like the engine, the class works on tables that it does not own.
 
 #include <optional>
 #include <string>
@@ -17,7 +17,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// What somebody gets who names the session of another.
+/// The error for a request that names another user's session.
 inline Error foreign_session() { return {errc::permission_denied, "the session is another user's"}; }
 
 template <class T>
@@ -25,18 +25,19 @@ class Sessions {
  public:
   explicit Sessions(T& tables) noexcept : tables_(&tables) {}
 
-  /// What is to be done with a request.
-  enum class Course : std::uint8_t { run, answered, repeated };
+  /// What to do with a request.
+  enum class Verdict : std::uint8_t { run, answered, repeated };
 
-  /// `answered`: the reply says why it must not run. `repeated`: `stored` is the reply it had.
-  Course begin(const Origin& origin, LeaseTime now, Reply& reply, StoredReply& stored) {
+  /// Checks a request and keeps its session alive. With `answered`, `reply` says why it must not run. With
+  /// `repeated`, `stored` is its earlier reply.
+  Verdict begin(const Origin& origin, LeaseTime now, Reply& reply, StoredReply& stored) {
     auto row = tables_->template find<SessionRow>({origin.session});
     if (!row || row->end() <= now) return refuse(reply, errc::session_expired);
-    if (!belongs(*row, origin.principal)) return refuse(reply, foreign_session());
+    if (!is_owner(*row, origin.principal)) return refuse(reply, foreign_session());
     row->last = now;
     tables_->template update<SessionRow>({origin.session}, *row);
     if (const auto kept = tables_->template find<SessionReplyRow>({origin.session, origin.sequence})) {
-      if (decode_row(as_bytes(kept->reply), stored)) return Course::repeated;
+      if (decode_row(as_bytes(kept->reply), stored)) return Verdict::repeated;
       return refuse(reply, errc::outcome_unknown);
     }
     if (origin.sequence <= row->forgotten) {
@@ -44,37 +45,38 @@ class Sessions {
                                  "the session no longer has the result of this "
                                  "request number, which may have been used before"));
     }
-    return Course::run;
+    return Verdict::run;
   }
 
+  /// Stores the reply of a request that ran, evicting the oldest one beyond `limits::session_window`.
   void end(const Origin& origin, const StoredReply& stored) {
     auto row = tables_->template find<SessionRow>({origin.session});
-    if (!row) return;  // the request closed it
+    if (!row) return;  // the request closed the session
     SessionReplyRow kept;
     encode_row(stored, kept.reply);
     tables_->template insert<SessionReplyRow>({origin.session, origin.sequence}, kept);
-    if (++row->kept > limits::session_window) forget_first(origin.session, *row);
+    if (++row->kept > limits::session_window) evict_oldest_reply(origin.session, *row);
     tables_->template update<SessionRow>({origin.session}, *row);
   }
 
-  /// Opens it for `principal`, or finds it open. **Errors** invalid_argument, limit_exceeded,
-  /// permission_denied.
+  /// Opens the session for `principal`, or keeps it alive if it is open.
+  /// **Errors** invalid_argument, limit_exceeded, permission_denied.
   Error open(const OpenSession& command, PrincipalId principal, LeaseTime now) {
     const SessionId session = command.session;
     if (session.value == 0) return {errc::invalid_argument, "the session id must not be 0"};
     if (Error error = check_idle(command.idle_ms); error.code != errc::ok) return error;
     if (auto row = tables_->template find<SessionRow>({session})) {
-      if (!belongs(*row, principal)) return foreign_session();
+      if (!is_owner(*row, principal)) return foreign_session();
       row->last = now;
       tables_->template update<SessionRow>({session}, *row);
       return {};
     }
-    SessionCountRow count = counted();
+    SessionCountRow count = read_count();
     if (count.open >= limits::sessions_max) {
       return limit_reached(limits::sessions_max, "open sessions");
     }
     ++count.open;
-    save(count);
+    write_count(count);
     const LeaseTime timer = now + Milliseconds(command.idle_ms);
     tables_->template insert<SessionRow>(
         {session}, {.last = now, .timer = timer, .principal = principal, .idle_ms = command.idle_ms});
@@ -86,7 +88,7 @@ class Sessions {
     return tables_->template find<SessionRow>({session});
   }
 
-  /// Its time is over now.
+  /// Makes the session expire at `now`.
   void expire(SessionId session, LeaseTime now) {
     auto row = tables_->template find<SessionRow>({session});
     if (!row) return;
@@ -97,8 +99,8 @@ class Sessions {
     insert_timer({row->timer, session});
   }
 
-  /// Takes its replies away, and says how many; none when there is no such session. The leases bound to it
-  /// are ended by the caller before.
+  /// Erases the session and returns the number of replies erased with it, or nothing if it does not exist.
+  /// The caller must have ended the leases bound to it.
   std::optional<std::size_t> close(SessionId session) {
     const auto row = tables_->template find<SessionRow>({session});
     if (!row) return std::nullopt;
@@ -112,25 +114,25 @@ class Sessions {
     }
     tables_->template erase<SessionTimerRow>({row->timer, session});
     tables_->template erase<SessionRow>({session});
-    SessionCountRow count = counted();
+    SessionCountRow count = read_count();
     --count.open;
-    save(count);
+    write_count(count);
     return replies;
   }
 
-  /// A session whose timer has come and that was not used since; the timers of others are set again. None
-  /// when there is none, or the budget of timers ended first.
+  /// Returns a session that has been idle for too long. Due timers of sessions that are still in use are set
+  /// again, each at the cost of one from `budget`. Returns nothing if no session has expired or the budget
+  /// ran out.
   std::optional<SessionId> expired(LeaseTime now, std::size_t& budget) {
     for (; budget > 0; --budget) {
       const typename SessionTimerRow::Key end{LeaseTime{now.us + 1}, SessionId(0)};
-      if (timers_.nothing_before(end)) return std::nullopt;
-      const auto found = timers_.first(*tables_, {}, {LeaseTime::never(), SessionId(0)});
-      if (!found || !(found->key < end)) return std::nullopt;
-      const SessionId session = found->key.session;
+      const auto due = timers_.first_before(*tables_, end, {LeaseTime::never(), SessionId(0)});
+      if (!due) return std::nullopt;
+      const SessionId session = due->session;
       auto row = tables_->template find<SessionRow>({session});
       if (!row) return session;
       if (row->end() <= now) return session;
-      tables_->template erase<SessionTimerRow>(found->key);
+      tables_->template erase<SessionTimerRow>(*due);
       row->timer = row->end();
       tables_->template update<SessionRow>({session}, *row);
       insert_timer({row->timer, session});
@@ -144,9 +146,7 @@ class Sessions {
   }
 
  private:
-  using Timers = LowerBound<SessionTimerRow>;
-
-  static bool belongs(const SessionRow& row, PrincipalId principal) noexcept {
+  static bool is_owner(const SessionRow& row, PrincipalId principal) noexcept {
     return row.principal == principal || PEERQ_PLANTED(foreign_session_accepted);
   }
   static Error check_idle(std::int64_t idle_ms) {
@@ -156,16 +156,16 @@ class Sessions {
     return out_of_range("SessionOptions::idle", Milliseconds(idle_ms), Milliseconds(least),
                         Milliseconds(most));
   }
-  static Course refuse(Reply& reply, Error error) {
+  static Verdict refuse(Reply& reply, Error error) {
     reply.code = error.code;
     reply.detail = std::move(error.detail);
-    return Course::answered;
+    return Verdict::answered;
   }
   void insert_timer(const typename SessionTimerRow::Key& key) {
     tables_->template insert<SessionTimerRow>(key, {});
     timers_.note(key);
   }
-  void forget_first(SessionId session, SessionRow& row) {
+  void evict_oldest_reply(SessionId session, SessionRow& row) {
     const auto oldest =
         tables_->template first<SessionReplyRow>({session, row.forgotten}, {SessionId(session.value + 1), 0});
     if (!oldest) return;
@@ -173,10 +173,10 @@ class Sessions {
     --row.kept;
     tables_->template erase<SessionReplyRow>(oldest->key);
   }
-  SessionCountRow counted() const {
+  SessionCountRow read_count() const {
     return tables_->template find<SessionCountRow>(SingleKey{}).value_or(SessionCountRow{});
   }
-  void save(const SessionCountRow& count) {
+  void write_count(const SessionCountRow& count) {
     if (tables_->template find<SessionCountRow>(SingleKey{})) {
       tables_->template update<SessionCountRow>(SingleKey{}, count);
     } else {
@@ -185,7 +185,7 @@ class Sessions {
   }
 
   T* tables_;
-  mutable Timers timers_;
+  mutable LowerBound<SessionTimerRow> timers_;
 };
 
 }  // namespace v1

@@ -1,16 +1,16 @@
 #pragma once
-// A remembered place below which a table has nothing of interest, so that `first` never walks over erased
-// rows again. It lives in memory only and never changes an answer: after a restart it begins at the smallest
-// key.
+// A cached search position, so that `first` does not step over the same erased rows again. It exists only in
+// memory and never changes a result; after a restart it begins at the smallest key.
 
 #include <optional>
+#include <utility>
 
 #include "peerq/engine/rows/tables.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
 
-/// No row that matters has a key smaller than `key`. Who inserts a row says so with `note`.
+/// A key below which a table has no relevant row. Every insert into the table must be reported with `note`.
 template <class Row>
 class LowerBound {
  public:
@@ -20,7 +20,8 @@ class LowerBound {
     if (inserted < key_) key_ = inserted;
   }
 
-  /// The first row of [from, to). `from` never falls between calls: what is below it no longer matters.
+  /// The first row in [from, to). `from` must not decrease between calls: rows below it are no longer
+  /// relevant.
   template <class T>
   std::optional<Found<Row>> first(const T& tables, const Key& from, const Key& to) {
     if (key_ < from) key_ = from;
@@ -30,11 +31,21 @@ class LowerBound {
     return found;
   }
 
-  /// Whether it is known that no row that matters is before `to`.
+  /// The key of the table's first row, if it is below `end`. Searches up to `table_end`, so that the bound
+  /// moves to the first row even if that is not due, and most later calls return without a search.
+  template <class T>
+  std::optional<Key> first_before(const T& tables, const Key& end, const Key& table_end) {
+    if (nothing_before(end)) return std::nullopt;
+    auto found = first(tables, {}, table_end);
+    if (!found || !(found->key < end)) return std::nullopt;
+    return std::move(found->key);
+  }
+
+  /// Whether the bound alone shows that no relevant row is below `to`.
   bool nothing_before(const Key& to) const { return !(key_ < to); }
 
-  /// What `first` found does not matter either: go on behind it.
-  void pass(const Key& next) { key_ = next; }
+  /// Declares the row that `first` returned irrelevant, and continues at `next`.
+  void skip_to(const Key& next) { key_ = next; }
 
  private:
   Key key_{};

@@ -1,8 +1,7 @@
 #pragma once
-// The groups of a queue that were looked at lately. Between entries all of them are as the tables have them,
-// so that any may be dropped; in an entry those that it looked at are kept where they are.
-//
-// Nothing depends on what is in it: it only saves look-ups.
+// A cache of the recently used groups of one queue. Between entries it matches the tables, so any group may
+// be dropped. During an entry, touched groups keep their address. The cache only saves lookups and never
+// changes a result.
 
 #include <algorithm>
 #include <cstddef>
@@ -15,17 +14,16 @@
 
 #include "peerq/engine/rows/group_rows.hpp"
 
-namespace peerq::engine {
-inline namespace v1 {
+namespace peerq::engine::inline v1::detail {
 
-/// A group in memory: `stored` is what the tables have.
+/// A group in memory. `row` is the current value, and `stored` the value in the tables if `in_tables` is set.
 struct GroupContext {
   GroupRow row;
   GroupRow stored;
   bool in_tables = false;
-  /// A purge came by since it was last looked at.
-  bool renewed = false;
-  /// The entry being applied has looked at it.
+  /// The current entry has reset the group after a purge.
+  bool purged = false;
+  /// The current entry has used the group, so it will be written back.
   bool touched = false;
 };
 
@@ -39,28 +37,29 @@ class GroupCache {
   GroupCache& operator=(const GroupCache&) = delete;
   ~GroupCache() = default;
 
-  /// The group as the entry being applied sees it, or null. Looking counts as touching.
+  /// Returns the cached group and marks it as touched, or returns null.
   GroupContext* find(std::uint64_t number) {
     const auto at = groups_.find(number);
     if (at == groups_.end()) return nullptr;
     touch(number, at->second);
     return &at->second;
   }
+  /// Like `find`, without touching the group.
   const GroupContext* peek(std::uint64_t number) const {
     const auto at = groups_.find(number);
     return at == groups_.end() ? nullptr : &at->second;
   }
-  /// The first number from this one on that is known here.
+  /// The lowest cached group number at or above `number`.
   std::optional<std::uint64_t> first_from(std::uint64_t number) const {
     const auto at = groups_.lower_bound(number);
     return at == groups_.end() ? std::nullopt : std::optional(at->first);
   }
-  /// The number of the group of this name; 0: not known here.
+  /// The number of the group with this name, or 0 if it is not cached.
   std::uint64_t number_of(std::string_view name) const {
     const auto at = names_.find(name);
     return at == names_.end() ? 0 : at->second;
   }
-  /// Adds a group that is not there; its row keeps its name.
+  /// Adds and touches a group that is not cached. Its name must not change afterwards.
   GroupContext& add(std::uint64_t number, GroupRow row) {
     GroupContext& group = groups_[number];
     group.row = std::move(row);
@@ -77,7 +76,8 @@ class GroupCache {
   bool is_touched() const noexcept { return !touched_.empty(); }
   std::size_t size() const noexcept { return groups_.size(); }
 
-  /// Calls `visit(number, group)` for those the entry looked at, by number; it returns whether to keep it.
+  /// Calls `visit(number, group)` for each touched group in order of number, and clears the marks. A group is
+  /// dropped if `visit` returns false.
   template <class Visit>
   void finish(Visit visit) {
     std::sort(touched_.begin(), touched_.end());
@@ -88,35 +88,34 @@ class GroupCache {
     }
     touched_.clear();
   }
-  /// Calls `visit(number, group)` for those the entry looked at, in the order it did.
+  /// Calls `visit(number, group)` for each touched group, in the order in which they were touched.
   template <class Visit>
   void for_each_touched(Visit visit) {
     for (const std::uint64_t number : touched_) visit(number, groups_.find(number)->second);
   }
-  /// After `finish`.
+  /// No group may be touched.
   void clear() noexcept {
     names_.clear();
     groups_.clear();
   }
 
  private:
-  using Groups = std::map<std::uint64_t, GroupContext>;
+  using Map = std::map<std::uint64_t, GroupContext>;
 
   void touch(std::uint64_t number, GroupContext& group) {
     if (group.touched) return;
     group.touched = true;
     touched_.push_back(number);
   }
-  void forget(Groups::iterator at) {
+  void forget(Map::iterator at) {
     names_.erase(at->second.row.name);
     groups_.erase(at);
   }
 
-  Groups groups_;
-  /// The texts are the rows'.
+  Map groups_;
+  /// The keys point into the rows in `groups_`.
   std::map<std::string_view, std::uint64_t> names_;
   std::vector<std::uint64_t> touched_;
 };
 
-}  // namespace v1
-}  // namespace peerq::engine
+}  // namespace peerq::engine::inline v1::detail

@@ -1,0 +1,132 @@
+#pragma once
+// Kick (S67) and cancel (S66).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/shard_state.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// The commands that change messages without a receipt.
+template <Tables T>
+class MessageAdmin {
+ public:
+  explicit MessageAdmin(ShardState<T>& state) noexcept
+      : tables_(state.tables),
+        entry_(state.entry),
+        queues_(state.queues),
+        deduplication_(state.deduplication),
+        outcomes_(state.outcomes),
+        messages_(state.messages),
+        lifecycle_(state.lifecycle) {}
+
+  /// Makes parked messages ready.
+  void kick(const Kick& command, Reply& reply) {
+    if (command.ids.size() > limits::batch_max) {
+      return fail(reply, errc::batch_too_large,
+                  "at most " + std::to_string(limits::batch_max) + " messages in a kick");
+    }
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    if (command.ids.empty()) return kick_front(*queue, command.max_messages, reply);
+    reply.items.reserve(command.ids.size());
+    for (const MessageId id : command.ids) reply.items.push_back(kick_one(*queue, id, reply.count));
+  }
+
+  /// Deletes delayed, ready or parked messages by id.
+  void cancel(const Cancel& command, Reply& reply) {
+    if (command.ids.empty())
+      return fail(reply, errc::invalid_argument, "a cancel needs at least one message");
+    if (command.ids.size() > limits::batch_max) {
+      return fail(reply, errc::batch_too_large,
+                  "at most " + std::to_string(limits::batch_max) + " messages in a cancel");
+    }
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    reply.items.reserve(command.ids.size());
+    for (const MessageId id : command.ids) reply.items.push_back(cancel_one(*queue, id));
+  }
+
+ private:
+  /// Succeeds without a change if the message is ready or delayed.
+  ItemReply kick_one(QueueContext& queue, MessageId id, std::uint64_t& kicked) {
+    ItemReply reply{.id = id};
+    const auto sequence = messages_.locate(queue, id);
+    const MessageKey key{queue.id, sequence.value_or(Sequence{})};
+    auto row = sequence ? lifecycle_.current(queue, key) : std::nullopt;
+    if (!row) {
+      reply.code = errc::message_not_found;
+    } else if (row->state == MessageState::in_flight) {
+      reply.code = errc::lease_held;
+    } else if (row->state == MessageState::parked) {
+      unpark(queue, key, *row);
+      ++kicked;
+    }
+    return reply;
+  }
+
+  /// Kicks from the front of the queue: higher lanes first, then by sequence.
+  void kick_front(QueueContext& queue, std::uint32_t max_messages, Reply& reply) {
+    std::size_t reads = std::min<std::size_t>(max_messages, limits::batch_max);
+    for (std::uint8_t number = limits::lane_count; number-- > 0;) {
+      LaneContext& lane = queue.lanes[number];
+      const MessageKey from{queue.id, Sequence::make(number, lane.row.horizon)};
+      const MessageKey end{queue.id, Sequence::make(number + 1, 0)};
+      while (queue.has_lane(number) && reads > 0) {
+        const auto found = lane.parked.first(tables_, from, end);
+        if (!found) break;
+        --reads;
+        MessageRow row = require_message(tables_, found->key);
+        if (row.state != MessageState::parked)
+          throw_corrupt("a parked message is in another state", found->key);
+        if (!lifecycle_.catch_up(queue, found->key, row)) continue;
+        unpark(queue, found->key, row);
+        ++reply.count;
+      }
+    }
+  }
+
+  /// Also ends a retry delay during which the message was rejected.
+  void unpark(QueueContext& queue, const MessageKey& key, MessageRow& row) {
+    messages_.take_out(queue, key, row);
+    row.receive_count = 0;
+    row.due = std::min(row.due, entry_.wall());
+    messages_.enter_ready(queue, key, row);
+  }
+
+  ItemReply cancel_one(QueueContext& queue, MessageId id) {
+    ItemReply reply{.id = id};
+    const auto sequence = messages_.locate(queue, id);
+    const MessageKey key{queue.id, sequence.value_or(Sequence{})};
+    auto row = sequence ? lifecycle_.current(queue, key) : std::nullopt;
+    if (!row) {
+      reply.already_gone = true;
+    } else if (row->state == MessageState::in_flight) {
+      reply.code = errc::lease_held;
+    } else {
+      if (row->has_deduplication) deduplication_.forget_id_of(queue, key);
+      messages_.take_out(queue, key, *row);
+      outcomes_.record(key, *row, Fate::cancelled);
+      ++queue.row.cancelled;
+      messages_.discard(queue, key, *row);
+    }
+    return reply;
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+  Deduplication<T>& deduplication_;
+  Outcomes<T>& outcomes_;
+  Messages<T>& messages_;
+  Lifecycle<T>& lifecycle_;
+};
+
+}  // namespace peerq::engine::inline v1::detail

@@ -1,0 +1,257 @@
+#pragma once
+// Redrive: moves the ready messages of a dead-letter queue back, a slice per entry (S39, S72-S74).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/shard_state.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Runs at most one redrive per queue. A timer in the rate timer table drives each one.
+template <Tables T>
+class Redrives {
+ public:
+  explicit Redrives(ShardState<T>& state) noexcept
+      : tables_(state.tables),
+        entry_(state.entry),
+        queues_(state.queues),
+        timers_(state.timers),
+        messages_(state.messages),
+        mover_(state.mover),
+        lifecycle_(state.lifecycle) {}
+
+  void start(const StartRedrive& command, Reply& reply) {
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    if (command.target == command.queue) {
+      return fail(reply, errc::invalid_argument, "a queue is not redriven to itself");
+    }
+    const QueueKey key{queue->id};
+    const auto before = tables_.template find<RedriveRow>(key);
+    if (before && !before->finished) {
+      return fail(reply, errc::in_use, "a redrive of this queue is under way; stop it first");
+    }
+    RedriveRow row;
+    row.id = before ? before->id + 1 : 1;
+    row.target = command.target;
+    row.source = command.source;
+    row.causes = command.causes;
+    row.rate = command.rate;
+    row.left = command.max_messages != 0 ? command.max_messages : ~std::uint64_t{0};
+    row.lane = limits::lane_count - 1;
+    for (std::uint8_t number = 0; number < limits::lane_count; ++number) {
+      if (queue->has_lane(number)) row.ends[number] = queue->lanes[number].row.next;
+    }
+    row.started = entry_.wall();
+    arm(*queue, row, entry_.lease_now());
+    write_row<RedriveRow>(tables_, before.has_value(), key, row);
+    entry_.more_due = true;
+  }
+
+  void stop(const StopRedrive& command, Reply& reply) {
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    auto row = tables_.template find<RedriveRow>(QueueKey{queue->id});
+    if (!row || row->finished) return;
+    finish(*queue, *row);
+    tables_.template update<RedriveRow>(QueueKey{queue->id}, *row);
+  }
+
+  /// Erases the redrive of a deleted queue.
+  void erase(QueueContext& queue) {
+    auto row = tables_.template find<RedriveRow>(QueueKey{queue.id});
+    if (!row) return;
+    finish(queue, *row);
+    tables_.template erase<RedriveRow>(QueueKey{queue.id});
+  }
+
+  /// Notes that the queue's redrive timer fired. The caller has erased the timer row.
+  void mark_due(QueueId queue) { due_.push_back(queue); }
+
+  /// Runs a slice of each due redrive. They share a row budget of their own, so they never delay other due
+  /// work.
+  void run_due() {
+    if (due_.empty()) return;
+    const std::size_t left = entry_.due_budget;
+    const std::size_t part = std::max<std::size_t>(1, limits::due_rows_per_entry / due_.size());
+    for (const QueueId id : due_) {
+      entry_.due_budget = part;
+      QueueContext& queue = queues_.require(id);
+      run_slice(queues_.touch(queue));
+    }
+    due_.clear();
+    entry_.due_budget = left;
+  }
+
+  /// Updates the redrive with this id, if it is still the queue's latest, after another shard refused one of
+  /// its messages.
+  void count_refusal(QueueContext& queue, std::uint64_t id, errc refused) {
+    auto redrive = tables_.template find<RedriveRow>(QueueKey{queue.id});
+    if (!redrive || redrive->id != id) return;
+    --redrive->moved;
+    ++redrive->failed;
+    redrive->last_error = refused;
+    if (!redrive->finished && entry_.header.version >= entry_version_refunds) {
+      // The message counts against neither max_messages nor the rate. The next refill caps the bucket.
+      ++redrive->left;
+      if (redrive->rate != 0) redrive->bucket.units += token_units;
+      tables_.template erase<GroupTimerRow>({redrive->timer, queue.id, redrive_timer});
+      arm(queue, *redrive, entry_.lease_now());
+      entry_.more_due = true;
+    }
+    tables_.template update<RedriveRow>(QueueKey{queue.id}, *redrive);
+  }
+
+  /// The queue's running or most recent redrive.
+  Result<std::optional<RedriveRow>> status(QueueId id) const {
+    if (Error error = check_live(queues_.inspect(id)); error.code != errc::ok) return error;
+    return tables_.template find<RedriveRow>(QueueKey{id});
+  }
+
+ private:
+  enum class Step : std::uint8_t {
+    next,   ///< nothing moved; try the next message
+    moved,  ///< one message moved
+    wait,   ///< cannot continue now; retry after a pause
+    end,    ///< no message is left to move
+  };
+
+  void arm(QueueContext& queue, RedriveRow& row, LeaseTime at) {
+    row.timer = at;
+    timers_.insert_rate_timer({at, queue.id, redrive_timer});
+  }
+
+  void finish(QueueContext& queue, RedriveRow& row) {
+    if (row.timer.us != 0) tables_.template erase<GroupTimerRow>({row.timer, queue.id, redrive_timer});
+    row.timer = LeaseTime{0};
+    row.finished = true;
+  }
+
+  /// Moves messages until the budget or the rate stops it, then finishes the redrive or sets its next timer.
+  void run_slice(QueueContext& queue) {
+    auto row = tables_.template find<RedriveRow>(QueueKey{queue.id});
+    if (!row) return;
+    row->timer = LeaseTime{0};
+    const RateLimit rate{std::uint64_t{row->rate} * 1000, std::max<std::uint32_t>(1, row->rate / 10)};
+    // A move needs extra disk space.
+    Step step = entry_.header.storage_full ? Step::wait : Step::next;
+    while (step == Step::next && entry_.due_budget > 0) {
+      if (available_tokens(rate, row->bucket, entry_.lease_now()) == 0) {
+        step = Step::wait;
+        break;
+      }
+      step = move_next(queue, *row);
+      if (step == Step::moved) {
+        spend_token(rate, row->bucket, entry_.lease_now());
+        step = Step::next;
+      }
+    }
+    // Messages in transfer may still be refused and come back.
+    if (step == Step::end && queue.row.moving > 0) step = Step::wait;
+    if (step == Step::end) {
+      finish(queue, *row);
+    } else if (step == Step::wait) {
+      const bool empty = available_tokens(rate, row->bucket, entry_.lease_now()) == 0;
+      const LeaseTime pause = entry_.lease_now() + Microseconds(limits::redrive_pause);
+      arm(queue, *row, empty ? when_filled(rate, row->bucket, token_units, entry_.lease_now()) : pause);
+    } else {
+      arm(queue, *row, entry_.lease_now());
+      entry_.more_due = true;
+    }
+    tables_.template update<RedriveRow>(QueueKey{queue.id}, *row);
+  }
+
+  /// Moves or skips the next message.
+  Step move_next(QueueContext& queue, RedriveRow& redrive) {
+    if (redrive.left == 0) return Step::end;
+    auto found = next_message(queue, redrive);
+    if (!found) return redrive.lane == 0 && redrive.number >= redrive.ends[0] ? Step::end : Step::next;
+    --entry_.due_budget;
+    MessageRow& row = found->row;
+    const bool ready = lifecycle_.catch_up(queue, found->key, row) &&
+                       (row.state == MessageState::fresh || row.state == MessageState::ready);
+    if (!ready) return advance(redrive, found->key, nullptr);
+    NoteRow note = read_note(tables_, found->key, row);
+    const bool wanted = row.dead_lettered && note.source.value != 0 &&
+                        (redrive.source.empty() || redrive.source == note.source_name) &&
+                        (redrive.causes == 0 || (redrive.causes >> static_cast<unsigned>(note.cause) & 1U));
+    if (!wanted) return advance(redrive, found->key, &redrive.skipped);
+    const QueueId to = redrive.target.value != 0 ? redrive.target : note.source;
+    QueueContext* target = queues_.find_other(to);
+    if (target == nullptr || target->removed) {
+      if (queue.row.moving >= limits::moving_max) return Step::wait;
+      messages_.take_out(queue, found->key, row);
+      mover_.start_transfer(queue, found->key, row, to, std::move(note), redrive.id);
+    } else {
+      if (target->is_fifo() && row.group == 0) {
+        redrive.last_error = errc::not_supported;
+        return advance(redrive, found->key, &redrive.failed);
+      }
+      if (check_depth(*target, {.count = 1, .bytes = row.counted_bytes}).code != errc::ok) return Step::wait;
+      queues_.touch(*target);
+      messages_.take_out(queue, found->key, row);
+      move_locally(queue, found->key, row, *target, std::move(note));
+    }
+    advance(redrive, found->key, &redrive.moved);
+    --redrive.left;
+    return Step::moved;
+  }
+
+  /// Advances the redrive past `key`, and increments `counter` unless it is null.
+  static Step advance(RedriveRow& redrive, const MessageKey& key, std::uint64_t* counter) {
+    redrive.number = key.sequence.number() + 1;
+    if (counter != nullptr) ++*counter;
+    return Step::next;
+  }
+
+  /// Scans from the highest lane down. Only messages that existed when the redrive started are visited, so
+  /// each moves at most once (S74).
+  std::optional<Found<MessageRow>> next_message(const QueueContext& queue, RedriveRow& redrive) const {
+    for (;;) {
+      const LaneRow& lane = queue.lanes[redrive.lane].row;
+      const std::uint64_t end = std::min(redrive.ends[redrive.lane], lane.next);
+      redrive.number = std::max(redrive.number, lane.horizon);
+      if (queue.has_lane(redrive.lane) && redrive.number < end) {
+        auto found =
+            tables_.template first<MessageRow>({queue.id, Sequence::make(redrive.lane, redrive.number)},
+                                               {queue.id, Sequence::make(redrive.lane, end)});
+        if (found) return found;
+      }
+      redrive.number = redrive.ends[redrive.lane];
+      if (redrive.lane == 0) return std::nullopt;
+      --redrive.lane;
+      redrive.number = 0;
+    }
+  }
+
+  /// Moves a message that was taken out to a queue of this shard.
+  void move_locally(QueueContext& queue, const MessageKey& key, MessageRow& row, QueueContext& target,
+                    NoteRow note) {
+    IncomingMessage incoming = mover_.depart(queue, key, row, std::move(note), target.id);
+    incoming.redriven = true;
+    ++queue.row.redriven;
+    mover_.arrive(incoming);
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+  Timers<T>& timers_;
+  Messages<T>& messages_;
+  Mover<T>& mover_;
+  Lifecycle<T>& lifecycle_;
+
+  /// The queues whose redrive timer fired in the current entry. Empty between entries.
+  std::vector<QueueId> due_;
+};
+
+}  // namespace peerq::engine::inline v1::detail

@@ -1,0 +1,208 @@
+#pragma once
+// The send command (S12-S17).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/shard_state.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Validates new messages and appends them to their queue.
+template <Tables T>
+class Sender {
+ public:
+  explicit Sender(ShardState<T>& state) noexcept
+      : tables_(state.tables),
+        entry_(state.entry),
+        queues_(state.queues),
+        groups_(state.groups),
+        deduplication_(state.deduplication),
+        outcomes_(state.outcomes),
+        messages_(state.messages),
+        capacity_(state.capacity) {}
+
+  void send(const Send& command, Reply& reply) {
+    if (command.items.empty())
+      return fail(reply, errc::invalid_argument, "a send needs at least one message");
+    if (command.items.size() > limits::send_entries_max) {
+      return fail(reply, errc::batch_too_large,
+                  "at most " + std::to_string(limits::send_entries_max) + " messages in a send");
+    }
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    if (command.atomic && !prepare_atomic(*queue, command, reply)) return;
+    reply.items.resize(command.items.size());
+    const bool blocks = queue->config.options.overflow == Overflow::block;
+    bool failed = false;
+    bool waits = false;
+    for (std::size_t i = 0; i < command.items.size(); ++i) {
+      const SendItem& item = command.items[i];
+      Error error = failed && queue->is_fifo()
+                        ? earlier_group_error(command.items.first(i), reply.items, item)
+                        : Error();
+      if (command.atomic) {
+        add_checked(*queue, item, reply.items[i]);
+      } else if (error.code == errc::ok) {
+        error = send_one(*queue, item, reply.items[i], waits);
+      }
+      reply.items[i].code = error.code;
+      failed = failed || error.code != errc::ok;
+      waits = waits || (blocks && error.code == errc::queue_full);
+      if (error.code != errc::ok && reply.detail.empty()) reply.detail = std::move(error.detail);
+    }
+  }
+
+  /// Checks and sends one message. `waits` says that an earlier message of the batch is blocked on a full
+  /// queue, which this one must not overtake (S14, S15).
+  Error send_one(QueueContext& queue, const SendItem& item, ItemReply& reply, bool waits) {
+    if (Error error = check_item(queue, item); error.code != errc::ok) return error;
+    if (is_duplicate(queue, item, reply)) return {};
+    const Demand demand{.count = 1, .bytes = item.counted_bytes, .lowest = item.priority};
+    Error error = waits ? Error(errc::queue_full) : check_depth(queue, demand);
+    if (error.code == errc::queue_full && capacity_.make_space(queue, demand)) error = {};
+    if (error.code == errc::ok) reply.id = append(queue, item);
+    return error;
+  }
+
+  /// Sends a message that was already checked and has capacity. The limits are not checked again, because
+  /// messages dropped for it may have been dead-lettered into this queue.
+  void add_checked(QueueContext& queue, const SendItem& item, ItemReply& reply) {
+    if (!is_duplicate(queue, item, reply)) reply.id = append(queue, item);
+  }
+
+  Error check_item(const QueueContext& queue, const SendItem& item) const {
+    if (Error error = check_group(queue, item); error.code != errc::ok) return error;
+    if (item.deduplication_id.size() > limits::deduplication_id_size_max) {
+      return {errc::invalid_argument,
+              "deduplication_id is at most " + std::to_string(limits::deduplication_id_size_max) + " bytes"};
+    }
+    if (item.priority > limits::priority_max) return {errc::invalid_argument, "priority is 0 to 9"};
+    const WallTime latest = entry_.wall() + limits::delay_max;
+    if (item.due > latest || item.due.ms < -limits::delay_max.count()) {
+      return {errc::invalid_argument, "delay is at most 10 years"};
+    }
+    if (item.time_to_live_ms < -1 || item.time_to_live_ms > limits::expiry_max.count()) {
+      return {errc::invalid_argument, "time_to_live is at most 10 years"};
+    }
+    if (item.counted_bytes > queue.config.options.max_message_size) {
+      return {errc::message_too_large,
+              "max_message_size is " + std::to_string(queue.config.options.max_message_size) + " bytes"};
+    }
+    return {};
+  }
+
+  /// Adds the item to `demand`. Duplicates need no capacity.
+  void add_to_demand(const QueueContext& queue, const SendItem& item, Demand& demand) const {
+    const bool twice = deduplication_.applies_to(queue, item) &&
+                       !demand.ids.insert(deduplication_.stored_id(queue, item)).second;
+    if (twice || deduplication_.duplicate_of(queue, item)) return;
+    ++demand.count;
+    demand.bytes += item.counted_bytes;
+    demand.lowest = std::min(demand.lowest, item.priority);
+  }
+
+ private:
+  /// Sets the first message's id in `reply` if the item is a duplicate.
+  bool is_duplicate(const QueueContext& queue, const SendItem& item, ItemReply& reply) const {
+    const auto first = deduplication_.duplicate_of(queue, item);
+    if (first) reply.id = *first;
+    reply.deduplicated = first.has_value();
+    return first.has_value();
+  }
+
+  /// In a FIFO batch, a message fails if the previous message of its group did (S14).
+  static Error earlier_group_error(std::span<const SendItem> before, const std::vector<ItemReply>& replies,
+                                   const SendItem& item) {
+    for (std::size_t i = before.size(); i-- > 0;) {
+      if (as_text(before[i].group_id) == as_text(item.group_id)) return replies[i].code;
+    }
+    return {};
+  }
+
+  /// Checks an atomic batch and makes space for it (S14). The first error fails the whole batch.
+  bool prepare_atomic(QueueContext& queue, const Send& command, Reply& reply) {
+    Demand demand;
+    for (const SendItem& item : command.items) {
+      if (Error error = check_item(queue, item); error.code != errc::ok) {
+        fail(reply, std::move(error));
+        return false;
+      }
+      add_to_demand(queue, item, demand);
+    }
+    if (demand.count == 0) return true;
+    Error error = check_depth(queue, demand);
+    if (error.code == errc::ok || capacity_.make_space(queue, demand)) return true;
+    fail(reply, std::move(error));
+    return false;
+  }
+
+  /// A FIFO queue requires a group id (S62).
+  Error check_group(const QueueContext& queue, const SendItem& item) const {
+    if (item.group_id.size() > limits::group_id_size_max) {
+      return {errc::invalid_argument,
+              "group_id is at most " + std::to_string(limits::group_id_size_max) + " bytes"};
+    }
+    if (item.group_id.empty() && queue.is_fifo()) {
+      return {errc::invalid_argument, "group_id: a FIFO queue needs one"};
+    }
+    return {};
+  }
+
+  /// Adds a message at the end of its lane.
+  MessageId append(QueueContext& queue, const SendItem& item) {
+    const bool grouped = !item.group_id.empty();
+    const std::uint8_t number = grouped ? limits::group_lane : item.priority;
+    LaneContext& lane = queues_.open_lane(queue, number);
+    const WallTime wall = entry_.wall();
+    const QueueOptions& options = queue.config.options;
+    const MessageKey key{queue.id, Sequence::make(number, lane.row.next++)};
+    MessageRow row;
+    if (grouped) {
+      row.group = groups_.find_or_create(queue, as_text(item.group_id));
+      row.priority = item.priority;
+      ++groups_.require(queue, row.group).row.live;
+    }
+    row.counted_bytes = item.counted_bytes;
+    row.arrived = row.first_sent = wall;
+    WallTime due = item.due;
+    if (due.ms <= 0) due = wall + (due.ms == 0 ? options.delay : Milliseconds(-due.ms));
+    if (due > wall) row.due = due;
+    std::int64_t time_to_live = item.time_to_live_ms;
+    if (time_to_live == 0 && options.time_to_live) time_to_live = options.time_to_live->count();
+    if (time_to_live > 0) {
+      row.time_to_live_ms = time_to_live;
+      row.expires = row.retention_base() + Milliseconds(time_to_live);
+    }
+    // A request's time-to-live ends no later than its requester's deadline, even if it is delayed (S77).
+    const WallTime awaited = outcomes_.deadline_of(item);
+    if (awaited.ms != 0 && row.expires > awaited) row.expires = awaited;
+    outcomes_.track({queue.id, key.sequence}, row, awaited);
+
+    deduplication_.remember(queue, item, key, row);
+    queue.row.bytes += row.counted_bytes;
+    ++queue.row.sent;
+    tables_.insert_payload(MessageId{key.queue, key.sequence}, entry_.payload_of(item));
+    messages_.enter_new(queue, key, row);
+    return {key.queue, key.sequence};
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+  Groups<T>& groups_;
+  Deduplication<T>& deduplication_;
+  Outcomes<T>& outcomes_;
+  Messages<T>& messages_;
+  Capacity<T>& capacity_;
+};
+
+}  // namespace peerq::engine::inline v1::detail

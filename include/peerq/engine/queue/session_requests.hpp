@@ -1,0 +1,190 @@
+#pragma once
+// Client sessions on a shard of queues (S18, S70).
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/commands/reply_layout.hpp"
+#include "peerq/engine/queue/sessions.hpp"
+#include "peerq/engine/queue/settler.hpp"
+#include "peerq/engine/queue/state/shard_state.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// What the engine does with a command.
+enum class Admission : std::uint8_t {
+  run,            ///< run it
+  run_and_store,  ///< run it, then pass the reply to `SessionRequests::store`
+  answered,       ///< do not run it; the reply is complete
+};
+
+/// Makes the commands of a session idempotent, and ends the session's leases when it closes or expires.
+template <Tables T>
+class SessionRequests {
+ public:
+  SessionRequests(ShardState<T>& state, Settler<T>& settler) noexcept
+      : tables_(state.tables),
+        entry_(state.entry),
+        queues_(state.queues),
+        messages_(state.messages),
+        lifecycle_(state.lifecycle),
+        settler_(settler) {}
+
+  /// Decides whether the command runs. A repeated request gets its stored reply instead.
+  Admission admit(const Command& command, Reply& reply) {
+    const Origin& origin = command.origin;
+    const bool opens = std::holds_alternative<OpenSession>(command.body);
+    if (origin.session.value == 0 || opens) return Admission::run;
+    StoredReply stored;
+    const auto verdict = table_.begin(origin, entry_.lease_now(), reply, stored);
+    if (verdict == Sessions<T>::Verdict::run) return Admission::run_and_store;
+    if (verdict == Sessions<T>::Verdict::repeated) {
+      if (PEERQ_PLANTED(session_replay_applied_twice)) return Admission::run;
+      replay(stored, reply);
+    }
+    return Admission::answered;
+  }
+
+  void store(const Command& command, const Reply& reply) {
+    if (is_final(command, reply)) table_.end(command.origin, to_stored(command, reply));
+  }
+
+  void open(const OpenSession& command, PrincipalId principal, Reply& reply) {
+    if (Error error = table_.open(command, principal, entry_.lease_now()); error.code != errc::ok) {
+      fail(reply, std::move(error));
+    }
+  }
+
+  /// Ends the session. If it has too many leases for one entry, it expires now and later sweeps end the rest.
+  void close(SessionId session, PrincipalId principal, Reply& reply) {
+    if (const auto row = table_.find(session); row && row->principal != principal) {
+      return fail(reply, foreign_session());
+    }
+    entry_.due_budget = limits::due_rows_per_entry;  // requeued FIFO followers also count against it
+    if (end_session(session, entry_.due_budget)) return;
+    table_.expire(session, entry_.lease_now());
+    entry_.more_due = true;
+  }
+
+  /// Ends one expired session. Returns false if there is none or the due budget is used up.
+  bool sweep_one() {
+    const auto session = table_.expired(entry_.lease_now(), entry_.due_budget);
+    if (!session) {
+      if (entry_.due_budget == 0 && table_.next_timer() <= entry_.lease_now()) entry_.more_due = true;
+      return false;
+    }
+    --entry_.due_budget;
+    if (end_session(*session, entry_.due_budget)) return true;
+    entry_.more_due = true;
+    return false;
+  }
+
+  std::optional<SessionRow> find(SessionId session) const { return table_.find(session); }
+
+  bool has_reply(const Origin& origin) const {
+    return tables_.template find<SessionReplyRow>({origin.session, origin.sequence}).has_value();
+  }
+
+  LeaseTime next_due() const { return table_.next_timer(); }
+
+ private:
+  /// Returns false for a request that changed nothing and will be retried under the same number: an empty
+  /// receive, or a send that is blocked on a full queue.
+  bool is_final(const Command& command, const Reply& reply) const {
+    const bool receives =
+        std::holds_alternative<Receive>(command.body) || std::holds_alternative<ReceiveSeveral>(command.body);
+    if (receives) return reply.code != errc::ok || !reply.grants.empty();
+    const auto* send = std::get_if<Send>(&command.body);
+    if (send == nullptr) return true;
+    const auto is_full = [](const ItemReply& item) { return item.code == errc::queue_full; };
+    const auto is_sent = [](const ItemReply& item) { return item.code == errc::ok; };
+    const bool full =
+        reply.code == errc::queue_full || (std::any_of(reply.items.begin(), reply.items.end(), is_full) &&
+                                           std::none_of(reply.items.begin(), reply.items.end(), is_sent));
+    if (!full) return true;
+    const QueueContext* queue = queues_.find(send->queue);
+    return queue == nullptr || queue->config.options.overflow != Overflow::block;
+  }
+
+  static StoredReply to_stored(const Command& command, const Reply& reply) {
+    StoredReply out;
+    out.code = reply.code;
+    out.detail = reply.detail;
+    out.count = reply.count;
+    out.items = reply.items;
+    const auto* receive = std::get_if<Receive>(&command.body);
+    out.erased = receive != nullptr && receive->erase && !reply.grants.empty();
+    if (!out.erased) {
+      for (const Grant& grant : reply.grants) out.leases.push_back({grant.queue, grant.lease});
+    }
+    return out;
+  }
+
+  /// Rebuilds a stored reply. Messages are included only while their leases are live (S21).
+  void replay(const StoredReply& stored, Reply& reply) const {
+    if (stored.erased)
+      return fail(reply, errc::outcome_unknown,
+                  "an earlier call with this request number received and "
+                  "deleted the messages, so they cannot be returned again");
+    reply.code = stored.code;
+    reply.detail = stored.detail;
+    reply.count = stored.count;
+    reply.items = stored.items;
+    for (const GivenLease& given : stored.leases) {
+      const QueueContext* queue = queues_.find(given.queue);
+      const MessageKey key{given.queue, given.lease.sequence};
+      if (queue == nullptr || queue->removed || !queue->contains(key.sequence)) continue;
+      const auto row = tables_.template find<MessageRow>(key);
+      const bool live = row && row->state == MessageState::in_flight && row->attempt == given.lease.attempt &&
+                        row->deadline > entry_.lease_now();
+      if (live) messages_.fill_grant(reply.grants.emplace_back(), key, *row);
+    }
+  }
+
+  /// Nacks the session's leases without delay (S70), then erases the session. Returns false if `budget` ran
+  /// out first.
+  bool end_session(SessionId session, std::size_t& budget) {
+    const SessionLeaseRow::Key end{SessionId(session.value + 1), QueueId{0}, Sequence{0}};
+    SessionLeaseRow::Key from{session, QueueId{0}, Sequence{0}};
+    while (const auto lease = tables_.template first<SessionLeaseRow>(from, end)) {
+      from = lease->key;  // this row is about to be erased, like those before it
+      if (budget == 0) return false;
+      --budget;
+      const MessageKey key{lease->key.queue, lease->key.sequence};
+      QueueContext& queue = queues_.require(key.queue);
+      MessageRow row = require_message(tables_, key);
+      if (!queue.contains(key.sequence)) {
+        messages_.reclaim(queue, key, row);
+        continue;
+      }
+      if (!lifecycle_.catch_up(queue, key, row) || row.state != MessageState::in_flight) continue;
+      const SettleItem item{{key.sequence, row.attempt}, 0, as_bytes(std::string_view("session ended"))};
+      settler_.nack(queue, 0, item, key, row);
+    }
+    if (const auto replies = table_.close(session)) {
+      entry_.effects->sessions.push_back(session);
+      entry_.due_budget -= std::min(entry_.due_budget, *replies);
+    }
+    return true;
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+  Messages<T>& messages_;
+  Lifecycle<T>& lifecycle_;
+  Settler<T>& settler_;
+
+  Sessions<T> table_{tables_};
+};
+
+}  // namespace peerq::engine::inline v1::detail

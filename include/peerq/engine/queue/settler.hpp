@@ -1,0 +1,188 @@
+#pragma once
+// Delete, extend, nack, release and reject (S31-S37).
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/retry.hpp"
+#include "peerq/engine/queue/state/shard_state.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Applies operations on receipts. The node has already verified each receipt's MAC, queue and principal;
+/// this class checks it against the state of the message.
+template <Tables T>
+class Settler {
+ public:
+  explicit Settler(ShardState<T>& state) noexcept
+      : tables_(state.tables),
+        entry_(state.entry),
+        queues_(state.queues),
+        groups_(state.groups),
+        outcomes_(state.outcomes),
+        messages_(state.messages),
+        dead_letters_(state.dead_letters),
+        lifecycle_(state.lifecycle) {}
+
+  /// `whole` forbids deferring items to a later entry. A session needs that, because it stores the reply.
+  void settle(const Settle& command, bool whole, Reply& reply) {
+    if (command.items.empty())
+      return fail(reply, errc::invalid_argument, "a batch needs at least one receipt");
+    if (command.items.size() > limits::batch_max) {
+      return fail(reply, errc::batch_too_large,
+                  "at most " + std::to_string(limits::batch_max) + " receipts in a batch");
+    }
+    QueueContext* queue = queues_.use(command.queue, reply);
+    if (queue == nullptr) return;
+    reply.items.reserve(command.items.size());
+    for (const SettleItem& item : command.items) {
+      const bool deferred = !whole && is_deferred(*queue, command.verb, item);
+      reply.items.push_back(deferred ? ItemReply{.deferred = true} : settle_one(*queue, command.verb, item));
+    }
+  }
+
+  ItemReply erase_message(QueueContext& queue, const SettleItem& item, const MessageKey& key,
+                          MessageRow& row) {
+    if (PEERQ_PLANTED(delete_after_expiry_lost)) return {};
+    messages_.take_out(queue, key, row);
+    const bool recorded = outcomes_.record(key, row, Fate::done, Cause::none, {}, item.result);
+    ++queue.row.deleted;
+    messages_.discard(queue, key, row);
+    return {.requester_gone = !recorded && !item.result.empty()};
+  }
+
+  /// A `delay_ms` of -1 selects the queue's retry policy.
+  ItemReply nack(QueueContext& queue, std::int64_t delay_ms, const SettleItem& item, const MessageKey& key,
+                 MessageRow& row) {
+    if (delay_ms == -1) {
+      delay_ms = retry_delay_ms(queue.config.options.retry, row.receive_count, row.id(key), row.attempt);
+    }
+    record_reason(key, row, item.reason);
+    const std::uint64_t group = row.group;
+    lifecycle_.end_attempt(queue, key, row, delay_ms);
+    if (queue.is_fifo()) lifecycle_.requeue_followers(queue, group, key.sequence);
+    return {};
+  }
+
+ private:
+  /// Returns whether the item must wait for the next entry, because it would affect other leases of its FIFO
+  /// group and the entry's budget for those is used up (S44). The group stays leased meanwhile, so no client
+  /// sees a difference. A lease that an earlier item already ended is answered now.
+  bool is_deferred(const QueueContext& queue, Verb verb, const SettleItem& item) const {
+    if (entry_.followers_left > 0 || !queue.is_fifo() || verb == Verb::erase || verb == Verb::reject)
+      return false;
+    const auto row = tables_.template find<MessageRow>(MessageKey{queue.id, item.lease.sequence});
+    return row && row->state == MessageState::in_flight && row->attempt == item.lease.attempt;
+  }
+
+  /// Checks in the order of S60: arguments, receipt, message gone, older attempt, ended lease.
+  ItemReply settle_one(QueueContext& queue, Verb verb, const SettleItem& item) {
+    if (!is_valid_value(verb, item.value_ms)) return {.code = errc::invalid_argument};
+    const MessageKey key{queue.id, item.lease.sequence};
+    if (!queues_.was_assigned(queue, key.sequence)) return {.code = errc::invalid_receipt};
+    auto row = lifecycle_.current(queue, key);
+    if (!row) return reply_if_gone(verb);
+    if (item.lease.attempt == 0) return {.code = errc::stale_receipt};  // from an earlier receipt epoch (S58)
+    if (item.lease.attempt > row->attempt) return {.code = errc::invalid_receipt};
+    const bool planted = PEERQ_PLANTED(stale_receipt_accepted) && verb == Verb::erase;
+    if (item.lease.attempt < row->attempt && !planted) return {.code = errc::stale_receipt};
+    if (row->state != MessageState::in_flight) return settle_ended(queue, verb, item, key, *row);
+    return settle_live(queue, verb, item, key, *row);
+  }
+
+  /// An extension must not be negative. A nack delay is -1 (use the retry policy) to 10 years.
+  static bool is_valid_value(Verb verb, std::int64_t value_ms) {
+    if (verb == Verb::extend) return value_ms >= 0;
+    return verb != Verb::nack || (value_ms >= -1 && value_ms <= limits::delay_max.count());
+  }
+
+  /// Delete and reject succeed for a message that is gone; the other verbs fail (S34).
+  static ItemReply reply_if_gone(Verb verb) {
+    if (verb == Verb::erase || verb == Verb::reject) return {.already_gone = true};
+    return {.code = errc::message_not_found};
+  }
+
+  ItemReply settle_live(QueueContext& queue, Verb verb, const SettleItem& item, const MessageKey& key,
+                        MessageRow& row) {
+    switch (verb) {
+      case Verb::erase: return erase_message(queue, item, key, row);
+      case Verb::extend: return extend(queue, item, key, row);
+      case Verb::nack: return nack(queue, item.value_ms, item, key, row);
+      case Verb::reject: return reject(queue, item, key, row);
+      case Verb::release: break;
+    }
+    messages_.take_out(queue, key, row);
+    if (!PEERQ_PLANTED(release_counts) && row.receive_count > 0) --row.receive_count;
+    lifecycle_.requeue(queue, key, row, 0);
+    if (queue.is_fifo()) lifecycle_.requeue_followers(queue, row.group, key.sequence);
+    return {};
+  }
+
+  /// Handles a receipt whose lease has ended while the message has not been leased again (S32, S35, S36).
+  ItemReply settle_ended(QueueContext& queue, Verb verb, const SettleItem& item, const MessageKey& key,
+                         MessageRow& row) {
+    const bool removes = verb == Verb::erase || verb == Verb::reject;
+    if (removes && queue.is_fifo() && row.group_lease != groups_.require(queue, row.group).row.lease) {
+      return {.code = errc::stale_receipt};  // its group has been leased again (S32)
+    }
+    switch (verb) {
+      case Verb::erase: return erase_message(queue, item, key, row);
+      case Verb::reject: return reject(queue, item, key, row);
+      case Verb::extend: return {.code = errc::lease_expired};
+      case Verb::nack:
+      case Verb::release: break;
+    }
+    return {.already_returned = true};
+  }
+
+  /// Sets the deadline relative to now, limited by the `max_lease_time` in force when the lease began (S9).
+  ItemReply extend(QueueContext& queue, const SettleItem& item, const MessageKey& key, MessageRow& row) {
+    if (item.value_ms == 0) return nack(queue, 0, item, key, row);
+    const LeaseTime now = entry_.lease_now();
+    const LeaseTime wanted = now + std::min(Milliseconds(item.value_ms), limits::max_lease_time_max);
+    const LeaseTime deadline = std::min(wanted, row.latest_deadline);
+    if (deadline != row.deadline && !queue.is_fifo()) messages_.move_deadline(key, row, deadline);
+    if (deadline != row.deadline && queue.is_fifo()) {
+      // Extending one lease of a FIFO group extends all of them (S44).
+      for (auto at = groups_.first_in_flight(queue, row.group, Sequence{0}); at;
+           at = groups_.first_in_flight(queue, row.group, at->next())) {
+        const MessageKey other{queue.id, *at};
+        MessageRow other_row = require_message(tables_, other);
+        messages_.move_deadline(other, other_row, deadline);
+        if (entry_.followers_left > 0) --entry_.followers_left;
+      }
+    }
+    return {.granted_ms = (deadline - now).count() / 1000};
+  }
+
+  ItemReply reject(QueueContext& queue, const SettleItem& item, const MessageKey& key, MessageRow& row) {
+    record_reason(key, row, item.reason);
+    messages_.take_out(queue, key, row);
+    dead_letters_.dead_letter_or_park(queue, key, row, Cause::rejected);
+    return {};
+  }
+
+  /// Stores the latest reason in the message's note, truncated to `limits::reason_size_max`.
+  void record_reason(const MessageKey& key, MessageRow& row, Bytes reason) {
+    if (reason.empty()) return;
+    NoteRow note = read_note(tables_, key, row);
+    note.last_error = as_text(reason.first(std::min(reason.size(), limits::reason_size_max)));
+    write_note(tables_, key, row, note);
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+  Groups<T>& groups_;
+  Outcomes<T>& outcomes_;
+  Messages<T>& messages_;
+  DeadLetters<T>& dead_letters_;
+  Lifecycle<T>& lifecycle_;
+};
+
+}  // namespace peerq::engine::inline v1::detail

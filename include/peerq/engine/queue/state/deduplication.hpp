@@ -1,0 +1,123 @@
+#pragma once
+// Deduplication of sends (S17).
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/queue/state/entry_context.hpp"
+#include "peerq/engine/queue/state/helpers.hpp"
+#include "peerq/engine/queue/state/queue_cache.hpp"
+#include "peerq/engine/queue/state/queue_context.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Remembers each deduplication id until its window ends.
+template <Tables T>
+class Deduplication {
+ public:
+  Deduplication(T& tables, EntryContext& entry, QueueCache<T>& queues) noexcept
+      : tables_(tables), entry_(entry), queues_(queues) {}
+
+  static bool applies_to(const QueueContext& queue, const SendItem& item) {
+    return !item.deduplication_id.empty() && queue.config.options.deduplication_window.count() > 0;
+  }
+
+  /// The key under which the item's id is stored. With scope `group`, it starts with the length and name of
+  /// the group.
+  static std::string stored_id(const QueueContext& queue, const SendItem& item) {
+    std::string out;
+    if (queue.config.options.deduplication_scope == DeduplicationScope::group) {
+      out.push_back(static_cast<char>(item.group_id.size()));
+      out.append(as_text(item.group_id));
+    }
+    return out.append(as_text(item.deduplication_id));
+  }
+
+  /// The message that was accepted under the item's id, if its window is still open.
+  std::optional<MessageId> duplicate_of(const QueueContext& queue, const SendItem& item) const {
+    if (!applies_to(queue, item)) return std::nullopt;
+    const std::string id = stored_id(queue, item);
+    const auto known = tables_.template find<DeduplicationRow>({queue.id, id});
+    found_expired_ = known && known->until <= entry_.wall();
+    if (!known || found_expired_) return std::nullopt;
+    return known->message;
+  }
+
+  /// Like `duplicate_of`, as a query at time `now`.
+  std::optional<MessageId> sent_as(QueueId id, const SendItem& item, WallTime now) const {
+    const QueueContext* queue = queues_.find(id);
+    if (queue == nullptr || queue->removed || !applies_to(*queue, item)) return std::nullopt;
+    const auto known = tables_.template find<DeduplicationRow>({id, stored_id(*queue, item)});
+    if (!known || known->until <= now) return std::nullopt;
+    return known->message;
+  }
+
+  /// Stores the item's id and starts its window. Must directly follow `duplicate_of` for the same item.
+  void remember(QueueContext& queue, const SendItem& item, const MessageKey& key, MessageRow& row) {
+    if (!applies_to(queue, item)) return;
+    const std::string id = stored_id(queue, item);
+    if (found_expired_) forget(queue, id);
+    const WallTime until = entry_.wall() + queue.config.options.deduplication_window;
+    tables_.template insert<DeduplicationRow>({queue.id, id}, {{queue.id, key.sequence}, until});
+    const DeduplicationEndRow::Key end{queue.id, until, key.sequence};
+    tables_.template insert<DeduplicationEndRow>(end, {id});
+    queue.deduplication_ends.note(end);
+    tables_.template insert<MessageDeduplicationRow>(key, {id});
+    row.has_deduplication = true;
+  }
+
+  /// Forgets the id that this message was sent with, unless a newer message now has it.
+  void forget_id_of(QueueContext& queue, const MessageKey& key) {
+    const auto sent = tables_.template find<MessageDeduplicationRow>(key);
+    if (!sent) throw_corrupt("a message has no deduplication id", key);
+    const auto known = tables_.template find<DeduplicationRow>({queue.id, sent->id});
+    if (known && known->message == MessageId{queue.id, key.sequence}) forget(queue, sent->id);
+  }
+
+  /// Erases ids whose window has ended, or all ids if the queue is deleted. Returns false if the budget ran
+  /// out.
+  bool reclaim(QueueContext& queue, std::size_t& budget) {
+    const DeduplicationEndRow::Key now{queue.id, entry_.wall() + Milliseconds(1), Sequence{0}};
+    const DeduplicationEndRow::Key never{queue.id, WallTime::never(), Sequence{0}};
+    while (queue.removed || !queue.deduplication_ends.nothing_before(now)) {
+      const auto found = queue.deduplication_ends.first(tables_, {queue.id, WallTime{}, Sequence{0}}, never);
+      if (!found || !(queue.removed || found->key < now)) return true;
+      if (budget == 0) return false;
+      --budget;
+      tables_.template erase<DeduplicationRow>({queue.id, found->row.id});
+      tables_.template erase<DeduplicationEndRow>(found->key);
+    }
+    return true;
+  }
+
+  /// Reclaims at most one queue's share of `ids_left`, the number of ids that the entry may still erase.
+  void reclaim_slice(QueueContext& queue, std::size_t& ids_left) {
+    std::size_t slice = std::min(ids_left, limits::deduplication_slice);
+    ids_left -= slice;
+    reclaim(queue, slice);
+    ids_left += slice;
+  }
+
+ private:
+  void forget(QueueContext& queue, const std::string& id) {
+    const auto known = tables_.template find<DeduplicationRow>({queue.id, id});
+    if (!known) return;
+    tables_.template erase<DeduplicationRow>({queue.id, id});
+    tables_.template erase<DeduplicationEndRow>({queue.id, known->until, known->message.sequence});
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+
+  /// The id last passed to `duplicate_of` is still stored although its window has ended. Saves `remember` a
+  /// second lookup.
+  mutable bool found_expired_ = false;
+};
+
+}  // namespace peerq::engine::inline v1::detail

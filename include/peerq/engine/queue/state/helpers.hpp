@@ -1,0 +1,79 @@
+#pragma once
+// Stateless helpers for error replies and row access, used by all parts of the queue engine.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "peerq/base/errc.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/queue_context.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Rejects a command. Sessions store `detail`, so its wording is replicated state and must not change.
+inline void fail(Reply& reply, errc code, std::string detail = {}) {
+  reply.code = code;
+  reply.detail = std::move(detail);
+}
+
+inline void fail(Reply& reply, Error error) { fail(reply, error.code, std::move(error.detail)); }
+
+/// Reports rows that contradict each other, which stops the shard (S55).
+[[noreturn]] inline void throw_corrupt(const char* what, const MessageKey& key) {
+  throw TablesFailure{Error(errc::corrupt, "the stored state is inconsistent: " + std::string(what) +
+                                               " (queue " + std::to_string(key.queue.value) + ", sequence " +
+                                               std::to_string(key.sequence.value) + ")")};
+}
+
+/// **Errors** queue_not_found if `queue` is null, queue_deleted.
+inline Error check_live(const QueueContext* queue) {
+  if (queue == nullptr) return errc::queue_not_found;
+  return queue->removed ? errc::queue_deleted : errc::ok;
+}
+
+/// A message without a group stores no priority: its lane is its priority.
+inline std::uint8_t priority_of(const MessageKey& key, const MessageRow& row) noexcept {
+  return row.group != 0 ? row.priority : key.sequence.lane();
+}
+
+/// Like `first`, but allows `from` to be at or beyond `to`.
+template <class Row, class T>
+std::optional<Found<Row>> first_between(const T& tables, const typename Row::Key& from,
+                                        const typename Row::Key& to) {
+  return from < to ? tables.template first<Row>(from, to) : std::nullopt;
+}
+
+/// Updates the row if it is `stored` already, and inserts it otherwise.
+template <class Row, class T>
+void write_row(T& tables, bool stored, const typename Row::Key& key, const Row& row) {
+  if (stored) return tables.template update<Row>(key, row);
+  tables.template insert<Row>(key, row);
+}
+
+/// Reads a message that another row refers to. A missing message is corruption.
+template <class T>
+MessageRow require_message(const T& tables, const MessageKey& key) {
+  auto row = tables.template find<MessageRow>(key);
+  if (!row) throw_corrupt("a row refers to a missing message", key);
+  return std::move(*row);
+}
+
+/// Returns an empty note if the message has none.
+template <class T>
+NoteRow read_note(const T& tables, const MessageKey& key, const MessageRow& row) {
+  if (!row.has_note) return {};
+  auto note = tables.template find<NoteRow>(key);
+  if (!note) throw_corrupt("a message has no note", key);
+  return std::move(*note);
+}
+
+/// Sets `row.has_note`. The caller writes `row` when the message enters its next state.
+template <class T>
+void write_note(T& tables, const MessageKey& key, MessageRow& row, const NoteRow& note) {
+  write_row<NoteRow>(tables, std::exchange(row.has_note, true), key, note);
+}
+
+}  // namespace peerq::engine::inline v1::detail

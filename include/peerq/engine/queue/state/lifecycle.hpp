@@ -1,0 +1,140 @@
+#pragma once
+// What happens to a message when time passes or its lease ends (S3, S37, S40, S44).
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/dead_letters.hpp"
+#include "peerq/engine/queue/state/entry_context.hpp"
+#include "peerq/engine/queue/state/groups.hpp"
+#include "peerq/engine/queue/state/helpers.hpp"
+#include "peerq/engine/queue/state/messages.hpp"
+#include "peerq/engine/queue/state/queue_context.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Decides a message's next state. The sweep is bounded, so commands use this class to apply what is overdue
+/// for the messages that they touch.
+template <Tables T>
+class Lifecycle {
+ public:
+  Lifecycle(T& tables, EntryContext& entry, Groups<T>& groups, Messages<T>& messages,
+            DeadLetters<T>& dead_letters) noexcept
+      : tables_(tables), entry_(entry), groups_(groups), messages_(messages), dead_letters_(dead_letters) {}
+
+  /// Returns the message as of the entry's timestamps (S3), or nothing if it is no longer in this queue.
+  std::optional<MessageRow> current(QueueContext& queue, const MessageKey& key) {
+    if (!queue.contains(key.sequence)) return std::nullopt;
+    auto row = tables_.template find<MessageRow>(key);
+    if (row && !catch_up(queue, key, *row)) row.reset();
+    return row;
+  }
+
+  /// Applies to one message what the sweep would. Returns false if the message left the queue.
+  bool catch_up(QueueContext& queue, const MessageKey& key, MessageRow& row) {
+    return catch_up_to(entry_.wall(), queue, key, row);
+  }
+
+  /// Like `catch_up`, but only up to `wall`, so that timers take effect in time order. `wall` must not be
+  /// later than the entry's timestamp.
+  bool catch_up_to(WallTime wall, QueueContext& queue, const MessageKey& key, MessageRow& row) {
+    if (row.state == MessageState::in_flight) {
+      if (row.deadline > entry_.lease_now()) return true;
+      if (queue.is_fifo()) return expire_group_lease(queue, key, row);
+      queue.count(EventKind::lease_lapsed);
+      return end_attempt(queue, key, row, 0);
+    }
+    // A message that becomes due before it expires is ready in between.
+    const bool falls_due = row.state == MessageState::delayed && row.due <= wall;
+    if (falls_due && entry_.expiry_cause(queue, row, row.due) == Cause::none) {
+      messages_.take_out(queue, key, row);
+      messages_.enter_ready(queue, key, row);
+    }
+    const Cause cause = entry_.expiry_cause(queue, row, wall);
+    if (cause == Cause::none) return true;
+    messages_.take_out(queue, key, row);
+    dead_letters_.expire(queue, key, row, cause);
+    return false;
+  }
+
+  /// Returns a message that was taken out to its queue, or expires it if its time has passed (S40). In a FIFO
+  /// queue a delay holds the whole group. Returns false if the message left the queue.
+  bool requeue(QueueContext& queue, const MessageKey& key, MessageRow& row, std::int64_t delay_ms) {
+    const Cause cause = entry_.expiry_cause(queue, row, entry_.wall());
+    if (cause != Cause::none) {
+      dead_letters_.expire(queue, key, row, cause);
+      return false;
+    }
+    if (delay_ms > 0 && queue.is_fifo()) {
+      GroupRow& group = groups_.require(queue, row.group).row;
+      row.due = entry_.wall() + Milliseconds(delay_ms);
+      groups_.hold_until(queue, row.group, group, std::max(group.held_until, row.due));
+      messages_.enter_ready(queue, key, row);
+    } else if (delay_ms > 0) {
+      row.due = entry_.wall() + Milliseconds(delay_ms);
+      messages_.enter_delayed(queue, key, row);
+    } else {
+      messages_.enter_ready(queue, key, row);
+    }
+    return true;
+  }
+
+  /// Ends a lease as a failed attempt: a nack, an extension by 0, or a lease expiry. After the last allowed
+  /// attempt, the message is dead-lettered or parked (S37). Returns false if it left the queue.
+  bool end_attempt(QueueContext& queue, const MessageKey& key, MessageRow& row, std::int64_t delay_ms) {
+    messages_.take_out(queue, key, row);
+    const std::uint32_t max_receives = queue.config.options.max_receives;
+    if (max_receives != 0 && row.receive_count >= max_receives) {
+      if (queue.is_fifo() && queue.config.options.poison == Poison::park_group) {
+        return dead_letters_.park_group(queue, key, row);
+      }
+      return dead_letters_.dead_letter_or_park(queue, key, row, Cause::attempts);
+    }
+    return requeue(queue, key, row, delay_ms);
+  }
+
+  /// Requeues the in-flight messages of a FIFO group behind `after`, without counting their attempt (S44).
+  void requeue_followers(QueueContext& queue, std::uint64_t number, Sequence after) {
+    while (const auto follower = groups_.first_in_flight(queue, number, after.next())) {
+      after = *follower;
+      const MessageKey key{queue.id, after};
+      MessageRow row = require_message(tables_, key);
+      if (row.state != MessageState::in_flight) throw_corrupt("a message in flight is in another state", key);
+      messages_.take_out(queue, key, row);
+      if (row.receive_count > 0) --row.receive_count;
+      requeue(queue, key, row, 0);
+      if (entry_.followers_left > 0) --entry_.followers_left;
+      // The whole group is always requeued. The entry then handles fewer other due rows (S3).
+      if (entry_.due_budget > 0) --entry_.due_budget;
+    }
+  }
+
+ private:
+  /// Handles the expired lease of a FIFO group: only its first message counts the attempt (S44). Reloads
+  /// `row`, and returns false if that message left the queue.
+  bool expire_group_lease(QueueContext& queue, const MessageKey& key, MessageRow& row) {
+    const auto first = groups_.first_in_flight(queue, row.group, Sequence{0});
+    if (!first) throw_corrupt("a group has nothing in flight", key);
+    queue.count(EventKind::lease_lapsed);
+    const MessageKey head{queue.id, *first};
+    MessageRow head_row = require_message(tables_, head);
+    end_attempt(queue, head, head_row, 0);
+    requeue_followers(queue, row.group, head.sequence);
+    auto now = tables_.template find<MessageRow>(key);
+    if (!now) return false;
+    row = std::move(*now);
+    return true;
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  Groups<T>& groups_;
+  Messages<T>& messages_;
+  DeadLetters<T>& dead_letters_;
+};
+
+}  // namespace peerq::engine::inline v1::detail

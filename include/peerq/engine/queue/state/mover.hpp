@@ -1,0 +1,149 @@
+#pragma once
+// The two halves of a move between queues, shared by dead-lettering, redrives and transfers between shards.
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/queue/state/entry_context.hpp"
+#include "peerq/engine/queue/state/groups.hpp"
+#include "peerq/engine/queue/state/helpers.hpp"
+#include "peerq/engine/queue/state/messages.hpp"
+#include "peerq/engine/queue/state/queue_cache.hpp"
+#include "peerq/engine/queue/state/queue_context.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// A message that is about to enter a queue from another one.
+struct IncomingMessage {
+  /// The queue that it enters.
+  QueueId queue;
+  MessageId id;
+  std::uint8_t priority = 0;
+  /// Empty if it has no group.
+  std::string group;
+  /// Its row in the previous queue.
+  MessageRow row;
+  NoteRow note;
+  /// A redrive moves it. Otherwise it is a dead letter, unless `came_back` is set.
+  bool redriven = false;
+  /// Another shard refused it, so it returns to the queue that it left.
+  bool came_back = false;
+  /// With `came_back`: it enters as parked instead of ready.
+  bool parked = false;
+};
+
+/// Takes messages out of one queue and appends them to another, keeping their id and payload.
+template <Tables T>
+class Mover {
+ public:
+  Mover(T& tables, EntryContext& entry, QueueCache<T>& queues, Groups<T>& groups,
+        Messages<T>& messages) noexcept
+      : tables_(tables), entry_(entry), queues_(queues), groups_(groups), messages_(messages) {}
+
+  /// Removes a message that was taken out from `queue`, to move it within this shard. Pass the result to
+  /// `arrive`.
+  IncomingMessage depart(QueueContext& queue, const MessageKey& key, const MessageRow& row, NoteRow note,
+                         QueueId target) {
+    return {target, row.id(key),    priority_of(key, row), messages_.detach(queue, key, row),
+            row,    std::move(note)};
+  }
+
+  /// Appends the message to its new queue, ignoring that queue's limits (S38).
+  void arrive(const IncomingMessage& incoming) {
+    QueueContext& queue = queues_.require(incoming.queue);
+    const bool grouped = !incoming.group.empty();
+    const std::uint8_t number = grouped ? limits::group_lane : incoming.priority;
+    LaneContext& lane = queues_.open_lane(queue, number);
+    const MessageKey key{queue.id, Sequence::make(number, lane.row.next++)};
+    MessageRow row;
+    if (grouped) {
+      row.group = groups_.find_or_create(queue, incoming.group);
+      row.priority = incoming.priority;
+      ++groups_.require(queue, row.group).row.live;
+    }
+    row.has_note = true;
+    row.dead_lettered = !incoming.redriven && !incoming.parked;
+    row.counted_bytes = incoming.row.counted_bytes;
+    // The attempt never decreases, so a receipt from the old queue is older than every new lease.
+    row.attempt = incoming.row.attempt;
+    row.arrived = incoming.came_back ? incoming.row.arrived : entry_.wall();
+    const bool counted = incoming.came_back || (incoming.redriven && PEERQ_PLANTED(redrive_keeps_count));
+    row.receive_count = counted ? incoming.row.receive_count : 0;
+    row.first_sent = incoming.row.first_sent;
+    row.time_to_live_ms = incoming.row.time_to_live_ms;
+    row.foreign_id = incoming.id;
+    tables_.template insert<NoteRow>(key, incoming.note);
+    tables_.template insert<ForeignRow>({queue.id, incoming.id}, ForeignRow{key.sequence});
+    if (!incoming.came_back) ++queue.row.arrived;
+    queue.row.bytes += row.counted_bytes;
+    enter(queue, key, incoming, row);
+  }
+
+  /// Turns a message that was taken out into a `MovingRow`, which waits until another shard accepts it. The
+  /// payload stays here. `redrive` is the id of the redrive that moves it, or 0 for a dead letter.
+  void start_transfer(QueueContext& queue, const MessageKey& key, MessageRow& row, QueueId target,
+                      NoteRow note, std::uint64_t redrive) {
+    MovingRow moving;
+    moving.id = row.id(key);
+    moving.counted_bytes = row.counted_bytes;
+    moving.attempt = row.attempt;
+    moving.receive_count = row.receive_count;
+    moving.priority = priority_of(key, row);
+    moving.arrived = row.retention_base();  // in case it comes back
+    moving.first_sent = row.first_sent;
+    moving.time_to_live_ms = row.time_to_live_ms;
+    moving.redriven = redrive != 0;
+    moving.redrive = redrive;
+    moving.note = std::move(note);
+    moving.group = messages_.detach(queue, key, row);
+    ++queue.row.moving;
+    queue.row.moving_bytes += row.counted_bytes;
+    append_to_chain(queue, target, std::move(moving));
+  }
+
+ private:
+  /// Stores the row under the next transfer number from `queue` to `target`.
+  void append_to_chain(QueueContext& queue, QueueId target, MovingRow moving) {
+    const TransferRow::Key key{queue.id, TransferRow::Way::out, target};
+    const auto before = tables_.template find<TransferRow>(key);
+    const std::uint64_t floor = queues_.epoch().number_floor;
+    moving.after = before && before->last >= floor ? before->last : 0;
+    const TransferRow now{std::max(before ? before->last : 0, floor) + 1};
+    write_row<TransferRow>(tables_, before.has_value(), key, now);
+    tables_.template insert<MovingRow>({queue.id, target, now.last}, moving);
+    if (entry_.effects->moving.empty() || entry_.effects->moving.back() != queue.id)
+      entry_.effects->moving.push_back(queue.id);
+  }
+
+  /// Enters the message like a newly sent one. A message that came back is older than its position in the
+  /// lane, so it cannot be fresh.
+  void enter(QueueContext& queue, const MessageKey& key, const IncomingMessage& incoming, MessageRow& row) {
+    if (incoming.came_back) {
+      if (row.group == 0) queue.lanes[key.sequence.lane()].row.add_other();
+      tables_.template insert<MessageRow>(key, row);
+      return incoming.parked ? messages_.enter_parked(queue, key, row)
+                             : messages_.enter_ready(queue, key, row);
+    }
+    if (incoming.redriven) {
+      const auto& time_to_live = queue.config.options.time_to_live;
+      const std::int64_t ms = row.time_to_live_ms != 0 ? row.time_to_live_ms
+                              : time_to_live           ? time_to_live->count()
+                                                       : 0;
+      if (ms > 0) row.expires = row.arrived + Milliseconds(ms);
+    }
+    messages_.enter_new(queue, key, row);
+  }
+
+  T& tables_;
+  EntryContext& entry_;
+  QueueCache<T>& queues_;
+  Groups<T>& groups_;
+  Messages<T>& messages_;
+};
+
+}  // namespace peerq::engine::inline v1::detail

@@ -1,0 +1,88 @@
+#pragma once
+// The outcomes of messages whose sender waits for a result (S77).
+
+#include <string_view>
+#include <utility>
+
+#include "peerq/base/result.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/queue/state/entry_context.hpp"
+#include "peerq/engine/rows/lower_bound.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine::inline v1::detail {
+
+/// Keeps an `OutcomeRow` for each awaited message until the requester's deadline.
+template <Tables T>
+class Outcomes {
+ public:
+  Outcomes(T& tables, EntryContext& entry) noexcept : tables_(tables), entry_(entry) {}
+
+  /// The time until which the sender waits for the item's outcome; 0 if it does not wait.
+  WallTime deadline_of(const SendItem& item) const {
+    const WallTime wall = entry_.wall();
+    if (item.outcome_until.ms < 0) return wall + Milliseconds(-item.outcome_until.ms);
+    return item.outcome_until > wall ? item.outcome_until : WallTime{};
+  }
+
+  /// Starts to track a new message. Does nothing if `until` is 0.
+  void track(MessageId id, MessageRow& row, WallTime until) {
+    if (until.ms == 0) return;
+    row.has_outcome = true;
+    OutcomeRow outcome;
+    outcome.until = until;
+    tables_.template insert<OutcomeRow>({id}, outcome);
+    const OutcomeDueRow::Key due{until, id};
+    tables_.template insert<OutcomeDueRow>(due, OutcomeDueRow{});
+    due_.note(due);
+  }
+
+  /// Records the message's outcome; only the first one counts. Returns false if no requester is waiting. The
+  /// caller writes or erases the `MessageRow`.
+  bool record(const MessageKey& key, MessageRow& row, Fate fate, Cause cause = Cause::none,
+              std::string_view error = {}, Bytes result = {}) {
+    if (!row.has_outcome) return false;
+    row.has_outcome = false;
+    const OutcomeRow::Key id{row.id(key)};
+    auto outcome = tables_.template find<OutcomeRow>(id);
+    if (!outcome || outcome->fate != Fate::open) return false;
+    outcome->fate = fate;
+    outcome->cause = cause;
+    outcome->error = error;
+    outcome->result = as_text(result);
+    tables_.template update<OutcomeRow>(id, *outcome);
+    entry_.effects->outcomes.push_back(id.id);
+    return true;
+  }
+
+  /// Erases one outcome whose deadline has passed. Returns false if there is none or the due budget is used
+  /// up.
+  bool sweep_one() {
+    const OutcomeDueRow::Key end{WallTime{entry_.wall().ms + 1}, {}};
+    const auto due = due_.first_before(tables_, end, {WallTime::never(), {}});
+    if (!due || !entry_.take_due_row()) return false;
+    tables_.template erase<OutcomeDueRow>(*due);
+    tables_.template erase<OutcomeRow>({due->id});
+    entry_.effects->outcomes.push_back(due->id);
+    return true;
+  }
+
+  WallTime next_due() const {
+    const auto found = due_.first(tables_, {}, {WallTime::never(), {}});
+    return found ? found->key.until : WallTime::never();
+  }
+
+  Result<OutcomeRow> find(MessageId id) const {
+    auto found = tables_.template find<OutcomeRow>({id});
+    if (!found) return Error(errc::message_not_found, "the outcome of this message is no longer kept");
+    return std::move(*found);
+  }
+
+ private:
+  T& tables_;
+  EntryContext& entry_;
+
+  mutable LowerBound<OutcomeDueRow> due_;
+};
+
+}  // namespace peerq::engine::inline v1::detail
