@@ -61,48 +61,49 @@ class CatalogEngine {
 
  private:
   // apply
-  void run(const Command& command, Reply& reply);
+  void dispatch(const Command& command, Reply& reply);
   void create(const CreateQueue& command, Reply& reply);
   void create_new(const CreateQueue& command, Reply& reply);
   void update(const UpdateQueue& command, Reply& reply);
-  void change(CatalogQueueRow row, const QueueOptions& options, Reply& reply);
+  void change_options(CatalogQueueRow row, const QueueOptions& options, Reply& reply);
   void pause(const PauseQueue& command, Reply& reply);
   void remove(const DeleteQueue& command, Reply& reply);
-  void configured(const Configured& command);
+  void confirm(const Configured& command);
   void new_epoch(const NewEpoch& command);
-  std::optional<CatalogQueueRow> named(std::string_view name, QueueId queue, Reply& reply) const;
+  std::optional<CatalogQueueRow> find_queue(std::string_view name, QueueId queue, Reply& reply) const;
   CatalogQueueRow insert_queue(std::string_view name, const QueueOptions& options, QueueId dead_letter);
-  void save(const CatalogQueueRow& row);
+  void save_queue(const CatalogQueueRow& row);
   CatalogCountersRow counters() const;
   void save_counters(const CatalogCountersRow& row);
-  std::optional<CatalogQueueRow> by_id(QueueId queue) const;
-  static void answer(const CatalogQueueRow& row, Reply& reply);
+  std::optional<CatalogQueueRow> find_by_id(QueueId queue) const;
+  static void reply_with(const CatalogQueueRow& row, Reply& reply);
   static void fail(Reply& reply, Error error);
 
   // dead_letter
-  struct Target {
+  struct DeadLetterTarget {
     Error error;
     /// 0 = none, or to be created.
     QueueId queue;
     bool missing = false;
   };
-  Target check_dead_letter(std::string_view name, QueueId source, const QueueOptions& options) const;
+  DeadLetterTarget check_dead_letter(std::string_view name, QueueId source,
+                                     const QueueOptions& options) const;
   Error check_chain(QueueId source, const CatalogQueueRow& target) const;
-  std::size_t hops_above(QueueId queue, std::size_t hops) const;
-  QueueId settle_dead_letter(const Target& target, const QueueOptions& options, Reply& reply);
+  std::size_t longest_source_chain(QueueId queue, std::size_t hops) const;
+  QueueId ensure_dead_letter(const DeadLetterTarget& target, const QueueOptions& options, Reply& reply);
   void link(QueueId source, QueueId target);
   void unlink(QueueId source, QueueId target);
   std::optional<QueueId> first_source(QueueId target, QueueId after) const;
-  void drop_sources(QueueId target, Reply& reply);
+  void unlink_sources(QueueId target, Reply& reply);
 
   // users
   void put_user(const PutUser& command, Reply& reply);
-  std::optional<UserRow> next_user(Reply& reply);
+  std::optional<UserRow> allocate_user(Reply& reply);
   void remove_user(const RemoveUser& command, Reply& reply);
   void grant(const GrantRights& command, Reply& reply);
   void revoke(const RevokeRights& command, Reply& reply);
   bool count_patterns(std::string_view name, UserRow& user, int change, Reply& reply);
-  std::optional<UserRow> user_named(std::string_view name, Reply& reply) const;
+  std::optional<UserRow> find_user(std::string_view name, Reply& reply) const;
   std::vector<std::pair<std::string, Rights>> rights_of(PrincipalId principal) const;
 
   // members

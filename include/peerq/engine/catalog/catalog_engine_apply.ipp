@@ -19,12 +19,12 @@ void CatalogEngine<T>::apply(LogIndex, const EntryView& entry, Effects& effects)
   effects.replies.reserve(entry.commands.size());
   header_ = entry.header;
   effects_ = &effects;
-  for (const Command& command : entry.commands) run(command, effects.replies.emplace_back());
+  for (const Command& command : entry.commands) dispatch(command, effects.replies.emplace_back());
   effects_ = nullptr;
 }
 
 template <Tables T>
-void CatalogEngine<T>::run(const Command& command, Reply& reply) {
+void CatalogEngine<T>::dispatch(const Command& command, Reply& reply) {
   std::visit(
       [&](const auto& body) {
         using Body = std::remove_cvref_t<decltype(body)>;
@@ -37,7 +37,7 @@ void CatalogEngine<T>::run(const Command& command, Reply& reply) {
         } else if constexpr (std::is_same_v<Body, DeleteQueue>) {
           remove(body, reply);
         } else if constexpr (std::is_same_v<Body, Configured>) {
-          configured(body);
+          confirm(body);
         } else if constexpr (std::is_same_v<Body, PutUser>) {
           put_user(body, reply);
         } else if constexpr (std::is_same_v<Body, RemoveUser>) {
@@ -65,33 +65,33 @@ void CatalogEngine<T>::create(const CreateQueue& command, Reply& reply) {
   if (Error error = validate(command.options); error.code != errc::ok) return fail(reply, std::move(error));
   const auto existing = tables_->template find<CatalogQueueRow>(TextKey{std::string(command.name)});
   if (!existing) return create_new(command, reply);
-  const QueueOptions& there = existing->config.options;
-  const std::string difference = first_difference(there, at_home(there, command.options, command.any_home));
+  const QueueOptions& stored = existing->config.options;
+  const std::string difference = first_difference(stored, at_home(stored, command.options, command.any_home));
   if (!difference.empty()) {
     return fail(reply, {errc::queue_exists, "queue " + in_quotes(command.name) +
                                                 " already exists with different options: " + difference});
   }
-  answer(*existing, reply);
+  reply_with(*existing, reply);
 }
 
 template <Tables T>
 void CatalogEngine<T>::create_new(const CreateQueue& command, Reply& reply) {
-  const Target target = check_dead_letter(command.name, QueueId{0}, command.options);
+  const DeadLetterTarget target = check_dead_letter(command.name, QueueId{0}, command.options);
   if (target.error.code != errc::ok) return fail(reply, target.error);
   const std::uint64_t more = target.missing ? 2 : 1;
   if (counters().queue_count + more > limits::queues_max) {
     return fail(reply, limit_reached(limits::queues_max, "queues"));
   }
-  const QueueId dead_letter = settle_dead_letter(target, command.options, reply);
+  const QueueId dead_letter = ensure_dead_letter(target, command.options, reply);
   const CatalogQueueRow row = insert_queue(command.name, command.options, dead_letter);
   if (dead_letter.value != 0) link(row.config.id, dead_letter);
-  answer(row, reply);
+  reply_with(row, reply);
 }
 
 template <Tables T>
 void CatalogEngine<T>::update(const UpdateQueue& command, Reply& reply) {
   if (Error error = validate(command.options); error.code != errc::ok) return fail(reply, std::move(error));
-  auto row = named(command.name, command.queue, reply);
+  auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   const QueueOptions& now = row->config.options;
   const QueueOptions wanted = at_home(now, command.options);
@@ -105,72 +105,72 @@ void CatalogEngine<T>::update(const UpdateQueue& command, Reply& reply) {
     return fail(reply,
                 {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"});
   }
-  if (now == wanted) return answer(*row, reply);
-  change(std::move(*row), wanted, reply);
+  if (now == wanted) return reply_with(*row, reply);
+  change_options(std::move(*row), wanted, reply);
 }
 
 template <Tables T>
-void CatalogEngine<T>::change(CatalogQueueRow row, const QueueOptions& options, Reply& reply) {
+void CatalogEngine<T>::change_options(CatalogQueueRow row, const QueueOptions& options, Reply& reply) {
   QueueConfig& config = row.config;
   if (options.dead_letter_queue != config.options.dead_letter_queue) {
-    const Target target = check_dead_letter(config.name, config.id, options);
+    const DeadLetterTarget target = check_dead_letter(config.name, config.id, options);
     if (target.error.code != errc::ok) return fail(reply, target.error);
     if (target.missing && counters().queue_count + 1 > limits::queues_max) {
       return fail(reply, limit_reached(limits::queues_max, "queues"));
     }
     if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
-    config.dead_letter = settle_dead_letter(target, options, reply);
+    config.dead_letter = ensure_dead_letter(target, options, reply);
     if (config.dead_letter.value != 0) link(config.id, config.dead_letter);
   }
   config.options = options;
   ++config.version;
-  save(row);
-  answer(row, reply);
+  save_queue(row);
+  reply_with(row, reply);
 }
 
 template <Tables T>
 void CatalogEngine<T>::pause(const PauseQueue& command, Reply& reply) {
-  auto row = named(command.name, command.queue, reply);
+  auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   if (row->config.paused != command.paused) {
     row->config.paused = command.paused;
     ++row->config.version;
-    save(*row);
+    save_queue(*row);
   }
-  answer(*row, reply);
+  reply_with(*row, reply);
 }
 
 /// S7, S11: the name is free at once; the queue's shard hears of it until it has confirmed.
 template <Tables T>
 void CatalogEngine<T>::remove(const DeleteQueue& command, Reply& reply) {
-  auto row = named(command.name, command.queue, reply);
+  auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   QueueConfig& config = row->config;
   if (const auto source = first_source(config.id, QueueId{0}); source && !command.force) {
-    const auto user = by_id(*source);
+    const auto user = find_by_id(*source);
     return fail(reply, {errc::in_use, "queue " + in_quotes(config.name) + " is the dead-letter queue of " +
                                           in_quotes(user.value_or(CatalogQueueRow{}).config.name) +
                                           "; update that queue first, or delete with force"});
   }
-  drop_sources(config.id, reply);
+  unlink_sources(config.id, reply);
   if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
   tables_->template erase<CatalogQueueRow>(TextKey{config.name});
   tables_->template erase<CatalogIdRow>(QueueKey{config.id});
   ++config.version;
   tables_->template insert<CatalogRemovedRow>(QueueKey{config.id}, CatalogRemovedRow{config});
-  CatalogCountersRow counted = counters();
-  --counted.queue_count;
-  save_counters(counted);
+  CatalogCountersRow totals = counters();
+  --totals.queue_count;
+  save_counters(totals);
   reply.config = config;
   reply.to_configure.push_back({config, true});
 }
 
 template <Tables T>
-void CatalogEngine<T>::configured(const Configured& command) {
-  if (auto row = by_id(command.queue)) {
+void CatalogEngine<T>::confirm(const Configured& command) {
+  if (auto row = find_by_id(command.queue)) {
     if (command.version <= row->confirmed) return;
     row->confirmed = std::min(command.version, row->config.version);
-    return save(*row);
+    return save_queue(*row);
   }
   const QueueKey key{command.queue};
   const auto removed = tables_->template find<CatalogRemovedRow>(key);
@@ -180,16 +180,16 @@ void CatalogEngine<T>::configured(const Configured& command) {
 /// Of a restored directory: ids of new queues begin where those of the old one do not come (S58).
 template <Tables T>
 void CatalogEngine<T>::new_epoch(const NewEpoch& command) {
-  CatalogCountersRow counted = counters();
-  if (command.number_floor <= counted.next_queue.value) return;
-  counted.next_queue = QueueId(command.number_floor);
-  save_counters(counted);
+  CatalogCountersRow totals = counters();
+  if (command.number_floor <= totals.next_queue.value) return;
+  totals.next_queue = QueueId(command.number_floor);
+  save_counters(totals);
 }
 
 /// The live queue of this name, and of this incarnation when one is given; none, and the reply says why.
 template <Tables T>
-std::optional<CatalogQueueRow> CatalogEngine<T>::named(std::string_view name, QueueId queue,
-                                                       Reply& reply) const {
+std::optional<CatalogQueueRow> CatalogEngine<T>::find_queue(std::string_view name, QueueId queue,
+                                                            Reply& reply) const {
   auto row = tables_->template find<CatalogQueueRow>(TextKey{std::string(name)});
   if (row && (queue.value == 0 || row->config.id == queue)) return row;
   reply.code = queue.value == 0 ? errc::queue_not_found : errc::queue_deleted;
@@ -199,9 +199,9 @@ std::optional<CatalogQueueRow> CatalogEngine<T>::named(std::string_view name, Qu
 template <Tables T>
 CatalogQueueRow CatalogEngine<T>::insert_queue(std::string_view name, const QueueOptions& options,
                                                QueueId dead_letter) {
-  CatalogCountersRow counted = counters();
+  CatalogCountersRow totals = counters();
   CatalogQueueRow row;
-  row.config.id = counted.next_queue;
+  row.config.id = totals.next_queue;
   row.config.version = 1;
   row.config.name = name;
   row.config.options = options;
@@ -209,14 +209,14 @@ CatalogQueueRow CatalogEngine<T>::insert_queue(std::string_view name, const Queu
   row.created = header_.stamps.wall;
   tables_->template insert<CatalogQueueRow>(TextKey{row.config.name}, row);
   tables_->template insert<CatalogIdRow>(QueueKey{row.config.id}, CatalogIdRow{row.config.name});
-  ++counted.next_queue.value;
-  ++counted.queue_count;
-  save_counters(counted);
+  ++totals.next_queue.value;
+  ++totals.queue_count;
+  save_counters(totals);
   return row;
 }
 
 template <Tables T>
-void CatalogEngine<T>::save(const CatalogQueueRow& row) {
+void CatalogEngine<T>::save_queue(const CatalogQueueRow& row) {
   tables_->template update<CatalogQueueRow>(TextKey{row.config.name}, row);
 }
 
@@ -236,7 +236,7 @@ void CatalogEngine<T>::save_counters(const CatalogCountersRow& row) {
 }
 
 template <Tables T>
-std::optional<CatalogQueueRow> CatalogEngine<T>::by_id(QueueId queue) const {
+std::optional<CatalogQueueRow> CatalogEngine<T>::find_by_id(QueueId queue) const {
   const auto name = tables_->template find<CatalogIdRow>(QueueKey{queue});
   if (!name) return std::nullopt;
   auto row = tables_->template find<CatalogQueueRow>(TextKey{name->name});
@@ -247,7 +247,7 @@ std::optional<CatalogQueueRow> CatalogEngine<T>::by_id(QueueId queue) const {
 
 /// The queue as it is; its shard is told (again) unless it has confirmed.
 template <Tables T>
-void CatalogEngine<T>::answer(const CatalogQueueRow& row, Reply& reply) {
+void CatalogEngine<T>::reply_with(const CatalogQueueRow& row, Reply& reply) {
   reply.config = row.config;
   if (row.confirmed < row.config.version) reply.to_configure.push_back({row.config, false});
 }

@@ -12,17 +12,17 @@ inline namespace v1 {
 /// What `options.dead_letter_queue` comes to for the queue `name` (`source` is 0 while it does not exist
 /// yet).
 template <Tables T>
-typename CatalogEngine<T>::Target CatalogEngine<T>::check_dead_letter(std::string_view name, QueueId source,
-                                                                      const QueueOptions& options) const {
+typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
+    std::string_view name, QueueId source, const QueueOptions& options) const {
   const std::string& wanted = options.dead_letter_queue;
   const auto refuse = [&](errc code, std::string why) {
-    return Target{{code, "dead_letter_queue \"" + wanted + "\" " + std::move(why)}, {}, false};
+    return DeadLetterTarget{{code, "dead_letter_queue \"" + wanted + "\" " + std::move(why)}, {}, false};
   };
   if (wanted.empty()) return {};
   if (wanted == name) return refuse(errc::invalid_argument, "must not be the queue itself");
   const auto row = tables_->template find<CatalogQueueRow>(TextKey{wanted});
   if (!row) {
-    const bool fits = source.value == 0 || hops_above(source, 0) < limits::dead_letter_chain_max;
+    const bool fits = source.value == 0 || longest_source_chain(source, 0) < limits::dead_letter_chain_max;
     if (fits) return {{}, {}, true};
     return refuse(errc::invalid_argument, "would make a chain of more than 8 dead-letter queues");
   }
@@ -51,11 +51,11 @@ Error CatalogEngine<T>::check_chain(QueueId source, const CatalogQueueRow& targe
   while (next.value != 0) {
     if (next == source) return {errc::invalid_argument, "would make a cycle of dead-letter queues"};
     if (++hops > limits::dead_letter_chain_max) break;
-    const auto row = by_id(next);
+    const auto row = find_by_id(next);
     if (!row) throw TablesFailure{Error(errc::corrupt, "the catalog refers to a missing dead-letter queue")};
     next = row->config.dead_letter;
   }
-  if (source.value != 0) hops += hops_above(source, 0);
+  if (source.value != 0) hops += longest_source_chain(source, 0);
   if (hops > limits::dead_letter_chain_max)
     return {errc::invalid_argument, "would make a chain of more than 8 dead-letter queues"};
   return {};
@@ -63,12 +63,12 @@ Error CatalogEngine<T>::check_chain(QueueId source, const CatalogQueueRow& targe
 
 /// The longest chain of sources that ends in this queue; it stops counting where it is too long anyway.
 template <Tables T>
-std::size_t CatalogEngine<T>::hops_above(QueueId queue, std::size_t hops) const {
+std::size_t CatalogEngine<T>::longest_source_chain(QueueId queue, std::size_t hops) const {
   std::size_t most = hops;
   if (hops >= limits::dead_letter_chain_max) return most;
   QueueId after{0};
   while (const auto source = first_source(queue, after)) {
-    most = std::max(most, hops_above(*source, hops + 1));
+    most = std::max(most, longest_source_chain(*source, hops + 1));
     after = *source;
   }
   return most;
@@ -76,10 +76,10 @@ std::size_t CatalogEngine<T>::hops_above(QueueId queue, std::size_t hops) const 
 
 /// The id of the dead-letter queue; a missing one is created with defaults first.
 template <Tables T>
-QueueId CatalogEngine<T>::settle_dead_letter(const Target& target, const QueueOptions& options,
+QueueId CatalogEngine<T>::ensure_dead_letter(const DeadLetterTarget& target, const QueueOptions& options,
                                              Reply& reply) {
   if (!target.missing) {
-    const auto row = target.queue.value != 0 ? by_id(target.queue) : std::nullopt;
+    const auto row = target.queue.value != 0 ? find_by_id(target.queue) : std::nullopt;
     if (row && row->confirmed < row->config.version) reply.to_configure.push_back({row->config, false});
     return target.queue;
   }
@@ -113,16 +113,16 @@ std::optional<QueueId> CatalogEngine<T>::first_source(QueueId target, QueueId af
 
 /// A forced delete of a dead-letter queue: its sources lose the setting.
 template <Tables T>
-void CatalogEngine<T>::drop_sources(QueueId target, Reply& reply) {
+void CatalogEngine<T>::unlink_sources(QueueId target, Reply& reply) {
   while (const auto source = first_source(target, QueueId{0})) {
-    auto row = by_id(*source);
+    auto row = find_by_id(*source);
     if (!row)
       throw TablesFailure{
           Error(errc::corrupt, "the catalog refers to a missing source of a dead-letter queue")};
     row->config.options.dead_letter_queue.clear();
     row->config.dead_letter = QueueId{0};
     ++row->config.version;
-    save(*row);
+    save_queue(*row);
     unlink(*source, target);
     reply.to_configure.push_back({std::move(row->config), false});
   }

@@ -18,8 +18,8 @@ void CatalogEngine<T>::change_members(const ChangeMembers& command, Reply& reply
   std::vector<MemberInfo> now = before;
   if (Error error = apply_change(command, now); error.code != errc::ok) return fail(reply, std::move(error));
   const auto row_in = [](const std::vector<MemberInfo>& in, const std::string& address) -> const MemberRow* {
-    const auto is_it = [&](const MemberInfo& member) { return member.address == address; };
-    const auto found = std::find_if(in.begin(), in.end(), is_it);
+    const auto matches = [&](const MemberInfo& member) { return member.address == address; };
+    const auto found = std::find_if(in.begin(), in.end(), matches);
     return found == in.end() ? nullptr : &found->row;
   };
   for (const MemberInfo& member : before) {

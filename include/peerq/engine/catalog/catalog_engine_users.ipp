@@ -21,7 +21,7 @@ void CatalogEngine<T>::put_user(const PutUser& command, Reply& reply) {
     return fail(reply, {errc::user_exists, "user " + in_quotes(key.text) + " already exists"});
   if (!command.create && !row) return fail(reply, no_such_user(key.text));
   if (command.create) {
-    row = next_user(reply);
+    row = allocate_user(reply);
     if (!row) return;
   }
   if (command.administrator) row->administrator = *command.administrator;
@@ -37,34 +37,34 @@ void CatalogEngine<T>::put_user(const PutUser& command, Reply& reply) {
 
 /// Counted, and with a number that nobody had; none when there are too many.
 template <Tables T>
-std::optional<UserRow> CatalogEngine<T>::next_user(Reply& reply) {
-  CatalogCountersRow counted = counters();
-  if (counted.user_count >= limits::users_max) {
+std::optional<UserRow> CatalogEngine<T>::allocate_user(Reply& reply) {
+  CatalogCountersRow totals = counters();
+  if (totals.user_count >= limits::users_max) {
     fail(reply, limit_reached(limits::users_max, "users"));
     return std::nullopt;
   }
-  ++counted.user_count;
-  ++counted.last_principal.value;
-  save_counters(counted);
+  ++totals.user_count;
+  ++totals.last_principal.value;
+  save_counters(totals);
   UserRow row;
-  row.principal = counted.last_principal;
+  row.principal = totals.last_principal;
   row.created = header_.stamps.wall;
   return row;
 }
 
 template <Tables T>
 void CatalogEngine<T>::remove_user(const RemoveUser& command, Reply& reply) {
-  const auto row = user_named(command.name, reply);
+  const auto row = find_user(command.name, reply);
   if (!row) return;
   for (const auto& [pattern, rights] : rights_of(row->principal)) {
     tables_->template erase<UserRightRow>({row->principal, pattern});
   }
   const TextKey key{std::string(command.name)};
   tables_->template erase<UserRow>(key);
-  CatalogCountersRow counted = counters();
-  --counted.user_count;
-  counted.pattern_count -= row->patterns;
-  save_counters(counted);
+  CatalogCountersRow totals = counters();
+  --totals.user_count;
+  totals.pattern_count -= row->patterns;
+  save_counters(totals);
   effects_->users.push_back(key.text);
 }
 
@@ -75,7 +75,7 @@ void CatalogEngine<T>::grant(const GrantRights& command, Reply& reply) {
   if (command.rights.empty())
     return fail(reply,
                 {errc::invalid_argument, "no rights are given; choose from send, receive, manage and look"});
-  auto user = user_named(command.user, reply);
+  auto user = find_user(command.user, reply);
   if (!user) return;
   const UserRightRow::Key key{user->principal, std::string(command.pattern)};
   const auto had = tables_->template find<UserRightRow>(key);
@@ -92,7 +92,7 @@ void CatalogEngine<T>::grant(const GrantRights& command, Reply& reply) {
 /// may do less than he may.
 template <Tables T>
 void CatalogEngine<T>::revoke(const RevokeRights& command, Reply& reply) {
-  auto user = user_named(command.user, reply);
+  auto user = find_user(command.user, reply);
   if (!user) return;
   const UserRightRow::Key key{user->principal, std::string(command.pattern)};
   const auto had = tables_->template find<UserRightRow>(key);
@@ -114,24 +114,24 @@ void CatalogEngine<T>::revoke(const RevokeRights& command, Reply& reply) {
 /// One pattern more or less; false when there are too many, and the reply says so.
 template <Tables T>
 bool CatalogEngine<T>::count_patterns(std::string_view name, UserRow& user, int change, Reply& reply) {
-  CatalogCountersRow counted = counters();
+  CatalogCountersRow totals = counters();
   if (change > 0 && user.patterns >= limits::user_patterns_max) {
     fail(reply, limit_reached(limits::user_patterns_max, "patterns per user"));
     return false;
   }
-  if (change > 0 && counted.pattern_count >= limits::patterns_max) {
+  if (change > 0 && totals.pattern_count >= limits::patterns_max) {
     fail(reply, limit_reached(limits::patterns_max, "patterns for all users"));
     return false;
   }
-  counted.pattern_count = counted.pattern_count + static_cast<std::uint64_t>(change);
-  save_counters(counted);
+  totals.pattern_count = totals.pattern_count + static_cast<std::uint64_t>(change);
+  save_counters(totals);
   user.patterns = user.patterns + static_cast<std::uint32_t>(change);
   tables_->template update<UserRow>(TextKey{std::string(name)}, user);
   return true;
 }
 
 template <Tables T>
-std::optional<UserRow> CatalogEngine<T>::user_named(std::string_view name, Reply& reply) const {
+std::optional<UserRow> CatalogEngine<T>::find_user(std::string_view name, Reply& reply) const {
   auto row = tables_->template find<UserRow>(TextKey{std::string(name)});
   if (!row) fail(reply, no_such_user(name));
   return row;

@@ -20,11 +20,11 @@ inline namespace v1 {
 
 /// `scheme://` and more, printable. **Errors** invalid_argument.
 inline Error validate_peer_address(std::string_view address) {
-  const bool is_good =
+  const bool is_valid =
       address.size() <= limits::peer_address_size_max && address.find("://") > 0 &&
       address.find("://") < address.size() - std::min<std::size_t>(address.size(), 3) &&
       std::all_of(address.begin(), address.end(), [](char c) { return c > ' ' && c <= '~'; });
-  if (is_good) return {};
+  if (is_valid) return {};
   return {errc::invalid_argument,
           in_quotes(address) + " is not a valid peer address; use a form such as tls://host:port"};
 }
@@ -36,7 +36,7 @@ class MemberChange {
   MemberChange(const ChangeMembers& command, std::vector<MemberInfo>& members)
       : command_(command), members_(members) {}
 
-  Error make() {
+  Error apply() {
     switch (command_.verb) {
       case MemberVerb::add: return add();
       case MemberVerb::claim: return claim();
@@ -55,26 +55,26 @@ class MemberChange {
   static Error invalid(std::string detail) { return {errc::invalid_argument, std::move(detail)}; }
   static std::string text_of(PeerId peer) { return std::to_string(peer.value); }
 
-  MemberInfo* at(std::string_view address) {
+  MemberInfo* find_by_address(std::string_view address) {
     const auto found = std::find_if(members_.begin(), members_.end(),
                                     [&](const MemberInfo& member) { return member.address == address; });
     return found == members_.end() ? nullptr : &*found;
   }
-  MemberInfo* with(PeerId peer) {
-    const auto is_it = [&](const MemberInfo& member) { return member.row.peer == peer; };
-    const auto found = std::find_if(members_.begin(), members_.end(), is_it);
+  MemberInfo* find_by_id(PeerId peer) {
+    const auto matches = [&](const MemberInfo& member) { return member.row.peer == peer; };
+    const auto found = std::find_if(members_.begin(), members_.end(), matches);
     return found == members_.end() || peer == PeerId(0) ? nullptr : &*found;
   }
   /// One that is replaced where it was has no row any more: the new one's.
-  MemberInfo* in_place_of(PeerId peer) {
-    const auto is_it = [&](const MemberInfo& member) { return member.row.replaces == peer; };
-    const auto found = std::find_if(members_.begin(), members_.end(), is_it);
+  MemberInfo* find_replacement(PeerId peer) {
+    const auto matches = [&](const MemberInfo& member) { return member.row.replaces == peer; };
+    const auto found = std::find_if(members_.begin(), members_.end(), matches);
     return found == members_.end() ? nullptr : &*found;
   }
 
   template <class Change>
   Error change(Change change) {
-    MemberInfo* const member = with(command_.peer);
+    MemberInfo* const member = find_by_id(command_.peer);
     if (member == nullptr) return invalid("the cluster has no peer " + text_of(command_.peer));
     change(member->row);
     return {};
@@ -89,21 +89,22 @@ class MemberChange {
   /// Said again, it is a success.
   Error add() {
     if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
-    const MemberInfo* const there = at(command_.address);
-    if (there == nullptr) return insert({.peer = {}, .votes = command_.votes, .replaces = {}});
-    if (there->row.votes == command_.votes && there->row.replaces == PeerId(0)) return {};
-    return invalid("the cluster already has a peer at " + there->address + "; promote, replace or remove it");
+    const MemberInfo* const existing = find_by_address(command_.address);
+    if (existing == nullptr) return insert({.peer = {}, .votes = command_.votes, .replaces = {}});
+    if (existing->row.votes == command_.votes && existing->row.replaces == PeerId(0)) return {};
+    return invalid("the cluster already has a peer at " + existing->address +
+                   "; promote, replace or remove it");
   }
 
   Error claim() {
-    MemberInfo* const member = at(command_.address);
+    MemberInfo* const member = find_by_address(command_.address);
     if (member == nullptr)
       return {errc::peer_rejected,
               "no peer was added to the cluster at " + std::string(command_.address) + "; add it first"};
     if (member->row.peer == command_.peer && command_.peer != PeerId(0)) return {};
-    const bool was_there =
-        command_.peer == PeerId(0) || with(command_.peer) != nullptr || in_place_of(command_.peer) != nullptr;
-    if (member->row.peer != PeerId(0) || was_there) {
+    const bool is_known = command_.peer == PeerId(0) || find_by_id(command_.peer) != nullptr ||
+                          find_replacement(command_.peer) != nullptr;
+    if (member->row.peer != PeerId(0) || is_known) {
       return {errc::peer_rejected,
               "peer " + text_of(member->row.peer) + " is already registered at " + member->address +
                   "; a peer that lost its data can only rejoin under a new id, so replace it"};
@@ -119,26 +120,26 @@ class MemberChange {
   /// Said again, it is a success, also when all is done.
   Error replace() {
     if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
-    MemberInfo* const there = at(command_.address);
-    MemberInfo* const old = with(command_.peer);
-    const bool is_done = there != nullptr && (old == nullptr || there->row.replaces == command_.peer);
+    MemberInfo* const existing = find_by_address(command_.address);
+    MemberInfo* const old = find_by_id(command_.peer);
+    const bool is_done = existing != nullptr && (old == nullptr || existing->row.replaces == command_.peer);
     if (is_done && command_.peer != PeerId(0)) return {};
     if (old == nullptr) return invalid("the cluster has no peer " + text_of(command_.peer));
-    if (const MemberInfo* const awaited = in_place_of(command_.peer)) {
+    if (const MemberInfo* const replacement = find_replacement(command_.peer)) {
       return invalid("peer " + text_of(command_.peer) + " is already being replaced by a new peer at " +
-                     awaited->address + "; remove that address first");
+                     replacement->address + "; remove that address first");
     }
     const MemberRow row{.peer = {}, .votes = old->row.votes, .replaces = command_.peer};
-    if (there == old) return old->row = row, Error();
-    if (there != nullptr) return invalid("the cluster already has a peer at " + there->address);
+    if (existing == old) return old->row = row, Error();
+    if (existing != nullptr) return invalid("the cluster already has a peer at " + existing->address);
     return insert(row);
   }
 
   /// By its address, if it has yet to come: then it has no id. Who was to replace it is a new member.
   Error remove() {
     const bool by_address = command_.peer == PeerId(0);
-    const MemberInfo* member = by_address ? at(command_.address) : with(command_.peer);
-    if (member == nullptr && !by_address) member = in_place_of(command_.peer);
+    const MemberInfo* member = by_address ? find_by_address(command_.address) : find_by_id(command_.peer);
+    if (member == nullptr && !by_address) member = find_replacement(command_.peer);
     if (member == nullptr) {
       return invalid("the cluster has no peer " +
                      (by_address ? "at " + std::string(command_.address) : text_of(command_.peer)));
@@ -168,7 +169,7 @@ inline Error apply_change(const ChangeMembers& command, std::vector<MemberInfo>&
       changed.push_back({std::string(one.address), {.peer = one.peer, .votes = one.votes, .replaces = {}}});
     }
   }
-  Error error = detail::MemberChange(command, changed).make();
+  Error error = detail::MemberChange(command, changed).apply();
   if (error.code == errc::ok) members = std::move(changed);
   return error;
 }
