@@ -1,13 +1,15 @@
 #pragma once
-// The catalog shard as a function of its log: names, parameters, ids and versions of all queues, and the
-// users with their rights; and who is wanted in the cluster. It decides; the queues' own shards are told by
-// `Configure` and confirm with `Configured` (docs/architecture.md, shards).
+// The state machine of the catalog shard. It holds the names, ids and configurations of all queues, the users
+// and their rights, and the desired cluster membership. Data shards learn its decisions through `Configure`
+// and confirm them with `Configured`.
 //
-// Invariants. A queue that dead-letters into another has a source row there; the other exists. An id is never
-// given twice. A deleted queue's name is free at once; its removal is remembered until its shard has
-// confirmed. A principal's number is never given twice; who has rights is there.
+// Invariants:
+// - A queue's dead-letter queue exists and has a `CatalogSourceRow` for it.
+// - Queue ids and principal ids are never reused.
+// - A deleted queue's name is free at once, but the deletion is kept until its shard has confirmed it.
+// - Every grant belongs to an existing user.
 //
-// Parts: catalog_engine_{apply,dead_letter,users,members}.ipp.
+// The methods are defined in catalog_engine_{apply,dead_letter,users,members}.ipp.
 
 #include <cstddef>
 #include <cstdint>
@@ -28,13 +30,13 @@ inline namespace v1 {
 
 /// The state machine of the catalog shard, over tables that it does not own.
 ///
-/// **Errors** every member lets `TablesFailure` through; after one the engine and its tables must be dropped
+/// **Errors** every method lets `TablesFailure` through; the engine and its tables must then be discarded
 /// (S55).
 /// **Thread** one at a time.
 template <Tables T>
 class CatalogEngine {
  public:
-  /// `first_queue` is the first id given by a catalog that has given none; later the tables know better.
+  /// `first_queue` is the id of the first queue. It is ignored once the tables hold the catalog's counters.
   CatalogEngine(T& tables, QueueId first_queue) noexcept : tables_(&tables), first_queue_(first_queue) {}
   CatalogEngine(const CatalogEngine&) = delete;
   CatalogEngine& operator=(const CatalogEngine&) = delete;
@@ -45,22 +47,22 @@ class CatalogEngine {
 
   std::optional<QueueConfig> find(std::string_view name) const;
   std::optional<QueueConfig> find(QueueId queue) const;
-  /// Up to `max` names greater than `after` that start with `prefix`.
+  /// Up to `max` queues whose names start with `prefix` and follow `after`.
   std::vector<QueueConfig> list(std::string_view prefix, std::string_view after, std::size_t max) const;
-  /// What other shards have not confirmed yet, by name, then the removed ones by id.
+  /// The configurations that data shards have not confirmed: live queues by name, then deleted ones by id.
   std::vector<Configure> unconfirmed() const;
   std::optional<UserInfo> user(std::string_view name) const;
-  /// All, by name.
+  /// All users, ordered by name.
   std::vector<UserInfo> users() const;
-  /// Who is wanted in the cluster, by address; none as long as nobody has changed that.
+  /// The desired membership, ordered by address. Empty until the first membership change.
   std::vector<MemberInfo> members() const;
-  /// No queue has this id or a greater one yet.
+  /// The id that the next queue will get.
   QueueId next_queue() const { return counters().next_queue; }
-  /// Nothing in a catalog falls due.
+  /// The catalog has no timers.
   NextDue next_due() const { return {}; }
 
  private:
-  // apply
+  // Queues.
   void dispatch(const Command& command, Reply& reply);
   void create(const CreateQueue& command, Reply& reply);
   void create_new(const CreateQueue& command, Reply& reply);
@@ -79,11 +81,12 @@ class CatalogEngine {
   static void reply_with(const CatalogQueueRow& row, Reply& reply);
   static void fail(Reply& reply, Error error);
 
-  // dead_letter
+  // Dead-letter queues.
   struct DeadLetterTarget {
     Error error;
-    /// 0 = none, or to be created.
+    /// 0 if there is no dead-letter queue or it is `missing`.
     QueueId queue;
+    /// The dead-letter queue does not exist and must be created.
     bool missing = false;
   };
   DeadLetterTarget check_dead_letter(std::string_view name, QueueId source,
@@ -96,7 +99,7 @@ class CatalogEngine {
   std::optional<QueueId> first_source(QueueId target, QueueId after) const;
   void unlink_sources(QueueId target, Reply& reply);
 
-  // users
+  // Users and rights.
   void put_user(const PutUser& command, Reply& reply);
   std::optional<UserRow> allocate_user(Reply& reply);
   void remove_user(const RemoveUser& command, Reply& reply);
@@ -106,13 +109,13 @@ class CatalogEngine {
   std::optional<UserRow> find_user(std::string_view name, Reply& reply) const;
   std::vector<std::pair<std::string, Rights>> rights_of(PrincipalId principal) const;
 
-  // members
+  // Membership.
   void change_members(const ChangeMembers& command, Reply& reply);
 
   T* tables_;
   QueueId first_queue_;
   EntryHeader header_;
-  /// Of the entry that is applied.
+  /// The effects of the current entry; null between entries.
   Effects* effects_ = nullptr;
 };
 

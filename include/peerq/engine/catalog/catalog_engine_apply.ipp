@@ -1,5 +1,5 @@
 #pragma once
-// CatalogEngine: the commands (S5-S7, S9-S11, S83).
+// CatalogEngine: command dispatch and queues (S5-S7, S9-S11, S83).
 
 #include <algorithm>
 #include <type_traits>
@@ -57,7 +57,7 @@ void CatalogEngine<T>::dispatch(const Command& command, Reply& reply) {
       command.body);
 }
 
-/// S6: an existing queue of equal parameters is the answer, too.
+/// Also succeeds if a queue with the same name and options exists (S6).
 template <Tables T>
 void CatalogEngine<T>::create(const CreateQueue& command, Reply& reply) {
   if (Error error = validate_any_name(command.name); error.code != errc::ok)
@@ -140,7 +140,7 @@ void CatalogEngine<T>::pause(const PauseQueue& command, Reply& reply) {
   reply_with(*row, reply);
 }
 
-/// S7, S11: the name is free at once; the queue's shard hears of it until it has confirmed.
+/// Frees the name at once, and keeps telling the queue's shard until it confirms (S7, S11).
 template <Tables T>
 void CatalogEngine<T>::remove(const DeleteQueue& command, Reply& reply) {
   auto row = find_queue(command.name, command.queue, reply);
@@ -177,7 +177,7 @@ void CatalogEngine<T>::confirm(const Configured& command) {
   if (removed && command.version >= removed->config.version) tables_->template erase<CatalogRemovedRow>(key);
 }
 
-/// Of a restored directory: ids of new queues begin where those of the old one do not come (S58).
+/// After a restore, moves new queue ids beyond those that the original may have assigned (S58).
 template <Tables T>
 void CatalogEngine<T>::new_epoch(const NewEpoch& command) {
   CatalogCountersRow totals = counters();
@@ -186,7 +186,8 @@ void CatalogEngine<T>::new_epoch(const NewEpoch& command) {
   save_counters(totals);
 }
 
-/// The live queue of this name, and of this incarnation when one is given; none, and the reply says why.
+/// Returns the live queue with this name, which must have the id `queue` unless that is 0. Otherwise sets the
+/// error in `reply`.
 template <Tables T>
 std::optional<CatalogQueueRow> CatalogEngine<T>::find_queue(std::string_view name, QueueId queue,
                                                             Reply& reply) const {
@@ -245,7 +246,7 @@ std::optional<CatalogQueueRow> CatalogEngine<T>::find_by_id(QueueId queue) const
   return row;
 }
 
-/// The queue as it is; its shard is told (again) unless it has confirmed.
+/// Replies with the queue's configuration, and passes it to its shard unless that has confirmed it.
 template <Tables T>
 void CatalogEngine<T>::reply_with(const CatalogQueueRow& row, Reply& reply) {
   reply.config = row.config;

@@ -9,8 +9,8 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// What `options.dead_letter_queue` comes to for the queue `name` (`source` is 0 while it does not exist
-/// yet).
+/// Resolves and checks `options.dead_letter_queue` for the queue `name`. `source` is its id, or 0 if it is
+/// not created yet.
 template <Tables T>
 typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
     std::string_view name, QueueId source, const QueueOptions& options) const {
@@ -42,7 +42,7 @@ typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
   return {{}, row->config.id, false};
 }
 
-/// Follows the chain from the target; with what leads to the source it may have at most 8 hops and no cycle.
+/// Checks that linking `source` to `target` makes no cycle and no chain of more than 8 hops.
 template <Tables T>
 Error CatalogEngine<T>::check_chain(QueueId source, const CatalogQueueRow& target) const {
   std::size_t hops = 1;
@@ -61,7 +61,8 @@ Error CatalogEngine<T>::check_chain(QueueId source, const CatalogQueueRow& targe
   return {};
 }
 
-/// The longest chain of sources that ends in this queue; it stops counting where it is too long anyway.
+/// Adds the length of the longest chain of sources that ends in this queue to `hops`. Stops counting at the
+/// limit.
 template <Tables T>
 std::size_t CatalogEngine<T>::longest_source_chain(QueueId queue, std::size_t hops) const {
   std::size_t most = hops;
@@ -74,7 +75,7 @@ std::size_t CatalogEngine<T>::longest_source_chain(QueueId queue, std::size_t ho
   return most;
 }
 
-/// The id of the dead-letter queue; a missing one is created with defaults first.
+/// Returns the id of the dead-letter queue, creating it with default options if it is missing.
 template <Tables T>
 QueueId CatalogEngine<T>::ensure_dead_letter(const DeadLetterTarget& target, const QueueOptions& options,
                                              Reply& reply) {
@@ -111,7 +112,7 @@ std::optional<QueueId> CatalogEngine<T>::first_source(QueueId target, QueueId af
   return found->key.source;
 }
 
-/// A forced delete of a dead-letter queue: its sources lose the setting.
+/// Removes the dead-letter queue from the options of its sources, for a forced delete.
 template <Tables T>
 void CatalogEngine<T>::unlink_sources(QueueId target, Reply& reply) {
   while (const auto source = first_source(target, QueueId{0})) {

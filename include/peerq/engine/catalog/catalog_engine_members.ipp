@@ -1,5 +1,5 @@
 #pragma once
-// CatalogEngine: who is wanted in the cluster.
+// CatalogEngine: the desired cluster membership.
 
 #include <algorithm>
 #include <string>

@@ -35,7 +35,8 @@ void CatalogEngine<T>::put_user(const PutUser& command, Reply& reply) {
   effects_->users.push_back(key.text);
 }
 
-/// Counted, and with a number that nobody had; none when there are too many.
+/// Counts a new user and assigns an unused principal id. At the limit, sets the error in `reply` and returns
+/// nothing.
 template <Tables T>
 std::optional<UserRow> CatalogEngine<T>::allocate_user(Reply& reply) {
   CatalogCountersRow totals = counters();
@@ -88,8 +89,8 @@ void CatalogEngine<T>::grant(const GrantRights& command, Reply& reply) {
   effects_->users.emplace_back(command.user);
 }
 
-/// To take back what was never granted is an error: whoever thinks that it worked would think that the user
-/// may do less than he may.
+/// Revoking rights that were never granted is an error. A success would let the operator believe that the
+/// user has fewer rights than they do.
 template <Tables T>
 void CatalogEngine<T>::revoke(const RevokeRights& command, Reply& reply) {
   auto user = find_user(command.user, reply);
@@ -111,7 +112,7 @@ void CatalogEngine<T>::revoke(const RevokeRights& command, Reply& reply) {
   effects_->users.emplace_back(command.user);
 }
 
-/// One pattern more or less; false when there are too many, and the reply says so.
+/// Adds `change` (1 or -1) to the pattern counts. At a limit, sets the error in `reply` and returns false.
 template <Tables T>
 bool CatalogEngine<T>::count_patterns(std::string_view name, UserRow& user, int change, Reply& reply) {
   CatalogCountersRow totals = counters();

@@ -1,8 +1,8 @@
 #pragma once
-// What a change of members makes of those that are wanted. Pure: the proposer looks ahead with it, the
-// catalog applies it.
+// Applies a membership change to the desired membership. The proposer uses it to check a change in advance,
+// and the catalog to apply it.
 //
-// Invariants: addresses and ids are distinct; an id that has left never comes back by itself (S51).
+// Invariants: addresses and ids are distinct, and a peer that was removed cannot rejoin on its own (S51).
 
 #include <algorithm>
 #include <string>
@@ -18,7 +18,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// `scheme://` and more, printable. **Errors** invalid_argument.
+/// Accepts printable text of the form `scheme://rest`. **Errors** invalid_argument.
 inline Error validate_peer_address(std::string_view address) {
   const bool is_valid =
       address.size() <= limits::peer_address_size_max && address.find("://") > 0 &&
@@ -65,7 +65,7 @@ class MemberChange {
     const auto found = std::find_if(members_.begin(), members_.end(), matches);
     return found == members_.end() || peer == PeerId(0) ? nullptr : &*found;
   }
-  /// One that is replaced where it was has no row any more: the new one's.
+  /// The member that is to replace `peer`. A peer replaced at its own address has only this row.
   MemberInfo* find_replacement(PeerId peer) {
     const auto matches = [&](const MemberInfo& member) { return member.row.replaces == peer; };
     const auto found = std::find_if(members_.begin(), members_.end(), matches);
@@ -86,7 +86,7 @@ class MemberChange {
     return {};
   }
 
-  /// Said again, it is a success.
+  /// Idempotent.
   Error add() {
     if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
     const MemberInfo* const existing = find_by_address(command_.address);
@@ -117,7 +117,7 @@ class MemberChange {
     return {};
   }
 
-  /// Said again, it is a success, also when all is done.
+  /// Idempotent, even after the replacement has completed.
   Error replace() {
     if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
     MemberInfo* const existing = find_by_address(command_.address);
@@ -135,7 +135,8 @@ class MemberChange {
     return insert(row);
   }
 
-  /// By its address, if it has yet to come: then it has no id. Who was to replace it is a new member.
+  /// A member that has not joined has no id and is removed by address. A pending replacement of the removed
+  /// peer becomes an ordinary new member.
   Error remove() {
     const bool by_address = command_.peer == PeerId(0);
     const MemberInfo* member = by_address ? find_by_address(command_.address) : find_by_id(command_.peer);
@@ -159,7 +160,7 @@ class MemberChange {
 
 }  // namespace detail
 
-/// Makes the change to `members`, which are as they were when it is refused.
+/// Applies the change to `members`, which stay unchanged on an error.
 /// **Errors** invalid_argument, limit_exceeded; claim: peer_rejected.
 inline Error apply_change(const ChangeMembers& command, std::vector<MemberInfo>& members) {
   std::vector<MemberInfo> changed = members;

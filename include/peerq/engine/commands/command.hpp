@@ -1,6 +1,6 @@
 #pragma once
-// Views of the commands that a log entry carries. A view owns nothing: it lives as long as the entry's bytes
-// and the decoder that made it. The codec port turns bytes into views and views into bytes.
+// The commands that a log entry carries. They are views that own nothing: each is valid as long as the
+// entry's bytes and the decoder that produced it. The codec port converts between bytes and commands.
 
 #include <cstdint>
 #include <optional>
@@ -20,21 +20,23 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// The state machine's own version: rules change only under a higher one. A higher one is refused (S53).
+/// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
+/// of a version above this one is refused (S53).
 inline constexpr std::uint16_t entry_version = 4;
 /// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
 inline constexpr std::uint16_t entry_version_base = 3;
 /// From this version on, a redrive is refunded for a message that its target refuses.
 inline constexpr std::uint16_t entry_version_refunds = 4;
 
-/// Which versions the peers of a cluster read: who leads writes the newest one that all of them do.
+/// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
+/// read.
 struct EntryVersions {
-  /// Every peer does, also one that has yet to say more.
+  /// Assumed of every peer, including one that has not reported its version yet.
   std::uint16_t common = 3;
   std::uint16_t newest = entry_version;
 };
 
-/// **Errors** version_mismatch, when `newest` is the newest that is read here.
+/// **Errors** version_mismatch if `version` is 0 or above `newest`, the newest version that this peer reads.
 inline Error check_entry_version(std::uint16_t version, std::uint16_t newest = entry_version) {
   if (version != 0 && version <= newest) return {};
   return {errc::version_mismatch, "a log entry has format version " + std::to_string(version) +
@@ -42,23 +44,24 @@ inline Error check_entry_version(std::uint16_t version, std::uint16_t newest = e
                                       "; upgrade it"};
 }
 
-/// What every entry begins with.
+/// The fields at the start of every entry.
 struct EntryHeader {
   std::uint16_t version = entry_version_base;
   Stamps stamps;
   PeerId proposer;
-  /// The proposer's wall clock is suspect: time-to-live and retention stand still (S64).
+  /// The proposer's wall clock is suspect, so time-to-live and retention are suspended (S64).
   bool expiry_halted = false;
-  /// The proposer's disk takes no new data: runs of schedules are lost, redrives and expiry into dead-letter
-  /// queues rest (S54, S79).
+  /// The proposer's disk is full. Schedule runs are lost; redrives and expiry into dead-letter queues are
+  /// suspended (S54, S79).
   bool storage_full = false;
-  /// The proposer has a checkpoint to write first: rows are reclaimed when it is written (S8).
+  /// Suspends reclaiming until the proposer has written its pending checkpoint (S8).
   bool reclaim_rests = false;
 
   friend bool operator==(const EntryHeader&, const EntryHeader&) = default;
 };
 
-/// Who sent a command, for replay detection (S18). (0, 0) inside the leader's own process.
+/// The sender of a command, for detecting retries (S18). Session and sequence are 0 for a command outside any
+/// session.
 struct Origin {
   SessionId session;
   std::uint64_t sequence = 0;
@@ -69,24 +72,24 @@ struct Origin {
 
 /// One message of a send.
 struct SendItem {
-  /// The producer's message bytes (docs/formats.md, message); the engine never looks inside.
+  /// The encoded message (docs/formats.md, message). The engine never reads it.
   Bytes payload;
-  /// A buffer that is `payload` and nothing else, to be shared; null when it is part of the entry's bytes.
+  /// A buffer that holds exactly `payload` and can be shared; null if `payload` is part of the entry's bytes.
   const SharedBytes* own = nullptr;
   /// Body and attributes, as counted against the limits.
   std::uint32_t counted_bytes = 0;
   std::uint8_t priority = limits::priority_default;
-  /// When it is to be ready: positive = at this time (the past means now); negative = that many ms after the
-  /// entry's wall stamp; 0 = after the queue's delay. An explicit delay of 0 is written as 1, a time long
-  /// past.
+  /// When the message becomes ready. Positive: at this time, or now if it has passed. Negative: that many ms
+  /// after the entry's wall time. 0: after the queue's delay. An explicit delay of 0 is therefore written as
+  /// 1, a time long past.
   WallTime due = {};
   /// Time-to-live in ms from the due time; 0 = the queue's; -1 = none.
   std::int64_t time_to_live_ms = 0;
   Bytes group_id = {};
-  /// Given by the sender, or made of the body by the proposer (S17).
+  /// Set by the sender, or derived from the body by the proposer (S17).
   Bytes deduplication_id = {};
-  /// Somebody waits for the outcome until then: it is kept, and told apart by the message's id (S77); 0 =
-  /// nobody.
+  /// Until when the outcome is kept for a waiting requester, under the message's id (S77). Negative: that
+  /// many ms after the entry's wall time. 0: no outcome is kept.
   WallTime outcome_until = {};
 };
 
@@ -103,7 +106,7 @@ struct Receive {
   std::uint64_t max_bytes = limits::receive_bytes_default;
   /// 0 = the queue's visibility timeout.
   std::int64_t visibility_ms = 0;
-  /// At most once: hand out and remove (S69).
+  /// At-most-once delivery: delete each message as it is delivered (S69).
   bool erase = false;
   /// Empty = none (S21).
   Bytes attempt_id = {};
@@ -111,13 +114,13 @@ struct Receive {
   bool bind_to_session = false;
 };
 
-/// A queue of a receive from several, and its share.
+/// One queue of a `ReceiveSeveral`, and its weight.
 struct WeightedQueue {
   QueueId queue;
   std::uint32_t weight = 1;
 };
 
-/// Receive from several queues of one shard: up to `max_messages` in all, by weight (S27).
+/// Receives up to `max_messages` in total from several queues of one shard, shared by weight (S27).
 struct ReceiveSeveral {
   std::span<const WeightedQueue> queues;
   std::uint32_t max_messages = 1;
@@ -127,8 +130,8 @@ struct ReceiveSeveral {
   bool bind_to_session = false;
 };
 
-/// Which message of a queue, and which lease of it. Attempt 0 is a lease of a former receipt epoch: older
-/// than every lease there is (S58).
+/// Identifies one lease of one message in a queue. Attempt 0 stands for a lease of an earlier receipt epoch,
+/// which is older than every current lease (S58).
 struct LeaseRef {
   Sequence sequence;
   std::uint32_t attempt = 0;
@@ -143,9 +146,9 @@ struct SettleItem {
   LeaseRef lease;
   /// extend: duration in ms from now; nack: delay in ms, -1 = the queue's retry policy.
   std::int64_t value_ms = -1;
-  /// nack, reject: why; up to 1 KiB, cut.
+  /// nack, reject: the reason, truncated to 1 KiB.
   Bytes reason = {};
-  /// erase: what came of it, for who waits for the outcome (S77): a message's bytes, or empty.
+  /// erase: the result for a waiting requester (S77), as an encoded message; may be empty.
   Bytes result = {};
 };
 
@@ -155,7 +158,7 @@ struct Settle {
   std::span<const SettleItem> items;
 };
 
-/// Parked to ready (S67): the messages named, or when none are named up to `max_messages` from the front.
+/// Makes parked messages ready (S67): those in `ids`, or if it is empty, up to `max_messages` from the front.
 struct Kick {
   QueueId queue;
   std::span<const MessageId> ids;
@@ -166,7 +169,7 @@ struct Purge {
   QueueId queue;
 };
 
-/// Takes out what is delayed, ready or parked (S66).
+/// Deletes delayed, ready or parked messages (S66).
 struct Cancel {
   QueueId queue;
   std::span<const MessageId> ids;
@@ -189,30 +192,31 @@ struct Transact {
 
 enum class GroupVerb : std::uint8_t {
   pause,   ///< deliveries stop
-  resume,  ///< deliveries go on
-  park,    ///< as if its head had used up its attempts under `park_group`
-  unpark   ///< the receive count of its head starts anew
+  resume,  ///< deliveries continue
+  park,    ///< as if its first message had used up its attempts under `park_group`
+  unpark   ///< also resets the receive count of its first message
 };
 
-/// An operator's word on one group.
+/// Changes the state of one group on behalf of an operator.
 struct ChangeGroup {
   QueueId queue;
   GroupVerb verb = GroupVerb::pause;
   Bytes group_id;
 };
 
-/// Ready messages of a dead-letter queue back to their sources, or to `target` (S39). One task per queue.
+/// Moves the ready messages of a dead-letter queue back to their sources, or to `target` (S39). A queue runs
+/// one redrive at a time.
 struct StartRedrive {
   QueueId queue = {};
   /// 0 = each message's own source.
   QueueId target = {};
-  /// Only what has one of these causes (bit n = Cause n); 0 = all.
+  /// Selects messages by cause (bit n = `Cause` n); 0 = all.
   std::uint32_t causes = 0;
-  /// Only what a queue of this name dead-lettered: it may be deleted. Empty = all.
+  /// Selects messages dead-lettered by a queue of this name, which may no longer exist; empty = all.
   std::string_view source = {};
-  /// Messages a second at most; 0 = no limit.
+  /// The maximum messages per second; 0 = no limit.
   std::uint32_t rate = 0;
-  /// At most so many; 0 = all that are there now.
+  /// The maximum number of messages to move; 0 = all that are in the queue now.
   std::uint64_t max_messages = 0;
 };
 
@@ -220,15 +224,17 @@ struct StopRedrive {
   QueueId queue;
 };
 
-/// A message that another shard dead-lettered or redrives (S41): arrives once, whatever is repeated.
+/// A message that another shard dead-letters or redrives (S41). It arrives once, however often the command is
+/// repeated.
 struct Arrive {
   QueueId queue;
   MessageId id;
-  /// Where it is counted until this is confirmed, and its number among what went from there to here: they
-  /// arrive in order, without a gap, so that a repeated one is known.
+  /// The source queue, which counts the message until the transfer is confirmed, and the message's number in
+  /// the chain from that queue to this one. A chain arrives in order and without gaps, which is how
+  /// duplicates are detected.
   QueueId from;
   std::uint64_t transfer = 0;
-  /// The number before this one; 0 = a chain begins.
+  /// The previous number in the chain; 0 starts a new chain.
   std::uint64_t after = 0;
   Bytes payload;
   const SharedBytes* own = nullptr;
@@ -236,7 +242,7 @@ struct Arrive {
   std::uint8_t priority = limits::priority_default;
   std::uint32_t attempt = 0;
   WallTime first_sent;
-  /// Time-to-live that starts anew at a redrive, ms; 0 = none.
+  /// The time-to-live in ms, which a redrive restarts; 0 = none.
   std::int64_t time_to_live_ms = 0;
   bool redriven = false;
   Bytes group_id;
@@ -244,7 +250,7 @@ struct Arrive {
   Bytes note;
 };
 
-/// The other shard's answer: the message is there, or `refused` says why it stays here.
+/// The target shard's answer to an `Arrive`. Unless `refused` is `ok`, the message stays in `queue`.
 struct Moved {
   QueueId queue;
   QueueId target = {};
@@ -252,10 +258,10 @@ struct Moved {
   errc refused = errc::ok;
 };
 
-/// Opens the session, or keeps it alive (S18). The id is the opener's choice: 64 random bits.
+/// Opens the session, or keeps it alive (S18). The client chooses the id as 64 random bits.
 struct OpenSession {
   SessionId session;
-  /// So long after its last request it ends; one that is open already keeps what it has.
+  /// The session ends this long after its last request. Ignored if it is already open.
   std::int64_t idle_ms = limits::session_idle_default.count();
 };
 
@@ -263,33 +269,32 @@ struct CloseSession {
   SessionId session;
 };
 
-/// What a recurring schedule sends, and when; runs are resolved by the proposer (S79).
+/// Creates or replaces a recurring schedule. The proposer resolves the times of its runs (S79).
 struct PutSchedule {
   QueueId queue;
   std::string_view name;
-  /// The specification as the user wrote it: for the proposer and for people.
+  /// The specification as the user wrote it. The engine stores it without interpreting it.
   std::string_view specification;
   std::string_view zone;
   MissedRuns missed = MissedRuns::one;
-  /// From when intervals count.
+  /// The time from which intervals are counted.
   WallTime anchor;
   SendItem item;
   /// The next runs in order; the proposer adds more before they are used up.
   std::span<const std::int64_t> runs_ms;
-  /// How many schedules the other shards have: the limit is one for all of them.
+  /// The number of schedules on other shards, because the limit applies to all shards together.
   std::uint32_t elsewhere = 0;
 };
 
 struct ExtendSchedule {
   QueueId queue;
   std::string_view name;
-  /// Of the schedule that the runs were made for: an older one's are ignored.
+  /// The schedule version that the runs were resolved for. Runs for another version are ignored.
   std::uint64_t version = 0;
   std::span<const std::int64_t> runs_ms;
-  /// So many runs before the first of these were missed and could only have been counted: the proposer passed
-  /// over them.
+  /// The number of missed runs before `runs_ms` that the proposer skipped because they would send nothing.
   std::uint64_t missed = 0;
-  /// They came after this one, the last that was known. Looked at when there are any.
+  /// The last known run before the skipped ones. Used only if `missed` is not 0.
   std::int64_t after_ms = 0;
 };
 
@@ -298,29 +303,31 @@ struct RemoveSchedule {
   std::string_view name;
 };
 
-/// When the queue's delivery windows open and close next, in turn, resolved by the proposer (S78).
+/// The next times at which the queue's delivery windows alternately open and close, as resolved by the
+/// proposer (S78).
 struct SetWindow {
   QueueId queue;
-  /// Of the queue's parameters that they were made for: an older one's are ignored.
+  /// The configuration version that the times were resolved for. The command is ignored for any other.
   std::uint64_t version = 0;
   bool open = true;
   std::span<const std::int64_t> turns_ms;
 };
 
-/// The catalog's word on a queue, repeated until confirmed; idempotent by version.
+/// Passes a queue's configuration from the catalog to its shard. It is repeated until confirmed, and the
+/// version makes it idempotent.
 struct Configure {
   QueueConfig config;
   /// The queue is deleted: its rows are reclaimed in slices.
   bool removed = false;
 };
 
-/// This shard may have lost the end of its log: numbers of new messages start at `number_floor` at least, and
-/// receipts given before are stale (S58, S82). In the catalog: ids of new queues start there.
+/// Used when the shard may have lost the end of its log. New messages get numbers of at least `number_floor`,
+/// and earlier receipts become stale (S58, S82). In the catalog, the floor applies to new queue ids.
 struct NewEpoch {
   std::uint64_t number_floor = 0;
 };
 
-/// Nothing but the entry's stamps: makes due what is due.
+/// Does nothing. It gives an entry a reason to exist, so that its timestamps fire due timers.
 struct Tick {};
 
 // Commands of the catalog shard.
@@ -328,13 +335,13 @@ struct Tick {};
 struct CreateQueue {
   std::string_view name;
   QueueOptions options;
-  /// `options.home` is for a new queue only: nobody asked for it.
+  /// The caller did not choose `options.home`, so it applies only if the queue is new.
   bool any_home = false;
 };
 
 struct UpdateQueue {
   std::string_view name;
-  /// 0 = whatever has the name now; else must still be this incarnation.
+  /// The queue must still have this id; 0 accepts any queue of that name.
   QueueId queue;
   QueueOptions options;
 };
@@ -357,14 +364,14 @@ struct Configured {
   std::uint64_t version = 0;
 };
 
-/// A new user, or what changes of one: what is not set stays as it is.
+/// Creates or updates a user. Fields without a value stay unchanged.
 struct PutUser {
   std::string_view name;
-  /// There must be none of this name yet; else there must be one.
+  /// If true, the user must not exist yet. If false, the user must exist.
   bool create = false;
-  /// May do everything, with users too.
+  /// An administrator has every right and can manage users.
   std::optional<bool> administrator = {};
-  /// What a password is compared with (`UserRow::password`); empty = no password opens.
+  /// The password hash (`UserRow::password`); empty disables password login.
   std::optional<std::string_view> password = {};
   std::optional<std::span<const PublicKey>> keys = {};
 };
@@ -373,49 +380,50 @@ struct RemoveUser {
   std::string_view name;
 };
 
-/// What a user may do to all queues of a name, or of names that begin so: `orders`, `orders.*`, `*`.
+/// Grants rights on the queues that match a name or a prefix pattern: `orders`, `orders.*` or `*`.
 struct GrantRights {
   std::string_view user;
   std::string_view pattern;
   Rights rights;
 };
 
-/// Takes back what was granted for this very pattern.
+/// Revokes rights that were granted for exactly this pattern.
 struct RevokeRights {
   std::string_view user;
   std::string_view pattern;
   Rights rights;
 };
 
-/// What becomes of a member. Numbers are bytes on disk.
+/// A kind of membership change. The values are stored on disk.
 enum class MemberVerb : std::uint8_t {
-  add = 0,      ///< `address`, which has yet to come
-  claim = 1,    ///< who was added at `address` is there, as `peer`
-  promote = 2,  ///< its vote is to count
+  add = 0,      ///< adds a peer at `address` that has not joined yet
+  claim = 1,    ///< the peer added at `address` has joined with the id `peer`
+  promote = 2,  ///< makes a learner a voter
   remove = 3,
-  replace = 4,  ///< by a new one at `address`; it stays until that one is there
-  drain = 5,    ///< is to lead no more, for as long as another one can
-  resume = 6,   ///< may lead again
-  lead = 7,     ///< is to lead now: changes nothing that is kept
-  begin = 8     ///< only those of `present` are wanted
+  replace = 4,  ///< adds a successor at `address`; the old peer stays until it has joined
+  drain = 5,    ///< stops leading while another peer can lead
+  resume = 6,   ///< undoes `drain`
+  lead = 7,     ///< requests a leadership transfer; changes no stored state
+  begin = 8     ///< resets the desired membership to `present`
 };
 
-/// Who is in the cluster by the log of the proposer.
+/// A current member, according to the Raft configuration in the proposer's log.
 struct PresentMember {
   PeerId peer;
   std::string_view address;
   bool votes = true;
 };
 
-/// Changes who is wanted in the cluster; whoever leads then sees to it, a step at a time.
+/// Changes the desired membership. The leader then reconciles the Raft configuration with it, one step at a
+/// time.
 struct ChangeMembers {
   MemberVerb verb = MemberVerb::add;
-  /// Whom it is about, but for `add`.
+  /// The peer to change; unused for `add`.
   PeerId peer = {};
   std::string_view address = {};
-  /// add: whether its vote is to count.
+  /// add: whether the peer is to be a voter.
   bool votes = true;
-  /// Resolved by the proposer: a catalog that was never told begins with them.
+  /// The current members, filled in by the proposer. A catalog without a desired membership starts from them.
   std::span<const PresentMember> present = {};
 };
 
@@ -443,7 +451,7 @@ inline std::uint16_t version_needed(std::span<const Command> commands) noexcept 
 struct EntryView {
   EntryHeader header;
   std::span<const Command> commands;
-  /// The entry's own bytes: rows that keep a payload share them. Empty for an entry that is never written.
+  /// The encoded entry, shared by the rows that keep a payload. Empty for an entry that is never written.
   SharedBytes bytes;
 };
 

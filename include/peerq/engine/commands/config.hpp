@@ -1,5 +1,5 @@
 #pragma once
-// A queue's parameters as the engine holds them: the options, and what the catalog resolved.
+// A queue's configuration: its options, and what the catalog resolved from them.
 
 #include <cstdint>
 #include <string>
@@ -10,10 +10,11 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// One version of a queue's parameters. The catalog makes it; the data shard is told by `Configure`.
+/// One version of a queue's configuration. The catalog creates it and passes it to the data shard with
+/// `Configure`.
 struct QueueConfig {
   QueueId id;
-  /// Rises with every update, pause and resume; a `Configure` with an older one is ignored.
+  /// Increases with every update, pause and resume. A `Configure` with an older version is ignored.
   std::uint64_t version = 0;
   std::string name;
   QueueOptions options;

@@ -1,5 +1,5 @@
 #pragma once
-// Which partition of its queue a message is of (S80).
+// Assigns a message to a partition of its queue (S80).
 
 #include <cstdint>
 #include <optional>
@@ -11,7 +11,8 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// The same for ever and on every platform: a later version finds messages by it. FNV-1a, its bits mixed.
+/// FNV-1a followed by `mix`. It must never change or differ between platforms, because later versions find
+/// stored messages by it.
 constexpr std::uint64_t partition_hash(Bytes key) noexcept {
   std::uint64_t hash = 0xcbf29ce484222325ULL;
   for (const std::byte byte : key) {
@@ -21,7 +22,8 @@ constexpr std::uint64_t partition_hash(Bytes key) noexcept {
   return mix(hash);
 }
 
-/// By group id, else by deduplication id; a message that has neither is of any.
+/// Chooses by group id, or else by deduplication id. Returns nothing if the message has neither and may go to
+/// any partition.
 constexpr std::optional<std::uint32_t> partition_of(const SendItem& item, std::uint32_t partitions) noexcept {
   const Bytes key = item.group_id.empty() ? item.deduplication_id : item.group_id;
   if (key.empty()) return std::nullopt;

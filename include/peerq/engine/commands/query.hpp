@@ -1,5 +1,5 @@
 #pragma once
-// Questions to a shard's state that change nothing, and their answers.
+// Read-only queries on a shard's state, and their results.
 
 #include <cstdint>
 #include <optional>
@@ -21,18 +21,20 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// When the shard next needs an entry although nobody asks for anything.
+/// When the shard next needs an entry even if no request arrives.
 struct NextDue {
-  /// Earliest lease deadline; `never()` = no lease is live. While one is, a stamp is logged every 10 s (S2).
+  /// The earliest timer in lease time (lease, rate, redrive or session), or `never()`. While there is one, a
+  /// timestamp is logged every 10 s (S2).
   LeaseTime lease = LeaseTime::never();
+  /// The earliest wall-clock timer, or `never()`.
   WallTime wall = WallTime::never();
-  /// Rows wait to be reclaimed, or a bound was hit: as soon as there is nothing better to do.
+  /// Rows wait to be reclaimed or an entry stopped at a limit, so an entry is needed as soon as convenient.
   bool more = false;
-  /// `more` is about no more than rows to reclaim and groups to place, which can rest for a checkpoint.
+  /// The only work behind `more` is reclaiming rows and placing groups, which can wait for a checkpoint.
   bool only_reclaims = false;
 };
 
-/// What a finished checkpoint lets the log forget.
+/// The log position that a finished checkpoint covers, and the Raft configuration at that position.
 struct Checkpoint {
   LogIndex index;
   Term term;
@@ -40,7 +42,7 @@ struct Checkpoint {
   std::string configuration;
 };
 
-/// What a queue's limits are about.
+/// The messages and bytes that count against a queue's limits.
 struct Depth {
   std::uint64_t messages = 0;
   std::uint64_t bytes = 0;
@@ -52,10 +54,11 @@ struct QueueFacts {
   /// When the longest-waiting ready message became due in this queue; if none is ready, the same for the
   /// other messages. In the future if all are delayed; none when the queue is empty.
   std::optional<WallTime> oldest;
-  /// Deliveries wait because of the in-flight cap (S24), or the pause.
+  /// Deliveries are blocked by the in-flight cap (S24).
   bool at_in_flight_cap = false;
+  /// The queue is paused.
   bool paused = false;
-  /// Until the next delivery window (S78).
+  /// Deliveries are blocked until the next delivery window (S78).
   bool window_closed = false;
   /// The queue's bucket has no whole token (S30).
   bool at_rate = false;
@@ -74,46 +77,48 @@ struct MessageInfo {
   std::string group_id;
   WallTime first_sent;
   WallTime arrived;
-  /// Delayed: when it falls due. In flight: how long the lease still lasts.
+  /// When a delayed message becomes ready; otherwise 0.
   WallTime due;
+  /// The end of the time-to-live; 0 = none.
   WallTime expires;
+  /// The time left on the lease of an in-flight message.
   std::int64_t lease_left_ms = 0;
-  /// By this queue's source, and not redriven since: a redrive moves it (S39).
+  /// The message entered this queue as a dead letter, so a redrive can move it (S39).
   bool dead_lettered = false;
   NoteRow note;
   Payload payload;
 };
 
-/// Why a message is not handed out now.
+/// A reason why a message is not being delivered.
 enum class HoldKind : std::uint8_t {
-  paused,         ///< the queue
+  paused,         ///< the queue is paused
   window_closed,  ///< until the next delivery window
-  in_flight_cap,  ///< of the queue
-  rate,           ///< of the queue
+  in_flight_cap,  ///< the queue's limit
+  rate,           ///< the queue's limit
   delayed,
   in_flight,
   parked,
-  expired,        ///< its time is over: it goes with the next entry
+  expired,        ///< it has expired and will be removed by the next entry
   group_leased,   ///< FIFO: a message of its group is in flight
   group_delayed,  ///< FIFO: a message of its group waits for its retry
   group_cap,
   group_rate,
   group_paused,
   group_parked,
-  group_order,  ///< FIFO: others of its group come first
+  group_order,  ///< FIFO: other messages of its group come first
 };
 
 struct Hold {
   HoldKind kind;
-  /// Until when, by the calendar; 0 = open.
+  /// The wall time at which the hold ends; 0 if unknown.
   WallTime until;
-  /// Until when, in ms from now by lease time; 0 = open.
+  /// The lease time left until the hold ends, in ms; 0 if unknown.
   std::int64_t left_ms = 0;
-  /// in_flight, group_leased: which lease. group_order: the message at the head.
+  /// in_flight, group_leased: the lease. group_order: the group's first message.
   LeaseRef lease{};
 };
 
-/// A message, and what holds it; nothing = it can be handed out now, after those before it.
+/// A message's state and what blocks it. Without holds, it only waits for the messages ahead of it.
 struct Explanation {
   MessageState state = MessageState::fresh;
   std::string group_id;
@@ -134,11 +139,11 @@ struct GroupInfo {
 
 struct GroupPage {
   std::vector<GroupInfo> groups;
-  /// The name after which the next page starts; none = this was the last.
+  /// The name after which the next page starts; empty on the last page.
   std::optional<std::string> next;
 };
 
-/// A message on its way to another shard.
+/// A message in transfer to another shard.
 struct MovingMessage {
   MovingRow::Key key;
   MovingRow row;
@@ -150,21 +155,21 @@ struct ScheduleInfo {
   ScheduleRow row;
 };
 
-/// A user with all that he may do.
+/// A user and the rights granted to them.
 struct UserInfo {
   std::string name;
   UserRow row;
-  /// By pattern, in their order.
+  /// Sorted by pattern.
   std::vector<std::pair<std::string, Rights>> rights;
 };
 
-/// Somebody who is wanted in the cluster.
+/// One member of the desired membership.
 struct MemberInfo {
   std::string address;
   MemberRow row;
 };
 
-/// What may be shown of a user.
+/// The fields of a user that are safe to show: no password hash.
 struct UserSummary {
   std::string name;
   PrincipalId principal;
@@ -174,11 +179,11 @@ struct UserSummary {
   std::vector<std::pair<std::string, Rights>> rights;
 };
 
-/// Which messages: `peek` shows those that are ready (S28); `list` shows every state.
+/// Selects a page of messages. `peek` shows ready messages (S28), and `list` shows every state.
 struct PageRequest {
   QueueId queue;
   bool deliverable_only = false;
-  /// Only this state, for lists.
+  /// Restricts a list to this state.
   std::optional<MessageState> state;
   /// Continue after this one; zero = from the start.
   Sequence after;
@@ -188,8 +193,7 @@ struct PageRequest {
 
 struct MessagePage {
   std::vector<MessageInfo> messages;
-  /// Where the next page starts; none = this was the last. A page may be short or empty and still have a next
-  /// one.
+  /// Where the next page starts; empty on the last page. A short or empty page may still have a next one.
   std::optional<Sequence> next;
   LogIndex applied;
 };

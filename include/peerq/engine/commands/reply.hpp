@@ -1,6 +1,6 @@
 #pragma once
-// What a command gets back, and what an entry causes outside: plain records, filled by the engine, used by
-// the node.
+// The replies to commands and the effects of an entry: plain records that the engine fills and the node
+// reads.
 
 #include <cstdint>
 #include <memory>
@@ -20,7 +20,8 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// A payload in memory, or still in the base tables and to be fetched off the core.
+/// Reads a payload that is still on disk, so that the read can happen outside the thread that applies
+/// entries.
 class PayloadSource {
  public:
   virtual ~PayloadSource() = default;
@@ -31,13 +32,13 @@ class PayloadSource {
 
 struct Payload {
   SharedBytes bytes;
-  /// Set when the bytes are cold; `bytes` is empty then.
+  /// Set if the payload must first be fetched from disk; `bytes` is then empty.
   std::shared_ptr<PayloadSource> cold;
 };
 
-/// One message handed out.
+/// One delivered message.
 struct Grant {
-  /// The queue that gave it.
+  /// The queue that delivered it.
   QueueId queue;
   LeaseRef lease;
   MessageId id;
@@ -49,28 +50,29 @@ struct Grant {
   /// Encoded `NoteRow` of a message that failed before or was dead-lettered, else empty.
   std::string note;
   std::uint8_t priority = limits::priority_default;
+  /// The queue that last dead-lettered the message; 0 = none.
   QueueId source;
   std::string group_id;
 };
 
-/// One entry of a batch: a send's or a settle's.
+/// The result for one item of a batch.
 struct ItemReply {
   errc code = errc::ok;
-  /// Send: the id given. Settle: unused.
+  /// Send: the assigned id. Kick, cancel: the id that was named. Settle: unused.
   MessageId id{};
-  /// Extend: the time granted, in ms from the entry's stamp.
+  /// Extend: the time granted, in ms from the entry's timestamp.
   std::int64_t granted_ms = 0;
   bool already_gone = false;
   bool already_returned = false;
   bool deduplicated = false;
-  /// Erase with a result: nobody waits for it any more (S77).
+  /// Delete with a result: no requester is waiting for it any more (S77).
   bool requester_gone = false;
-  /// Settle in a FIFO queue, not in a session: nothing happened yet, the entry had enough to do. To be asked
-  /// again in the next one (S44).
+  /// Settle in a FIFO queue, outside a session: the entry's budget was used up and the item had no effect.
+  /// The caller must submit it again in the next entry (S44).
   bool deferred = false;
 };
 
-/// The answer to the command of the same position in the entry.
+/// The reply to the command at the same position in the entry.
 struct Reply {
   errc code = errc::ok;
   /// Names the field, limit or queue at fault, or is empty. A session stores the details of `QueueEngine`, so
@@ -80,18 +82,18 @@ struct Reply {
   std::vector<Grant> grants;
   /// A receive used up its skip budget: more may be deliverable in a later entry.
   bool skipped = false;
-  /// Kick, purge: messages touched.
+  /// Kick, purge: the messages affected. Removing a schedule: 1 if it existed.
   std::uint64_t count = 0;
-  /// Catalog commands that succeeded: the queue as it is now.
+  /// Successful catalog commands: the queue's resulting configuration.
   std::optional<QueueConfig> config;
-  /// Catalog: queues whose data shard must be told (the created, updated, deleted one; its dead-letter queue;
-  /// sources).
+  /// Catalog: the configurations to pass to data shards. These may be for the queue itself, its dead-letter
+  /// queue and its sources.
   std::vector<Configure> to_configure;
 };
 
 enum class EventKind : std::uint8_t { expired, dead_lettered, parked, lease_lapsed, dropped };
 
-/// Something that happened to messages on its own; counted and shown to the observer.
+/// A count of things that happened to a queue's messages in one entry, for metrics and the observer.
 struct Event {
   EventKind kind;
   QueueId queue;
@@ -104,26 +106,26 @@ struct Effects {
   std::vector<Reply> replies;
   /// Queues in which messages may have become deliverable.
   std::vector<QueueId> ready;
-  /// Queues in which there is more room than before (S15, `block`).
+  /// Queues with overflow policy `block` in which capacity was freed (S15).
   std::vector<QueueId> room;
-  /// Queues with messages that wait to be taken over by another shard (S41).
+  /// Queues with messages that wait for another shard to accept them (S41).
   std::vector<QueueId> moving;
-  /// Messages of which somebody waits for the outcome: it is there (S77).
+  /// Awaited messages whose outcome was recorded or has expired (S77).
   std::vector<MessageId> outcomes;
   /// Sessions that ended.
   std::vector<SessionId> sessions;
-  /// Queues whose windows are to be resolved further (S78).
+  /// Queues for which the proposer must resolve more delivery windows (S78).
   std::vector<QueueId> calendars;
-  /// Schedules whose runs are to be resolved further (S79).
+  /// Schedules for which the proposer must resolve more runs (S79).
   std::vector<ScheduleKey> schedules;
-  /// Names of users who were made, changed or removed, or whose rights were.
+  /// Users who were created, changed or removed, or whose rights changed.
   std::vector<std::string> users;
-  /// Others are wanted in the cluster than before.
+  /// A membership command succeeded, so the desired membership may have changed.
   bool members = false;
-  /// Queues that were deleted, or are unknown to the shard from now on.
+  /// Queues that were deleted, whether or not the shard knew them.
   std::vector<QueueId> deleted;
   std::vector<Event> events;
-  /// The entry stopped at a bound, such as that of due rows: log another tick soon.
+  /// The entry stopped at a limit, such as the budget of due rows. Another entry should follow soon.
   bool more_due = false;
   /// Rows are left to reclaim.
   bool reclaims = false;

@@ -1,6 +1,6 @@
 #pragma once
-// A reply as bytes, kept for a request that is repeated (S18). What was handed out is kept as leases: the
-// messages are read again while the leases live.
+// The stored form of a reply, which a session returns for a retried request (S18). Delivered messages are
+// stored as leases and read again while those are live.
 
 #include <string>
 
@@ -22,7 +22,7 @@ struct StoredReply {
   std::uint64_t count = 0;
   std::vector<ItemReply> items;
   std::vector<GivenLease> leases;
-  /// The messages were handed out and removed: there is nothing to give again (S69).
+  /// The messages were deleted on delivery, so they cannot be returned again (S69).
   bool erased = false;
   std::optional<QueueConfig> config;
 
@@ -64,7 +64,7 @@ struct StoredReply {
     auto size = static_cast<std::uint32_t>(list.size());
     archive.field(size);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (size > archive.remaining() / 12) size = 0;  // then bytes are left over: refused
+      if (size > archive.remaining() / 12) size = 0;  // the leftover bytes then fail the decoding
       list.resize(size);
     }
     for (auto& one : list) each(one);

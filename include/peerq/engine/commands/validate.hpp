@@ -1,6 +1,6 @@
 #pragma once
-// Whether a queue's name and parameters are within their limits, and in what two sets of parameters differ.
-// Pure; the gate asks before an entry is made, the catalog again when it is applied.
+// Validates queue names and options, and compares two sets of options. The node checks a request before it
+// proposes an entry, and the catalog checks again when it applies it.
 // **Source** docs/reference.md, QueueOptions; S5, S6, S9.
 
 #include <algorithm>
@@ -18,7 +18,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// A parameter as a number, for the texts of errors; durations in ms, none as -1.
+/// An option value as a number for range checks and as text for errors. Durations are in ms; no value is -1.
 struct ShownValue {
   std::int64_t number = 0;
   std::string text;
@@ -81,8 +81,8 @@ ShownValue shown(const Enum& value) {
   return {static_cast<std::int64_t>(value), std::string(text_of(value))};
 }
 
-/// Calls `visit(name, value of a, value of b)` for every parameter that counts in a comparison, in the order
-/// of the table in docs/reference.md (tags do not count), until it returns false.
+/// Calls `visit(name, value of a, value of b)` for every option except tags, until it returns false. The
+/// order is that of the table in docs/reference.md.
 template <class Visit>
 void visit_pairs(const QueueOptions& a, const QueueOptions& b, Visit visit) {
 #define PEERQ_FIELD(name, field) \
@@ -243,7 +243,7 @@ inline void check_deduplication(const QueueOptions& options, OptionsCheck& check
                 "deduplication_scope must be queue or group");
 }
 
-/// Whether the zone is known is the proposer's to say.
+/// The proposer checks whether the time zone exists.
 inline void check_windows(const QueueOptions& options, OptionsCheck& check) {
   check.range("the number of windows", shown_number(options.windows.size()), shown_number(0),
               shown_number(limits::windows_max));
@@ -295,8 +295,8 @@ inline Error validate_name(std::string_view name) {
   return validate_any_name(name);
 }
 
-/// Every parameter by itself; what needs other queues is the catalog's.
-/// **Errors** invalid_argument, not_supported, invalid_name: the detail names field, value and limit.
+/// Checks the options on their own; the catalog checks whatever involves other queues.
+/// **Errors** invalid_argument, not_supported, invalid_name: the detail names the field, value and limit.
 inline Error validate(const QueueOptions& options) {
   detail::OptionsCheck check;
   detail::check_kind(options, check);
@@ -315,8 +315,8 @@ inline Error validate(const QueueOptions& options) {
   return error;
 }
 
-/// The first parameter that differs, as "name is <of a>, not <of b>"; empty when none does. Tags do not count
-/// (S6).
+/// Describes the first differing option as "name is <value of a>, not <value of b>", or returns an empty
+/// string. Tags are ignored (S6).
 inline std::string first_difference(const QueueOptions& a, const QueueOptions& b) {
   std::string out;
   detail::visit_pairs(a, b, [&](std::string_view name, const auto& of_a, const auto& of_b) {
@@ -328,7 +328,7 @@ inline std::string first_difference(const QueueOptions& a, const QueueOptions& b
   return out;
 }
 
-/// What is wanted of a queue that is there: its home stays, unless another one is asked for.
+/// Returns `wanted` with the home of the existing queue, unless `wanted` explicitly names a home.
 inline QueueOptions at_home(const QueueOptions& there, QueueOptions wanted, bool any_home = false) {
   if (any_home || wanted.home == 0) wanted.home = there.home;
   return wanted;

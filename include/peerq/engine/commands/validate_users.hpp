@@ -1,5 +1,5 @@
 #pragma once
-// Whether what is said of a user is within its limits. Pure, as validate.hpp.
+// Validates user names, password hashes and the patterns of grants.
 
 #include <charconv>
 #include <cstdint>
@@ -17,7 +17,7 @@ inline namespace v1 {
 
 namespace detail {
 
-/// Takes `label` and the number behind it off the front of `text`; false when they are not there.
+/// Consumes `label` and the number after it from the front of `text`. Returns false if either is missing.
 inline bool take_number(std::string_view& text, std::string_view label, std::uint32_t& number) {
   if (!text.starts_with(label)) return false;
   text.remove_prefix(label.size());
@@ -29,7 +29,7 @@ inline bool take_number(std::string_view& text, std::string_view label, std::uin
 
 }  // namespace detail
 
-/// A pattern of queue names: a name, or the beginning of names and a `*`. **Errors** invalid_argument.
+/// Accepts a queue name, a prefix followed by `*`, or `*` alone. **Errors** invalid_argument.
 inline Error validate_pattern(std::string_view pattern) {
   std::string_view name = pattern;
   const bool open = name.ends_with('*');
@@ -41,8 +41,9 @@ inline Error validate_pattern(std::string_view pattern) {
               " is not valid; use a queue name, a prefix followed by * (such as orders.*), or * alone"};
 }
 
-/// The text that Argon2id makes: `$argon2id$v=19$m=<KiB>,t=<passes>,p=1$<salt>$<hash>`. To check a password
-/// costs what it says, so that is bounded. **Errors** invalid_argument, without the text.
+/// Accepts an encoded Argon2id hash: `$argon2id$v=19$m=<KiB>,t=<passes>,p=1$<salt>$<hash>`. Its parameters
+/// set the cost of every password check, so they are limited.
+/// **Errors** invalid_argument; the detail never includes the hash.
 inline Error validate_password_hash(std::string_view text) {
   Error wrong(errc::invalid_argument,
               "the password hash is not in Argon2id format, or its cost exceeds the limits");

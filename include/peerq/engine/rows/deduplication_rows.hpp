@@ -1,7 +1,6 @@
 #pragma once
-// What a queue remembers of deduplication ids (S17), each with its group where they count per group. A row
-// lives until its window ends, whatever becomes of the message; what is past its end does not exist for any
-// operation, slices reclaim it.
+// The deduplication ids of a queue (S17); with scope `group`, each includes its group. A row outlives its
+// message until the window ends. After that it is invisible to every operation and is reclaimed in slices.
 
 #include <compare>
 #include <string>
@@ -38,8 +37,8 @@ struct DeduplicationRow {
   }
 };
 
-/// The same by the end of its window, then by message: rows that come at the end of the table and go at its
-/// front.
+/// Indexes the ids by the end of their window, then by message, so that rows are added at the end of the
+/// table and erased from its front.
 struct DeduplicationEndRow {
   struct Key {
     QueueId queue;
@@ -61,7 +60,8 @@ struct DeduplicationEndRow {
   static void layout(auto& archive, auto& row) { archive.text(row.id); }
 };
 
-/// The id of a message, while it lives in the queue it was sent to: a cancel forgets it.
+/// A message's deduplication id, kept while it is in the queue that it was sent to, so that a cancel can
+/// forget the id.
 struct MessageDeduplicationRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::message_deduplication;

@@ -1,11 +1,11 @@
 #pragma once
-// The rows of message groups (S29, S42-S47). Messages with a group live in one lane of their own, numbered in
-// the order of their sends; what is ready is found by group.
+// The rows of message groups (S29, S42-S47). Messages with a group share one lane, numbered in send order,
+// and the ready ones are indexed by group.
 //
-// A group exists while a message of it does, or an operator's word on it. It is *open* when it gives out
-// messages: something is ready and nothing holds it (its lease in a FIFO queue, a retry delay, a cap, its
-// rate, a pause, parking). An open group stands in the ring of each level at which it has something:
-// RankRow by its turn. Whoever was served goes to the end of the ring.
+// A group exists while it has a message, is paused, parked or held, or its token bucket is not full. It is
+// *open* if it can deliver: it has a ready message and is not blocked by a FIFO lease, a retry delay, a cap,
+// its rate, a pause or parking. Each priority level has a round-robin *ring* of the open groups with messages
+// at that level, stored as `RankRow`s ordered by turn. A group that was served moves to the back.
 
 #include <compare>
 #include <cstdint>
@@ -19,13 +19,13 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// What a token bucket holds (S30), in thousandths of a millionth of a token: a rate of one thousandth a
-/// second adds one of these each microsecond.
+/// The units in one token (S30). At a rate of one thousandth of a token per second, a bucket gains one unit
+/// per microsecond.
 inline constexpr std::int64_t token_units = 1'000'000'000;
 
 struct TokenBucket {
   std::int64_t units = 0;
-  /// Lease time for which `units` is right; -1 = the bucket was never used: it is full.
+  /// The lease time of the last refill; -1 if the bucket was never used and is therefore full.
   LeaseTime at{-1};
 
   friend bool operator==(const TokenBucket&, const TokenBucket&) = default;
@@ -37,7 +37,7 @@ struct TokenBucket {
 
 struct GroupKey {
   QueueId queue;
-  /// Given in the queue, never twice.
+  /// Unique within the queue and never reused.
   std::uint64_t group = 0;
 
   friend constexpr auto operator<=>(const GroupKey&, const GroupKey&) = default;
@@ -47,7 +47,7 @@ struct GroupKey {
   }
 };
 
-/// The group of this name.
+/// Maps a group's name to its number.
 struct GroupNameRow {
   struct Key {
     QueueId queue;
@@ -77,16 +77,17 @@ struct GroupRow {
   std::uint64_t live = 0;
   std::uint64_t ready = 0;
   std::uint64_t in_flight = 0;
-  /// Those that no receive can get now: all ready ones, or none.
+  /// Ready messages that cannot be received now: all of them if the group is closed, otherwise 0.
   std::uint64_t held = 0;
-  /// Its place in the rings, and the levels in whose ring it stands (bit n = level n).
+  /// Its position in the rings, and the levels whose ring it is in (bit n = level n).
   std::uint64_t turn = 0;
   std::uint16_t ranks = 0;
-  /// Levels at which something is ready, as in GroupOrderRow.
+  /// The levels with a ready message, numbered as in `GroupOrderRow`.
   std::uint16_t levels = 0;
-  /// Purges that it has seen; older counters are void (S8).
+  /// The value of `QueueRow::purges` when the row was last used. If that has changed, the counters are
+  /// obsolete (S8).
   std::uint32_t purges = 0;
-  /// Rises whenever a FIFO group is leased: tells late receipts from the last (S32).
+  /// Increases with each lease of a FIFO group, to detect receipts from an earlier one (S32).
   std::uint64_t lease = 0;
   bool paused = false;
   /// Waits for an operator (S45).
@@ -94,7 +95,7 @@ struct GroupRow {
   /// End of a retry delay that holds a FIFO group (S46); 0 = none.
   WallTime held_until;
   TokenBucket bucket;
-  /// When the bucket is looked at again: a GroupTimerRow; 0 = never.
+  /// The time of the group's `GroupTimerRow`; 0 = none.
   LeaseTime timer{0};
   /// The first ready message of each level has a DroppableRow.
   bool droppable = false;
@@ -117,8 +118,9 @@ struct GroupRow {
   }
 };
 
-/// Ready messages of a group by level, then by sequence. A level is a priority; in a FIFO queue, where order
-/// does not look at it, the levels go round so that 0 is the priority that messages have by default.
+/// Indexes the ready messages of a group by level, then by sequence. The level is the priority. In a FIFO
+/// queue, where priority does not affect the order, levels are rotated so that the default priority is level
+/// 0.
 struct GroupOrderRow {
   struct Key {
     QueueId queue;
@@ -142,8 +144,8 @@ struct GroupOrderRow {
   static void layout(auto& archive, auto& row) { archive.field(row.priority); }
 };
 
-/// What a queue that drops its oldest messages finds them by: of each group that is not parked the first
-/// ready message of each priority. Those behind them are found by GroupOrderRow.
+/// The index for `drop_oldest`: the first ready message at each priority of each group that is not parked.
+/// The messages behind it are found through `GroupOrderRow`.
 struct DroppableRow {
   struct Key {
     QueueId queue;
@@ -162,12 +164,13 @@ struct DroppableRow {
   static void layout(auto&, auto&) {}
 };
 
-/// Groups that wait for an operator, by name. A purge lets go of parked ones: their rows of before are void.
+/// Indexes parked and paused groups by name. A purge unparks every group, so rows with an older `purges` are
+/// obsolete.
 struct GroupMarkRow {
   struct Key {
     QueueId queue;
     GroupState state = GroupState::parked;
-    /// Of a parked group: `GroupRow::purges`.
+    /// For a parked group, `GroupRow::purges`; otherwise 0.
     std::uint32_t purges = 0;
     std::string name;
     friend auto operator<=>(const Key&, const Key&) = default;
@@ -224,7 +227,8 @@ struct RankRow {
   static void layout(auto&, auto&) {}
 };
 
-/// When a bucket has a token again, by lease time; group 0 = the queue's own.
+/// A lease-time timer for a token bucket. Group 0 is the queue's own bucket, and the largest number is its
+/// redrive.
 struct GroupTimerRow {
   struct Key {
     LeaseTime at;

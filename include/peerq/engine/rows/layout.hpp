@@ -1,7 +1,7 @@
 #pragma once
-// Fixed byte layouts of keys and rows. A row describes its fields once, in `layout(archive, row)`; the
-// archives here write keys (big-endian, so that bytes order as keys do) and values (little-endian), and read
-// them back.
+// The byte layouts of keys and rows. Each row lists its fields once, in `layout(archive, row)`, and the
+// archives here write and read them. Keys are big-endian, so that their bytes sort like the keys; values are
+// little-endian.
 // **Source** docs/formats.md, tables.
 
 #include <bit>
@@ -20,7 +20,7 @@ inline namespace v1 {
 
 namespace detail {
 
-/// The unsigned number inside an id, a time, an enum or a number.
+/// A reference to the number inside an id or a time, or to the value itself.
 template <class T>
 constexpr auto& number_in(T& value) noexcept {
   if constexpr (requires { value.value; }) {
@@ -63,9 +63,10 @@ class Writer {
     put(static_cast<std::uint32_t>(value.size()));
     out_->append(value);
   }
-  /// The rest of the key or row: no length.
+  /// Writes the last field of a key or row, without a length.
   void rest(std::string_view value) { out_->append(value); }
-  /// Whether fields follow that an older version did not have; `needed`: one of them is not as it was then.
+  /// Whether to write fields that a later format added. `needed` says that one of them differs from its
+  /// default.
   bool more(bool needed) const noexcept { return needed; }
 
  private:
@@ -82,7 +83,8 @@ class Writer {
   std::string* out_;
 };
 
-/// Reads fields back; after a short or overlong input `ok()` is false and fields keep what they had.
+/// Reads fields back. If the input is too short, `ok()` becomes false and the remaining fields keep their
+/// values.
 template <bool big_endian>
 class Reader {
  public:
@@ -108,7 +110,7 @@ class Reader {
   }
 
   bool more(bool) const noexcept { return ok_ && !in_.empty(); }
-  /// What was read cannot be.
+  /// Marks the input as invalid.
   void refuse() noexcept { ok_ = false; }
 
   /// Everything was read and nothing is left over.
@@ -139,7 +141,7 @@ using KeyReader = Reader<true>;
 using RowWriter = Writer<false>;
 using RowReader = Reader<false>;
 
-/// Appends the key's bytes, which order as the keys do.
+/// Appends the key's bytes, which sort like the keys.
 template <class Row>
 void encode_key(const typename Row::Key& key, std::string& out) {
   KeyWriter writer(out);

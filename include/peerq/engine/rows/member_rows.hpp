@@ -1,5 +1,5 @@
 #pragma once
-// Who is wanted in the cluster, as the catalog keeps it. Who is there, the configurations of the logs say.
+// The desired cluster membership, stored in the catalog. The actual membership is in the Raft configurations.
 
 #include <string>
 
@@ -15,13 +15,13 @@ struct MemberRow {
   static constexpr TableId table = TableId::members;
   static constexpr bool dense = false;
 
-  /// 0: it has yet to come.
+  /// 0 until the peer has joined.
   PeerId peer;
-  /// Its vote is to count; else it only follows.
+  /// Whether it is to be a voter or a learner.
   bool votes = true;
-  /// Leads only when nobody else can.
+  /// It leads only if no other peer can.
   bool drained = false;
-  /// Leaves when this one has come; 0 = nobody.
+  /// The peer that is removed once this one has joined; 0 = none.
   PeerId replaces;
 
   friend bool operator==(const MemberRow&, const MemberRow&) = default;

@@ -1,11 +1,12 @@
 #pragma once
-// Messages that go to another shard, and redrives (S39, S41).
+// The rows of transfers between shards and of redrives (S39, S41).
 //
-// What leaves for another shard is taken out of its queue as a whole: a MovingRow has all of it but the
-// payload, so that purging or deleting the queue does not touch it. What goes from one queue to another is
-// numbered; each MovingRow names the number before its own, and the receiving queue remembers the last that
-// came, so a repeated message is known and a lost one leaves no gap. After a restart that lost numbers (S58,
-// S82) a chain begins anew above all that were ever given.
+// A message that leaves for another shard is removed from its queue. A `MovingRow` holds everything but its
+// payload, so purging or deleting the queue does not affect it.
+//
+// The transfers from one queue to another form a numbered *chain*. Each `MovingRow` names the previous
+// number, and the target remembers the last number that arrived, so it detects both duplicates and gaps.
+// After a restart that lost numbers (S58, S82), a new chain starts above every number ever used.
 
 #include <array>
 #include <compare>
@@ -36,7 +37,7 @@ struct MovingRow {
   static constexpr TableId table = TableId::moving;
   static constexpr bool dense = false;
 
-  /// The number before this one; 0 = a chain begins.
+  /// The previous number in the chain; 0 starts a new chain.
   std::uint64_t after = 0;
   MessageId id;
   std::uint32_t counted_bytes = 0;
@@ -46,12 +47,12 @@ struct MovingRow {
   WallTime arrived;
   WallTime first_sent;
   std::int64_t time_to_live_ms = 0;
-  /// Out of a dead-letter queue, else into one.
+  /// True for a redriven message, false for a dead letter.
   bool redriven = false;
-  /// By which redrive.
+  /// The id of that redrive.
   std::uint64_t redrive = 0;
   std::string group;
-  /// Stays the last field: a note ends where its row does.
+  /// Must stay the last field, because a note's optional fields extend to the end of the row.
   NoteRow note;
 
   friend bool operator==(const MovingRow&, const MovingRow&) = default;
@@ -73,7 +74,7 @@ struct MovingRow {
   }
 };
 
-/// The last number that went from one queue to another: kept by either.
+/// The last number in the chain between two queues. The source keeps an `out` row and the target an `in` row.
 struct TransferRow {
   enum class Way : std::uint8_t { out = 0, in = 1 };
   struct Key {
@@ -96,36 +97,36 @@ struct TransferRow {
   static void layout(auto& archive, auto& row) { archive.field(row.last); }
 };
 
-/// The redrive of a dead-letter queue, under way or the last one.
+/// The running or most recent redrive of a dead-letter queue.
 struct RedriveRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::redrives;
   static constexpr bool dense = false;
 
-  /// 1 for the first of the queue, and so on.
+  /// Counts the queue's redrives, starting at 1.
   std::uint64_t id = 0;
   QueueId target;
-  /// A queue's name; empty = all.
+  /// The name of the source queue to select; empty = all.
   std::string source;
   std::uint32_t causes = 0;
   std::uint32_t rate = 0;
   /// Messages that it may still move.
   std::uint64_t left = 0;
-  /// Where it looks next, and up to where in each lane: what came later is not its own.
+  /// The scan position, and the end of each lane when the redrive started. Later messages are not moved.
   std::uint8_t lane = 0;
   std::uint64_t number = 0;
   std::array<std::uint64_t, limits::lane_count> ends{};
   std::uint64_t moved = 0;
-  /// Another cause or source than asked for, or sent straight to this queue (S73).
+  /// Messages that did not match the filter, or were sent directly to this queue (S73).
   std::uint64_t skipped = 0;
-  /// Their source is gone, or does not take them: they stay.
+  /// Messages that stay here because their target is deleted or refused them.
   std::uint64_t failed = 0;
-  /// Why the last of these did.
+  /// The error of the last failed message.
   errc last_error = errc::ok;
   bool finished = false;
   WallTime started;
   TokenBucket bucket;
-  /// Its GroupTimerRow; 0 = none.
+  /// The time of its `GroupTimerRow`; 0 = none.
   LeaseTime timer;
 
   friend bool operator==(const RedriveRow&, const RedriveRow&) = default;

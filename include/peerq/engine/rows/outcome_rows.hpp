@@ -1,5 +1,5 @@
 #pragma once
-// What became of messages that somebody waits for (S77).
+// The outcomes of messages whose sender waits for a result (S77).
 
 #include <cstdint>
 #include <string>
@@ -13,9 +13,9 @@ inline namespace v1 {
 
 enum class Fate : std::uint8_t {
   open = 0,
-  done = 1,       ///< deleted; `result` is what the worker gave with it
+  done = 1,       ///< deleted; `result` is what the consumer passed with the delete
   failed = 2,     ///< dead-lettered or parked: `cause`, `error`
-  expired = 3,    ///< its time was over, and nobody dead-letters it
+  expired = 3,    ///< expired without being dead-lettered
   cancelled = 4,  ///< cancelled, purged, dropped, or its queue deleted
 };
 
@@ -33,10 +33,10 @@ struct OutcomeRow {
 
   Fate fate = Fate::open;
   Cause cause = Cause::none;
-  /// Nobody waits any longer: the row goes.
+  /// The requester's deadline, at which the row is erased.
   WallTime until;
   std::string error;
-  /// A message's bytes.
+  /// An encoded message, or empty.
   std::string result;
 
   friend bool operator==(const OutcomeRow&, const OutcomeRow&) = default;
@@ -49,7 +49,7 @@ struct OutcomeRow {
   }
 };
 
-/// When nobody waits for an outcome any longer.
+/// Indexes outcomes by their deadline.
 struct OutcomeDueRow {
   struct Key {
     WallTime until;

@@ -1,5 +1,5 @@
 #pragma once
-// The rows of whole queues, of the shard and of the catalog. Messages' rows are in rows.hpp.
+// The rows of queues, of the shard and of the catalog. The rows of messages are in rows.hpp.
 
 #include <cstdint>
 #include <string>
@@ -28,52 +28,52 @@ struct QueueRow {
   std::uint64_t in_flight = 0;
   std::uint64_t parked = 0;
   std::uint64_t moving = 0;
-  /// Bytes (counted) of all live messages.
+  /// The counted bytes of all live messages except moving ones.
   std::uint64_t bytes = 0;
 
-  /// Since creation.
+  /// This and the following counters are totals since the queue was created.
   std::uint64_t sent = 0;
-  /// Arrived by dead-lettering.
+  /// Arrived by dead-lettering or redrive.
   std::uint64_t arrived = 0;
-  /// Leases given, and those of them beyond a message's first.
+  /// Deliveries, and those of them that were not a message's first.
   std::uint64_t received = 0;
   std::uint64_t redelivered = 0;
   std::uint64_t deleted = 0;
   /// Removed by time-to-live or retention without a dead-letter queue.
   std::uint64_t expired = 0;
-  /// Left for the dead-letter queue.
+  /// Moved to the dead-letter queue.
   std::uint64_t dead_lettered = 0;
   std::uint64_t purged = 0;
   std::uint64_t cancelled = 0;
-  /// Pushed out by newer ones, without a dead-letter queue.
+  /// Dropped by `drop_oldest` without a dead-letter queue.
   std::uint64_t dropped = 0;
-  /// Left for another queue by a redrive.
+  /// Moved to another queue by a redrive.
   std::uint64_t redriven = 0;
-  /// Of the messages that are moving; `bytes` are those of all others.
+  /// The counted bytes of moving messages.
   std::uint64_t moving_bytes = 0;
 
   /// Time of the queue's retention timer in `wall_due`; 0 = none.
   WallTime retention_timer;
-  /// Last token given to a receive with an attempt id.
+  /// The last token assigned to a receive with an attempt id.
   std::uint64_t last_attempt_token = 0;
   /// Receipts of an older epoch are stale (S58).
   std::uint32_t receipt_epoch = 1;
 
   /// Ready messages of groups that are not open.
   std::uint64_t held = 0;
-  /// Number of the next group, and the last place given in a ring; places up to `purged_turn` are void.
+  /// The next group number, and the last ring position assigned. Positions up to `purged_turn` are obsolete.
   std::uint64_t next_group = 1;
   std::uint64_t turn = 0;
   std::uint64_t purged_turn = 0;
   std::uint32_t purges = 0;
-  /// Weighted: what each level may still give in this round; below 0 it gave more than its part.
+  /// Weighted priorities: the deliveries left to each level in this round; negative if it is overdrawn.
   std::array<std::int16_t, limits::priority_count> credits{};
-  /// The queue's own rate, and when its bucket is looked at again; 0 = never.
+  /// The queue's token bucket, and the time of its `GroupTimerRow`; 0 = no timer.
   TokenBucket bucket;
   LeaseTime timer{0};
-  /// Groups from this number on have not been looked at since the parameters changed; 0 = all have.
+  /// Groups from this number on must still be placed after a change of options; 0 = none.
   std::uint64_t unplaced_groups = 0;
-  /// Groups by what an operator has to see to.
+  /// Groups that wait for an operator.
   std::uint64_t parked_groups = 0;
   std::uint64_t paused_groups = 0;
 
@@ -119,16 +119,17 @@ struct QueueRow {
   }
 };
 
-/// When the queue's delivery windows open and close (S78); absent while it has none.
+/// When the queue's delivery windows open and close (S78). Absent if it has none or they are not resolved
+/// yet.
 struct WindowRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::windows;
   static constexpr bool dense = false;
 
-  /// Of the parameters for which the turns were resolved.
+  /// The configuration version that `turns` was resolved for.
   std::uint64_t version = 0;
   bool open = false;
-  /// From when on it is the other way round, in turn.
+  /// The times at which `open` flips, in order.
   std::vector<WallTime> turns;
 
   friend bool operator==(const WindowRow&, const WindowRow&) = default;
@@ -138,14 +139,15 @@ struct WindowRow {
     auto count = static_cast<std::uint32_t>(row.turns.size());
     archive.field(count);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(std::int64_t)) count = 0;  // then bytes are left over: refused
+      if (count > archive.remaining() / sizeof(std::int64_t)) count = 0;  // leftover bytes fail the decoding
       row.turns.resize(count);
     }
     for (auto& turn : row.turns) archive.field(turn);
   }
 };
 
-/// One priority of a queue: a dense run of numbers with a cursor.
+/// A dense run of message numbers with a cursor. A queue has one lane per priority, and one for all messages
+/// with a group.
 struct LaneRow {
   struct Key {
     QueueId queue;
@@ -163,19 +165,19 @@ struct LaneRow {
   std::uint64_t next = 1;
   /// Fresh messages have numbers from here on.
   std::uint64_t cursor = 1;
-  /// Messages with smaller numbers were purged: their rows do not exist for any operation (S8).
+  /// Messages with smaller numbers were purged. Their rows are invisible to every operation (S8).
   std::uint64_t horizon = 1;
   /// Rows of smaller numbers have been reclaimed, or never needed it.
   std::uint64_t reclaimed = 1;
-  /// Its place in its level's ring, beside the groups: messages without a group are one group (S29).
+  /// The lane's position in its level's ring: messages without a group count as one group (S29).
   std::uint64_t turn = 0;
-  /// Fresh messages have smaller numbers; 0 = up to `next`, always so for those with a group. The first
-  /// delayed message that is sent while fresh ones wait ends them: until they are handed out, all that comes
-  /// later has rows to be found by. So nobody ever passes delayed messages to find what is ready.
+  /// Fresh messages have smaller numbers; 0 means up to `next`, and is always the value in the group lane. It
+  /// is set when a delayed message is sent while fresh ones are waiting. Until those are delivered, later
+  /// messages get a `ReadyRow`, so a receive never has to skip delayed messages.
   std::uint64_t fresh_end = 0;
 
   std::uint64_t end_of_fresh() const noexcept { return fresh_end != 0 ? fresh_end : next; }
-  /// Whether the message that was added last can be fresh.
+  /// Returns whether the message just appended can be fresh, and if so makes the fresh range include it.
   bool add_fresh() noexcept {
     if (fresh_end == 0) return true;
     if (cursor < fresh_end) return false;
@@ -183,7 +185,7 @@ struct LaneRow {
     fresh_end = 0;
     return true;
   }
-  /// The message that was added last is not fresh.
+  /// Excludes the message just appended from the fresh range.
   void add_other() noexcept {
     if (cursor == next - 1) {
       cursor = next;
@@ -211,7 +213,7 @@ struct EpochRow {
 
   /// Added to the queue's own receipt epoch.
   std::uint32_t receipt_epoch = 0;
-  /// A lane whose next number is smaller goes on from here.
+  /// A lane whose next number is lower continues from here.
   std::uint64_t number_floor = 1;
 
   friend bool operator==(const EpochRow&, const EpochRow&) = default;
@@ -221,8 +223,8 @@ struct EpochRow {
   }
 };
 
-/// A queue that has work left for the next entries: rows below a horizon, or all rows, wait to be reclaimed,
-/// or groups to be placed by new parameters.
+/// Marks a queue with work left for later entries: purged rows to reclaim, or groups to place after a change
+/// of options. If `removed`, all of its rows must be reclaimed.
 struct ReclaimRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::reclaim;
@@ -278,7 +280,7 @@ void layout_windows(auto& archive, auto& windows) {
   auto count = static_cast<std::uint32_t>(windows.size());
   archive.field(count);
   if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-    if (count > archive.remaining()) count = 0;  // then bytes are left over: refused
+    if (count > archive.remaining()) count = 0;  // leftover bytes fail the decoding
     windows.resize(count);
   }
   for (auto& window : windows) {
@@ -295,7 +297,7 @@ void layout_windows(auto& archive, auto& windows) {
   }
 }
 
-/// Half of a number that the first format had with 32 bits.
+/// One 32-bit half of a number that had only 32 bits in the first format.
 void layout_half(auto& archive, auto& number, unsigned shift) {
   auto half = static_cast<std::uint32_t>(number >> shift);
   archive.field(half);
@@ -340,7 +342,7 @@ void layout_options(auto& archive, auto& options) {
   layout_tags(archive, options.tags);
 }
 
-/// What the second format added; at the end of a row.
+/// The fields that the second format added. They must be last in their row.
 void layout_second_options(auto& archive, auto& options) {
   layout_half(archive, options.rate.per_second_thousandths, 32);
   layout_half(archive, options.group_rate.per_second_thousandths, 32);
@@ -359,7 +361,7 @@ void layout_config(auto& archive, auto& config) {
   archive.field(config.paused);
 }
 
-/// The end of a row with a configuration in it.
+/// The optional trailing fields of a row that contains a configuration.
 void layout_config_end(auto& archive, auto& config) {
   const auto& options = config.options;
   constexpr std::uint64_t half = 0xffff'ffff;
@@ -371,7 +373,7 @@ void layout_config_end(auto& archive, auto& config) {
 
 }  // namespace detail
 
-/// A queue's parameters in its data shard.
+/// A queue's configuration in its data shard.
 struct ConfigRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::configs;
@@ -386,7 +388,7 @@ struct ConfigRow {
   }
 };
 
-/// What a checkpoint of a shard holds.
+/// The log position of a shard's checkpoint.
 struct ShardRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::shard;
@@ -398,7 +400,7 @@ struct ShardRow {
   /// Index and bytes of the last configuration entry at or below `applied`.
   LogIndex configuration_index;
   std::string configuration;
-  /// Of every change up to `applied`: replicas that are equally far have the same.
+  /// The digest of all changes up to `applied`. Replicas at the same index have the same digest.
   StateDigest digest;
 
   friend bool operator==(const ShardRow&, const ShardRow&) = default;
@@ -434,6 +436,7 @@ struct CatalogQueueRow {
   }
 };
 
+/// Maps the id of a live queue to its name.
 struct CatalogIdRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::catalog_ids;
@@ -484,10 +487,10 @@ struct CatalogCountersRow {
 
   QueueId next_queue;
   std::uint64_t queue_count = 0;
-  /// The last one given to a user.
+  /// The last principal id assigned to a user.
   PrincipalId last_principal = {};
   std::uint64_t user_count = 0;
-  /// UserRightRows.
+  /// The number of `UserRightRow`s.
   std::uint64_t pattern_count = 0;
 
   friend bool operator==(const CatalogCountersRow&, const CatalogCountersRow&) = default;

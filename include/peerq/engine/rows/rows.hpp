@@ -1,20 +1,22 @@
 #pragma once
-// The rows that are a queue's state, and the order of their keys. Everything the engine knows is here: what
-// it keeps in memory between entries is derived. Layouts are drawn in docs/formats.md and pinned by golden
-// files.
+// The rows of messages, and the ids and common keys of all tables. The rows are the engine's whole state:
+// what it caches between entries is derived from them. docs/formats.md shows the layouts, and golden files
+// pin them.
 //
-// Which rows a message has, by state:
-//   fresh      MessageRow only; it is found by its lane's cursor (no row per ready message)
+// The rows of a message, by state:
+//   fresh      MessageRow only; the lane's cursor finds it, so a new message needs no index row
 //   delayed    MessageRow, WallDueRow(delay)
-//   ready      MessageRow, ReadyRow, AgedRow                       (returned, or its delay is over)
+//   ready      MessageRow, ReadyRow, AgedRow (it was returned, or its delay has ended)
 //   in flight  MessageRow, LeaseDueRow
-// with a group: GroupOrderRow while fresh or ready (no ReadyRow), GroupFlightRow while in flight in a FIFO
-//   queue (group_rows.hpp)
 //   parked     MessageRow, ParkedRow, AgedRow
-//   moving     MovingRow alone (moving_rows.hpp)
-// and besides: WallDueRow(time_to_live) while it has one and is not in flight (the lease wins, S40), NoteRow
-// once it failed with a reason, was parked or dead-lettered, ForeignRow while it lives in another place than
-// its id says.
+//   moving     MovingRow only (moving_rows.hpp)
+//
+// A message with a group has a GroupOrderRow while fresh or ready, and never a ReadyRow. In a FIFO queue it
+// has a GroupFlightRow while in flight (group_rows.hpp). In addition, a message has:
+// - a WallDueRow(time_to_live) if it has a time-to-live and is not in flight (the lease wins, S40);
+// - a NoteRow once it has failed with a reason, or was parked or dead-lettered;
+// - a ForeignRow if its id is not its key.
+// A FarDueRow stands in for a WallDueRow that is far in the future.
 
 #include <compare>
 #include <cstdint>
@@ -30,7 +32,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// Numbers are bytes on disk: never change or reuse one.
+/// The values are stored on disk: never change or reuse one.
 enum class TableId : std::uint8_t {
   shard = 1,
   configs = 2,
@@ -55,7 +57,7 @@ enum class TableId : std::uint8_t {
   group_flights = 28,
   ranks = 29,
   group_timers = 30,
-  // 31 is storage's own (sums of rows)
+  // 31 is reserved for the storage layer's checksums
   deduplication = 32,
   deduplication_ends = 33,
   message_deduplication = 34,
@@ -87,7 +89,8 @@ enum class TableId : std::uint8_t {
   catalog_counters = 24,
 };
 
-/// Key (queue, sequence): dense runs of numbers; in-memory tables keep such rows in segments, not trees.
+/// Sequences form dense runs, so in-memory tables can store `dense` rows with this key in segments instead of
+/// trees.
 struct MessageKey {
   QueueId queue;
   Sequence sequence;
@@ -134,16 +137,18 @@ struct MessageRow {
   static constexpr bool dense = true;
 
   MessageState state = MessageState::fresh;
-  /// A NoteRow exists.
+  /// A `NoteRow` exists.
   bool has_note = false;
-  /// Came by dead-lettering: time-to-live does not run.
+  /// The message entered this queue as a dead letter, so its time-to-live does not run.
   bool dead_lettered = false;
   std::uint32_t counted_bytes = 0;
+  /// The number of the latest lease. It never decreases, unlike `receive_count`, which counts toward
+  /// `max_receives`.
   std::uint32_t attempt = 0;
   std::uint32_t receive_count = 0;
-  /// Arrival in this queue.
+  /// When it arrived in this queue.
   WallTime arrived;
-  /// First send; differs from `arrived` after dead-lettering.
+  /// When it was first sent; differs from `arrived` after a move between queues.
   WallTime first_sent;
   /// Due time of a delayed send or of a nack's delay; 0 = never delayed.
   WallTime due;
@@ -152,25 +157,25 @@ struct MessageRow {
   /// While in flight: the lease's end, and how far it may be extended.
   LeaseTime deadline;
   LeaseTime latest_deadline;
-  /// While in flight under an attempt id; 0 = none.
+  /// While in flight under an attempt id: the key of the `AttemptRow`; 0 = none.
   std::uint64_t attempt_token = 0;
-  /// The message's id where it is not (queue, sequence): queue 0 = it is.
+  /// The message's id if that is not its key; otherwise the incarnation is 0.
   MessageId foreign_id;
-  /// Its group; 0 = none. With one, the priority stands here, else its lane is its priority.
+  /// The group number; 0 = none. `priority` is stored only with a group; otherwise the lane is the priority.
   std::uint64_t group = 0;
   std::uint8_t priority = limits::priority_default;
-  /// FIFO: which lease of its group was the last with this message (S32).
+  /// FIFO: the value of `GroupRow::lease` when this message was last leased (S32).
   std::uint64_t group_lease = 0;
   /// While in flight: the session that the lease ends with; 0 = none.
   SessionId session;
-  /// A MessageDeduplicationRow exists.
+  /// A `MessageDeduplicationRow` exists.
   bool has_deduplication = false;
-  /// Somebody waits for what becomes of it: an OutcomeRow (S77).
+  /// A requester waits for the outcome, which is not recorded yet (S77).
   bool has_outcome = false;
-  /// As it was sent with, for a redrive: then it starts anew; 0 = none.
+  /// The original time-to-live, which a redrive restarts; 0 = none.
   std::int64_t time_to_live_ms = 0;
 
-  /// From when retention counts (S16).
+  /// The time from which retention is counted (S16).
   WallTime retention_base() const noexcept { return due > arrived ? due : arrived; }
   MessageId id(const MessageKey& key) const noexcept {
     return foreign_id.incarnation.value != 0 ? foreign_id : MessageId{key.queue, key.sequence};
@@ -231,7 +236,7 @@ struct MessageRow {
   }
 };
 
-/// Ready messages that are not fresh, in the order in which they are handed out.
+/// Indexes the ready messages that are not fresh and have no group, in delivery order.
 struct ReadyRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::ready;
@@ -248,7 +253,7 @@ struct ParkedRow {
   static void layout(auto&, auto&) {}
 };
 
-/// Ready (not fresh) and parked messages by the time from which retention counts.
+/// Indexes parked messages, and ready ones that are not fresh, by their retention base.
 struct AgedRow {
   struct Key {
     QueueId queue;
@@ -267,7 +272,7 @@ struct AgedRow {
   static void layout(auto&, auto&) {}
 };
 
-/// Lease deadlines, in the order in which they lapse (S3).
+/// Lease deadlines, in the order in which they expire (S3).
 struct LeaseDueRow {
   struct Key {
     LeaseTime at;
@@ -290,12 +295,13 @@ enum class WallDue : std::uint8_t {
   delay = 0,
   time_to_live = 1,
   retention = 2,
-  group = 3,   ///< the end of a group's retry delay; the group's number stands for the sequence
+  group = 3,   ///< a group's retry delay ends; `sequence` holds the group number
   window = 4,  ///< the queue's delivery window opens or closes
 };
 
-/// What falls due by the calendar: delays, times-to-live, retry delays of groups, and of each queue (sequence
-/// 0) the next turn of its window and one retention timer, which may be early but never late.
+/// Wall-clock timers: delays, times-to-live and the retry delays of groups. With sequence 0, each queue also
+/// has one timer for its next window change and one for retention. The retention timer may be early but never
+/// late.
 struct WallDueRow {
   struct Key {
     WallTime at;
@@ -316,10 +322,10 @@ struct WallDueRow {
   static void layout(auto&, auto&) {}
 };
 
-/// What falls due by the calendar later than soon (`far_due_span`): by coarse buckets of time, in each in the
-/// order of the messages, so that rows spread over a day go to the end of a few buckets instead of all over a
-/// table. Shortly before their time they become WallDueRows. Delays and times-to-live only; the exact time
-/// is the message's.
+/// Delay and time-to-live timers that are far in the future, in buckets of `far_due_span`. Within a bucket
+/// they are in message order, so timers spread over a day are appended to a few buckets instead of scattered
+/// over the table. Shortly before they are due, they become `WallDueRow`s with the exact time from the
+/// `MessageRow`.
 struct FarDueRow {
   struct Key {
     std::uint64_t bucket = 0;
@@ -342,9 +348,9 @@ struct FarDueRow {
   static constexpr std::uint64_t bucket_of(WallTime at) noexcept {
     return at.ms <= 0 ? 0 : static_cast<std::uint64_t>(at.ms) / span;
   }
-  /// Buckets up to this one are not far.
+  /// The last bucket that counts as near.
   static constexpr std::uint64_t near_at(WallTime now) noexcept { return bucket_of(now) + 1; }
-  /// When a bucket is no longer far.
+  /// The time at which a bucket becomes near.
   static constexpr WallTime near_from(std::uint64_t bucket) noexcept {
     return {bucket == 0 ? 0 : static_cast<std::int64_t>((bucket - 1) * span)};
   }
@@ -361,12 +367,12 @@ enum class Cause : std::uint8_t {
   overflow = 5
 };
 
-/// One time that a message was dead-lettered or parked.
+/// One occasion on which a message was dead-lettered or parked.
 struct PastFailure {
   /// The name of the queue that it failed in.
   std::string queue;
   Cause cause = Cause::none;
-  /// How the last reason given until then begins.
+  /// The start of the latest reason given at that time.
   std::string error;
   std::uint32_t attempts = 0;
   WallTime at;
@@ -381,7 +387,7 @@ struct PastFailure {
   }
 };
 
-/// What went wrong with a message so far, and where it came from (S36, S38).
+/// A message's failure history, and the queues that it came from (S36, S38).
 struct NoteRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::notes;
@@ -394,13 +400,13 @@ struct NoteRow {
   /// The queue that dead-lettered it last, and its name; 0 = none (S72).
   QueueId source;
   std::string source_name;
-  /// The first one.
+  /// The queue that dead-lettered it first, and its name.
   QueueId origin;
   std::string origin_name;
   /// The receive count when it was dead-lettered last.
   std::uint32_t attempts = 0;
   WallTime dead_lettered_at;
-  /// Every failure, this one too, oldest first: the last `failures_kept`.
+  /// The latest `limits::failures_kept` failures, oldest first, including the current one.
   std::vector<PastFailure> history;
 
   friend bool operator==(const NoteRow&, const NoteRow&) = default;
@@ -424,7 +430,7 @@ struct NoteRow {
   }
 };
 
-/// Where a message lives whose id names another queue.
+/// Maps the id of a message that came from another queue to its sequence in this one.
 struct ForeignRow {
   struct Key {
     QueueId queue;
@@ -445,7 +451,8 @@ struct ForeignRow {
   static void layout(auto& archive, auto& row) { archive.field(row.sequence); }
 };
 
-/// The live leases of one receive with an attempt id (S21); gone with the last of them.
+/// The live leases of one receive with an attempt id (S21). The row is erased with the last of them, so it
+/// needs no timer.
 struct AttemptRow {
   struct Key {
     QueueId queue;
@@ -468,14 +475,14 @@ struct AttemptRow {
     auto count = static_cast<std::uint32_t>(row.leased.size());
     archive.field(count);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(std::uint64_t))
-        count = 0;  // then bytes are left over: refused
+      if (count > archive.remaining() / sizeof(std::uint64_t)) count = 0;  // leftover bytes fail the decoding
       row.leased.resize(count);
     }
     for (auto& sequence : row.leased) archive.field(sequence);
   }
 };
 
+/// Maps an attempt id to the token of its latest `AttemptRow`.
 struct AttemptIdRow {
   struct Key {
     QueueId queue;

@@ -25,38 +25,38 @@ struct ScheduleKey {
   }
 };
 
-/// A schedule without what it sends, which may be large: every look and every run reads or writes this row.
+/// A schedule without its payload. The payload may be large, and every query and run reads or writes this
+/// row.
 struct ScheduleRow {
   using Key = ScheduleKey;
   static constexpr TableId table = TableId::schedules;
   static constexpr bool dense = false;
 
-  /// Rises with every change; runs of an older version are ignored.
+  /// Increases with every change. Runs resolved for another version are ignored.
   std::uint64_t version = 0;
   std::string specification;
   std::string zone;
   MissedRuns missed = MissedRuns::one;
   WallTime anchor;
-  /// How it is sent; the message's bytes are in the ScheduleBodyRow.
+  /// The send options. The payload is in the `ScheduleBodyRow`.
   std::uint32_t counted_bytes = 0;
   std::uint8_t priority = limits::priority_default;
   std::int64_t time_to_live_ms = 0;
   std::string group;
   /// The next runs in order, resolved by the proposer; the first has a ScheduleDueRow.
   std::vector<WallTime> runs;
-  /// The last run that was sent or passed over.
+  /// The last run that was sent or skipped; initially, when the schedule was put.
   WallTime last;
   std::uint64_t sent = 0;
-  /// The queue was full.
+  /// Runs that the queue refused, or that fell on a full disk.
   std::uint64_t lost = 0;
-  /// Passed over because nobody was there.
+  /// Missed runs that sent no message.
   std::uint64_t missed_runs = 0;
-  /// While it catches up: one is to be sent for all that were missed, or so many were sent late.
+  /// During a series of missed runs: whether one catch-up message is owed, and how many runs were sent late.
   bool owes_one = false;
   std::uint32_t caught_up = 0;
 
-  /// Whether nothing would change if it were set to what `other` asks for, whenever that was set; but for
-  /// what is sent.
+  /// Whether both rows have the same settings, ignoring the anchor and the payload.
   bool asks_the_same(const ScheduleRow& other) const {
     const auto asked = [](const ScheduleRow& row) {
       return std::tie(row.specification, row.zone, row.missed, row.counted_bytes, row.priority,
@@ -65,9 +65,9 @@ struct ScheduleRow {
     return asked(*this) == asked(other);
   }
 
-  /// More runs are those that come after it.
+  /// New runs must be later than this.
   WallTime last_known() const noexcept { return runs.empty() ? last : runs.back(); }
-  /// Whether nothing is sent for the next run that was missed, now or later.
+  /// Whether another missed run would only be counted and cause no further message.
   bool only_counts_missed() const noexcept {
     if (missed == MissedRuns::one) return owes_one;
     return missed == MissedRuns::none || caught_up >= limits::missed_runs_max;
@@ -87,7 +87,7 @@ struct ScheduleRow {
     auto count = static_cast<std::uint32_t>(row.runs.size());
     archive.field(count);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(std::int64_t)) count = 0;  // then bytes are left over: refused
+      if (count > archive.remaining() / sizeof(std::int64_t)) count = 0;  // leftover bytes fail the decoding
       row.runs.resize(count);
     }
     for (auto& run : row.runs) archive.field(run);
@@ -100,7 +100,7 @@ struct ScheduleRow {
   }
 };
 
-/// The bytes of the message that a schedule sends.
+/// The encoded message that a schedule sends.
 struct ScheduleBodyRow {
   using Key = ScheduleKey;
   static constexpr TableId table = TableId::schedule_bodies;
@@ -137,7 +137,7 @@ struct ScheduleCountRow {
   static constexpr bool dense = false;
 
   std::uint64_t count = 0;
-  /// The last version given to any of them.
+  /// The last version assigned to any schedule of the shard.
   std::uint64_t version = 0;
 
   friend bool operator==(const ScheduleCountRow&, const ScheduleCountRow&) = default;

@@ -1,5 +1,5 @@
 #pragma once
-// What a shard remembers of sessions (S18): which are open, and the replies of their last requests.
+// The open sessions of a shard, and the replies to their latest requests (S18).
 
 #include <compare>
 #include <string>
@@ -24,17 +24,17 @@ struct SessionRow {
   static constexpr TableId table = TableId::sessions;
   static constexpr bool dense = false;
 
-  /// When its last request came.
+  /// When its last request was applied.
   LeaseTime last;
-  /// When the session is looked at again: a SessionTimerRow.
+  /// The time of its `SessionTimerRow`, which may be earlier than `end()`.
   LeaseTime timer;
-  /// Requests up to this one are not remembered any more.
+  /// The replies up to this request number have been evicted.
   std::uint64_t forgotten = 0;
-  /// Replies kept.
+  /// The number of stored replies.
   std::uint32_t kept = 0;
-  /// Who opened it: it is nobody else's.
+  /// The user who opened it. Other users are refused.
   PrincipalId principal = {};
-  /// How long after `last` it ends.
+  /// The session ends this long after `last`.
   std::int64_t idle_ms = limits::session_idle_default.count();
 
   LeaseTime end() const noexcept { return last + Milliseconds(idle_ms); }

@@ -1,12 +1,14 @@
 #pragma once
-// The ordered tables that the engine works on. Implementations: MemoryTables, DeltaTables over LMDB, and the
-// test kit's; all pass tests/conformance/tables.
+// The ordered tables that the engine works on. Every implementation (`MemoryTables`, `DeltaTables` over LMDB,
+// and the tests' own) must pass the tables conformance suite.
 //
-// Rules. The caller knows whether a row exists: `insert` needs it absent, `update` and `erase` need it
-// present, so that no implementation has to look below to find out. `first` looks at most from `from` up to,
-// not including, `to`. A read that fails (damaged row, EIO) throws `TablesFailure`; the entry is then
-// abandoned, its changes are dropped with everything in memory, and the shard stops (S55). Nothing else is
-// thrown. There is no rollback: commands check first and then change (docs/decisions.md).
+// Rules:
+// - The caller knows whether a row exists: `insert` requires it to be absent, and `update` and `erase`
+//   require it to be present. A layered implementation therefore never reads its lower layer for a write.
+// - `first` searches only the range [from, to).
+// - A failed read (a corrupt row, EIO) throws `TablesFailure`. The entry is then abandoned, everything in
+//   memory is discarded, and the shard stops (S55). Nothing else is thrown.
+// - There is no rollback, so commands check first and change afterwards.
 
 #include <concepts>
 #include <optional>
@@ -35,7 +37,7 @@ struct Found {
   Row row;
 };
 
-/// A table could not be read. Never leaves the state machine.
+/// A table could not be read. The state machine adapter catches it and returns the error.
 struct TablesFailure {
   Error error;
 };

@@ -1,5 +1,5 @@
 #pragma once
-// What the catalog knows of users: how they prove who they are, and what they may do.
+// The catalog's users, with their credentials and rights.
 
 #include <compare>
 #include <string>
@@ -20,15 +20,15 @@ struct UserRow {
   static constexpr TableId table = TableId::users;
   static constexpr bool dense = false;
 
-  /// Never given a second time, so that sessions and receipts of a removed user bind to nobody.
+  /// Never reused, so the sessions and receipts of a removed user match no other user.
   PrincipalId principal;
-  /// May do everything, with users too.
+  /// An administrator has every right and can manage users.
   bool administrator = false;
-  /// Argon2id's text of parameters, salt and hash; empty = no password opens.
+  /// The encoded Argon2id parameters, salt and hash; empty disables password login.
   std::string password;
   std::vector<PublicKey> keys;
   WallTime created;
-  /// How many UserRightRows there are.
+  /// The number of this user's `UserRightRow`s.
   std::uint32_t patterns = 0;
 
   friend bool operator==(const UserRow&, const UserRow&) = default;
@@ -39,7 +39,7 @@ struct UserRow {
     auto count = static_cast<std::uint32_t>(row.keys.size());
     archive.field(count);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(PublicKey)) count = 0;  // then bytes are left over: refused
+      if (count > archive.remaining() / sizeof(PublicKey)) count = 0;  // leftover bytes fail the decoding
       row.keys.resize(count);
     }
     for (auto& key : row.keys) {
@@ -50,7 +50,7 @@ struct UserRow {
   }
 };
 
-/// What a user may do to the queues of one pattern.
+/// A user's rights on the queues that match one pattern.
 struct UserRightRow {
   struct Key {
     PrincipalId principal;
