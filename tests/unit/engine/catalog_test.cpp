@@ -1,7 +1,7 @@
 // The catalog: S5-S7, S9-S11, S53, S83.
 
 #include "engine_fixture.hpp"
-#include "peerq/engine/catalog_engine.hpp"
+#include "peerq/engine/catalog/catalog_engine.hpp"
 
 namespace peerq::test {
 namespace {
@@ -41,7 +41,7 @@ struct Catalog {
     }
   }
 
-  /// Names, ids, sources and the count agree.
+  /// Checks that the name, id and source tables and the queue count agree.
   void check_rows() {
     std::size_t sources = 0;
     for (const auto& [key, row] : tables.rows<CatalogQueueRow>()) {
@@ -91,7 +91,7 @@ TEST_CASE("creating a queue gives it an id, version 1, and a shard to tell until
 TEST_CASE("S5 names are case-sensitive, and a bad one is invalid_name") {
   Catalog catalog;
   CHECK(catalog.create("a").config->id != catalog.create("A").config->id);
-  CHECK(catalog.create("_sys.a").code == errc::ok);  // the node's own; users are refused before
+  CHECK(catalog.create("_sys.a").code == errc::ok);  // reserved; the node refuses it for users
   CHECK(catalog.create("").code == errc::invalid_name);
   CHECK(catalog.create_into("b", "not a name").code == errc::invalid_name);
 }
@@ -154,7 +154,7 @@ TEST_CASE("S7 a deleted name can be used at once: a new incarnation") {
   const Reply second = catalog.create("q");
   CHECK(second.config->id != first.config->id);
   CHECK(catalog.engine.unconfirmed().size() == 2);
-  catalog.apply(Configured{first.config->id, first.config->version});  // a late word about an older version
+  catalog.apply(Configured{first.config->id, first.config->version});  // a late, outdated confirmation
   CHECK(catalog.engine.unconfirmed().size() == 2);
   catalog.confirm(removed);
   catalog.confirm(second);
@@ -252,7 +252,7 @@ TEST_CASE("S11 a missing dead-letter queue is created in the same operation with
   const Reply reply = catalog.create("q", options);
   CHECK(reply.code == errc::ok);
   REQUIRE(reply.to_configure.size() == 2);
-  const QueueConfig dead = reply.to_configure[0].config;  // first: it must be there when the source needs it
+  const QueueConfig dead = reply.to_configure[0].config;  // listed first, because the source needs it
   CHECK(dead.name == "dead");
   CHECK(dead.options.durability == Durability::memory);
   CHECK(dead.options.visibility_timeout == limits::visibility_timeout_default);

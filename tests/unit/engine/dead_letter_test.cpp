@@ -209,7 +209,8 @@ TEST_CASE("a receipt of the source never settles the message in the dead-letter 
   shard.send(shard.queue, "x");
   const Grant grant = shard.receive_one(shard.queue);
   shard.nack(shard.queue, grant.lease);
-  CHECK(shard.erase(shard.dead, grant.lease).code == errc::ok);  // same place and attempt: never leased there
+  CHECK(shard.erase(shard.dead, grant.lease).code ==
+        errc::ok);  // same sequence and attempt, not leased since
   CHECK(shard.counters(shard.queue).dead_lettered == 1);
 }
 

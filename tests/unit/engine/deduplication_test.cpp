@@ -111,7 +111,7 @@ TEST_CASE("S17 one entry removes a bounded number of old ids, from however many 
     return shard.tables.rows<DeduplicationRow>().size();
   };
   CHECK(touch_all() == count * ids - limits::deduplication_budget);
-  CHECK(touch_all() == 6);  // of the last queue, which had its first turn
+  CHECK(touch_all() == 6);  // left in the last queue, after its first slice
   CHECK(touch_all() == 0);
 }
 
@@ -146,7 +146,7 @@ TEST_CASE("S15 drop_oldest takes the oldest of the lowest priority, never a high
   CHECK(shard.put("new", "", 5).code == errc::ok);
   CHECK(shard.get(shard.queue, low).error() == errc::message_not_found);
   CHECK(shard.counters(shard.queue).dropped == 1);
-  CHECK(shard.put("newer", "", 5).code == errc::ok);  // the grouped one went
+  CHECK(shard.put("newer", "", 5).code == errc::ok);  // drops the grouped one
   CHECK(shard.put("newest", "", 5).code == errc::ok);
   CHECK(shard.get(shard.queue, high));
   CHECK(shard.put("x", "", 1).code == errc::queue_full);

@@ -41,7 +41,7 @@ std::uint8_t level_of(const MessageRow& row, bool fifo) {
   return static_cast<std::uint8_t>(fifo ? (row.priority + 6) % 10 : row.priority);
 }
 
-/// What the messages' rows say the other tables must hold.
+/// The index rows and counters that the message rows imply.
 struct Expected {
   std::set<MessageKey> ready;
   std::set<MessageKey> parked;
@@ -94,7 +94,8 @@ void count_in_group(GroupRow& group, const MessageRow& row, bool fifo) {
   if (row.state == MessageState::in_flight) ++group.in_flight;
 }
 
-/// Groups, their rings and timers; purged ones are void until somebody looks at them.
+/// Checks groups, their rings and their timers. Rows from before a purge may remain until the group is next
+/// used.
 std::string check_groups(const NaiveTables& tables, Expected& expected) {
   std::set<RankRow::Key> ranks;
   std::map<QueueId, std::uint64_t> held;
@@ -148,7 +149,7 @@ std::string check_groups(const NaiveTables& tables, Expected& expected) {
   return "";
 }
 
-/// What may be dropped of groups is found by their first ready messages; purged ones are void.
+/// Checks that the first ready messages of groups are indexed for dropping, ignoring purged ones.
 std::string check_droppable(const NaiveTables& tables, const Expected& expected) {
   std::set<DroppableRow::Key> droppable;
   for (const auto& [place, first] : expected.first_ready) {
@@ -163,7 +164,7 @@ std::string check_droppable(const NaiveTables& tables, const Expected& expected)
   return droppable.empty() ? "" : "a droppable row is missing";
 }
 
-/// Groups that wait for an operator are listed and counted; those that a purge let go are void.
+/// Checks that parked and paused groups are indexed and counted, ignoring marks from before a purge.
 std::string check_marks(const NaiveTables& tables) {
   std::set<GroupMarkRow::Key> marks;
   std::map<QueueId, QueueRow> counted;
@@ -212,7 +213,7 @@ std::string check_message(const MessageKey& key, const MessageRow& row, const La
   return "";
 }
 
-/// Exact ones and those in buckets; a timer twice, or in a wrong bucket, makes the set another one.
+/// Checks exact and far timers. A duplicate timer, or one in the wrong bucket, is a mismatch.
 std::set<WallDueRow::Key> timers(const NaiveTables& tables) {
   std::set<WallDueRow::Key> out = keys<WallDueRow>(tables);
   for (const auto& [key, row] : tables.rows<FarDueRow>()) {
@@ -225,7 +226,7 @@ std::set<WallDueRow::Key> timers(const NaiveTables& tables) {
   return out;
 }
 
-/// Schedules and outcomes have their due rows, and nothing else has.
+/// Checks that the due rows of schedules and outcomes match their rows exactly.
 std::string check_calendar(const NaiveTables& tables) {
   std::set<ScheduleDueRow::Key> runs;
   std::uint64_t schedules = 0;
@@ -244,7 +245,7 @@ std::string check_calendar(const NaiveTables& tables) {
   return "";
 }
 
-/// Counters are what the messages say, and add up.
+/// Checks that the counters match the messages and add up.
 std::string check_counters(const NaiveTables& tables, Expected& expected) {
   for (const auto& [key, row] : tables.rows<QueueRow>()) {
     const QueueRow& live = expected.live[key.queue];

@@ -1,6 +1,6 @@
 #pragma once
-// A shard of queues for tests: naive tables, both clocks by hand, one call per command; after every entry all
-// that must always hold is checked.
+// A shard of queues for tests, with naive tables, manual clocks and one call per command. All invariants are
+// checked after every entry.
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
@@ -20,15 +20,15 @@ namespace peerq::test {
 using namespace peerq::engine;
 using namespace std::chrono_literals;
 
-/// The first thing that is wrong with these tables, or nothing. `wall`: until when timers may be late.
+/// Describes the first broken invariant, or returns an empty string. Retention timers may lag until `wall`.
 std::string broken_invariant(const NaiveTables& tables, WallTime wall);
 
-/// One queue's options and id, and short forms of every command.
+/// An engine and its tables, with a short form of each command.
 class Shard {
  public:
   Shard() { restart(); }
 
-  /// Everything that is derived is forgotten, as after a crash.
+  /// Discards everything that the engine has cached, as a crash would.
   void restart();
 
   void pass(Milliseconds time) {
@@ -137,7 +137,7 @@ class Shard {
   std::uint16_t version = entry_version;
   bool halted = false;
   bool full = false;
-  /// From the first full disk on.
+  /// How late a retention timer may be; nonzero once the disk has been full.
   Milliseconds retention_late{0};
   bool reclaim_rests = false;
   bool check_every_entry = true;

@@ -178,7 +178,7 @@ TEST_CASE("the retention timer moves to the next head and is never late for what
   shard.pass(9s);
   const auto again = shard.now;
   shard.send("c");
-  shard.tick(9s);  // 20 s: a's time; a and b are in flight, the timer goes to c
+  shard.tick(9s);  // 20 s: a is past its retention but in flight, like b; the timer moves to c
   CHECK(shard.counters(shard.queue).retention_timer == again.wall + 20s);
   const Sequence b = Sequence::make(4, 2);
   shard.release(shard.queue, {b, 1});  // expires at 22 s
@@ -251,7 +251,7 @@ TEST_CASE("S4 what passed while everything was down falls due at once") {
 
 TEST_CASE(
     "S4 delays that passed while everything was down are over at once, and cap and rate pace what comes") {
-  const bool restart = GENERATE(true, false);  // else the calendar jumps while the node runs
+  const bool restart = GENERATE(true, false);  // otherwise the wall clock jumps while running
   OneQueue shard({.max_in_flight = 2, .rate = {.per_second_thousandths = 1'000, .burst = 3}});
   for (int i = 1; i <= 5; ++i) shard.send_delayed(shard.queue, std::to_string(i), 10s * i);
   shard.now.wall = shard.now.wall + 24h;

@@ -1,4 +1,4 @@
-// Batches of FIFO receipts whose groups have much in flight: an entry does so much of them (S44).
+// Batches of FIFO receipts whose groups have many messages in flight: one entry handles only part (S44).
 
 #include "engine_fixture.hpp"
 
@@ -43,7 +43,7 @@ TEST_CASE(
     "S44 a batch that returns the messages of many groups is left to the next entry from some place on") {
   Leased shard(7);
   std::vector<LeaseRef> asked = shard.leases;
-  asked.push_back(shard.last.front());  // goes back with the first
+  asked.push_back(shard.last.front());  // requeued with the first
   const Reply reply = shard.settle_all(Verb::nack, asked);
   CHECK(deferred_of(reply, asked) == std::vector<LeaseRef>{shard.leases.back()});
   CHECK(reply.items.back().already_returned);

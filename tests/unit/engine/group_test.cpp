@@ -337,7 +337,7 @@ TEST_CASE("S9 a changed cap of groups counts at once, also for messages that are
   CHECK(shard.take(3) == "1");
   CHECK(shard.counters(shard.queue).held == 3);
   shard.reconfigure([](QueueOptions& options) { options.max_in_flight_per_group = 2; });
-  CHECK(shard.effects.ready == std::vector{shard.queue});  // who waits is told
+  CHECK(shard.effects.ready == std::vector{shard.queue});  // waiting receivers are woken
   CHECK(shard.counters(shard.queue).held == 0);
   CHECK(shard.take(3) == "2");
   shard.reconfigure([](QueueOptions& options) { options.max_in_flight_per_group = 0; });
@@ -401,7 +401,7 @@ TEST_CASE(
   }
   CHECK(held() == 0);
   CHECK_FALSE(shard.engine().next_due().more);
-  // Lowered: whoever is not placed yet is passed by receives, which look at no more than at what they skip.
+  // After lowering the cap, receives skip groups that are not placed yet, within their skip budget.
   shard.reconfigure([](QueueOptions& options) { options.max_in_flight_per_group = 1; });
   CHECK(held() < groups);
   const Reply passed = shard.apply(Receive{.queue = shard.queue});

@@ -1,4 +1,4 @@
-// Who is wanted in the cluster, as the catalog keeps it.
+// The desired cluster membership in the catalog.
 
 #include <array>
 #include <catch2/catch_test_macros.hpp>
@@ -6,7 +6,7 @@
 #include <string>
 
 #include "engine_fixture.hpp"
-#include "peerq/engine/catalog_engine.hpp"
+#include "peerq/engine/catalog/catalog_engine.hpp"
 
 namespace peerq::test {
 namespace {
@@ -75,7 +75,7 @@ TEST_CASE("members: who is replaced stays until the new one has come") {
   CHECK(catalog.by_address(MemberVerb::claim, "tls://c:1", 7) == errc::ok);
   CHECK(catalog.rows().size() == 2);
   CHECK_FALSE(catalog.rows().contains("tls://b:1"));
-  CHECK(catalog.by_address(MemberVerb::replace, "tls://c:1", 2) == errc::ok);  // it is so
+  CHECK(catalog.by_address(MemberVerb::replace, "tls://c:1", 2) == errc::ok);  // already done
   // At its own address.
   CHECK(catalog.by_address(MemberVerb::replace, "tls://a:1", 1) == errc::ok);
   CHECK(catalog.rows().at("tls://a:1") == MemberRow{.peer = {}, .replaces = PeerId(1)});

@@ -9,7 +9,7 @@ namespace {
 const QueueId orders{1};
 const QueueId dead_letters{2};
 
-/// A queue in one shard and its dead-letter queue in another, and what a node does between them.
+/// A queue and its dead-letter queue in different shards, with the transfers that a node makes between them.
 struct TwoShards {
   TwoShards() {
     here.make(orders.value, {.max_receives = 1, .dead_letter_queue = "q2"}, dead_letters.value);
@@ -36,7 +36,7 @@ struct TwoShards {
     return arrive;
   }
 
-  /// Moves what waits in `from`; `repeats`: every message is offered so often.
+  /// Transfers the messages waiting in `from`, offering each one `repeats` times.
   static void move(Shard& from, Shard& to, int repeats = 1) {
     for (const QueueId queue : from.engine().queues_moving()) {
       for (const MovingMessage& message : from.engine().moving(queue, 100)) {

@@ -1,4 +1,4 @@
-// S77: what became of a message that somebody waits for.
+// The outcomes of messages whose sender waits for a result (S77).
 #include <catch2/generators/catch_generators.hpp>
 #include <string>
 

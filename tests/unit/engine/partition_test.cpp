@@ -1,6 +1,6 @@
 // The partition of a message (S80).
 
-#include "peerq/engine/partition.hpp"
+#include "peerq/engine/commands/partition.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <set>

@@ -1,5 +1,5 @@
-// Random commands: what must always hold holds after every entry, and an engine that forgets everything
-// derived before each entry (as after a crash) answers exactly as one that never forgot.
+// Random commands: the invariants hold after every entry, and an engine that drops its caches before each
+// entry (as after a crash) replies exactly like one that keeps them.
 
 #include <array>
 #include <random>

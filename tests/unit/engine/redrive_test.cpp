@@ -1,4 +1,4 @@
-// S39, S72-S74: back out of a dead-letter queue.
+// Redrives out of a dead-letter queue: S39, S72-S74.
 #include <string>
 
 #include "engine_fixture.hpp"

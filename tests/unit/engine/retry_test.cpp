@@ -2,7 +2,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "peerq/engine/retry.hpp"
+#include "peerq/engine/queue/retry.hpp"
 
 namespace peerq::test {
 namespace {

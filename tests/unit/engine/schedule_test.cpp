@@ -159,7 +159,7 @@ TEST_CASE("S79 runs are not passed over when one of them may be sent, and are as
     CHECK(shard.schedule() == before);
   };
   if (missed != MissedRuns::none) return pass(6, before.last.ms);
-  pass(6, before.last.ms + 1);  // others were faster
+  pass(6, before.last.ms + 1);  // based on an outdated row
   pass(1'000, before.last.ms);  // on time after all: the clock was set back
 }
 
@@ -229,7 +229,7 @@ TEST_CASE("S79 at most 10,000 schedules: those of the other shards count") {
   CHECK(put("a") == errc::ok);
   CHECK(put("b") == errc::limit_exceeded);
   command.zone = "UTC";
-  CHECK(put("a") == errc::ok);  // another one in its place
+  CHECK(put("a") == errc::ok);  // replaces the existing one
   command.elsewhere = 9'998;
   CHECK(put("b") == errc::ok);
 }

@@ -189,7 +189,7 @@ TEST_CASE("S18 a session ends when its own idle time is over, 10 s to 24 h") {
   CHECK(open(3, 24h + 1ms) == errc::invalid_argument);
   shard.pass(9s);
   shard.ask(1, Tick{}, SessionId(1));
-  CHECK(open(1, 24h) == errc::ok);  // it is open: it keeps what it has
+  CHECK(open(1, 24h) == errc::ok);  // already open, so its idle time stays
   shard.pass(10s - 1ms);
   CHECK(shard.ask(2, Tick{}, SessionId(1)).code == errc::ok);
   shard.tick(10s);

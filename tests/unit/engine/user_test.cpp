@@ -4,7 +4,7 @@
 #include <random>
 
 #include "engine_fixture.hpp"
-#include "peerq/engine/catalog_engine.hpp"
+#include "peerq/engine/catalog/catalog_engine.hpp"
 #include "peerq/port/permissions.hpp"
 
 namespace peerq::test {
@@ -30,7 +30,7 @@ struct UserCatalog {
     return port::User(engine.user(name).value()).rights(queue);
   }
 
-  /// Counts are those of the rows, and every right is somebody's.
+  /// Checks that the counters match the rows and that every grant belongs to a user.
   void check_rows() {
     std::map<PrincipalId, std::uint32_t> patterns;
     for (const auto& [key, row] : tables.rows<UserRightRow>()) {
@@ -211,7 +211,7 @@ TEST_CASE("S83 users and patterns have limits, which are named") {
         "the limit of 100000 patterns for all users is reached");
 }
 
-// The snapshot of it all.
+// The snapshot of all users and rights.
 
 UserInfo user_of(std::string name, std::uint64_t principal,
                  std::vector<std::pair<std::string, Rights>> rights) {
@@ -249,7 +249,7 @@ TEST_CASE("permissions: random patterns give what a look at each of them gives")
       }
       REQUIRE(user.rights(queue) == expected);
       if (!expected.empty()) continue;
-      // What is jumped over in lists is not for him either.
+      // The user has no rights on the names that a listing skips.
       const auto next = user.next(queue);
       const std::string between = queue + draw(3);
       if (!next || between < *next) REQUIRE(user.rights(between).empty());

@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
 
-#include "peerq/engine/validate.hpp"
+#include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::test {
 namespace {
