@@ -1,0 +1,128 @@
+#pragma once
+// The state machine of the catalog shard. It holds the names, ids and configurations of all queues, the users
+// and their rights, and the desired cluster membership. Data shards learn its decisions through `Configure`
+// and confirm them with `Configured`.
+//
+// Invariants:
+// - A queue's dead-letter queue exists and has a `CatalogSourceRow` for it.
+// - Queue ids and principal ids are never reused.
+// - A deleted queue's name is free at once, but the deletion is kept until its shard has confirmed it.
+// - Every grant belongs to an existing user.
+//
+// The methods are defined in catalog_engine_{apply,dead_letter,users,members}.ipp.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/commands/validate.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// The state machine of the catalog shard, over tables that it does not own.
+///
+/// **Errors** every method lets `TablesFailure` through; the engine and its tables must then be discarded
+/// (S55).
+/// **Thread** one at a time.
+template <Tables T>
+class CatalogEngine {
+ public:
+  /// `first_queue` is the id of the first queue. It is ignored once the tables hold the catalog's counters.
+  CatalogEngine(T& tables, QueueId first_queue) noexcept : tables_(&tables), first_queue_(first_queue) {}
+  CatalogEngine(const CatalogEngine&) = delete;
+  CatalogEngine& operator=(const CatalogEngine&) = delete;
+
+  /// Applies one entry; `effects` is cleared first.
+  /// **Errors** `TablesFailure{version_mismatch}` for an entry of a newer format, before any change (S53).
+  void apply(LogIndex index, const EntryView& entry, Effects& effects);
+
+  std::optional<QueueConfig> find(std::string_view name) const;
+  std::optional<QueueConfig> find(QueueId queue) const;
+  /// Up to `max` queues whose names start with `prefix` and follow `after`.
+  std::vector<QueueConfig> list(std::string_view prefix, std::string_view after, std::size_t max) const;
+  /// The configurations that data shards have not confirmed: live queues by name, then deleted ones by id.
+  std::vector<Configure> unconfirmed() const;
+  std::optional<UserInfo> user(std::string_view name) const;
+  /// All users, ordered by name.
+  std::vector<UserInfo> users() const;
+  /// The desired membership, ordered by address. Empty until the first membership change.
+  std::vector<MemberInfo> members() const;
+  /// The id that the next queue will get.
+  QueueId next_queue() const { return counters().next_queue; }
+  /// The catalog has no timers.
+  NextDue next_due() const { return {}; }
+
+ private:
+  // Queues.
+  void dispatch(const Command& command, Reply& reply);
+  void create(const CreateQueue& command, Reply& reply);
+  void create_new(const CreateQueue& command, Reply& reply);
+  void update(const UpdateQueue& command, Reply& reply);
+  void change_options(CatalogQueueRow row, const QueueOptions& options, Reply& reply);
+  void pause(const PauseQueue& command, Reply& reply);
+  void remove(const DeleteQueue& command, Reply& reply);
+  void confirm(const Configured& command);
+  void new_epoch(const NewEpoch& command);
+  std::optional<CatalogQueueRow> find_queue(std::string_view name, QueueId queue, Reply& reply) const;
+  CatalogQueueRow insert_queue(std::string_view name, const QueueOptions& options, QueueId dead_letter);
+  void save_queue(const CatalogQueueRow& row);
+  CatalogCountersRow counters() const;
+  void save_counters(const CatalogCountersRow& row);
+  std::optional<CatalogQueueRow> find_by_id(QueueId queue) const;
+  static void reply_with(const CatalogQueueRow& row, Reply& reply);
+  static void fail(Reply& reply, Error error);
+
+  // Dead-letter queues.
+  struct DeadLetterTarget {
+    Error error;
+    /// 0 if there is no dead-letter queue or it is `missing`.
+    QueueId queue;
+    /// The dead-letter queue does not exist and must be created.
+    bool missing = false;
+  };
+  DeadLetterTarget check_dead_letter(std::string_view name, QueueId source,
+                                     const QueueOptions& options) const;
+  Error check_chain(QueueId source, const CatalogQueueRow& target) const;
+  std::size_t longest_source_chain(QueueId queue, std::size_t hops) const;
+  QueueId ensure_dead_letter(const DeadLetterTarget& target, const QueueOptions& options, Reply& reply);
+  void link(QueueId source, QueueId target);
+  void unlink(QueueId source, QueueId target);
+  std::optional<QueueId> first_source(QueueId target, QueueId after) const;
+  void unlink_sources(QueueId target, Reply& reply);
+
+  // Users and rights.
+  void put_user(const PutUser& command, Reply& reply);
+  std::optional<UserRow> allocate_user(Reply& reply);
+  void remove_user(const RemoveUser& command, Reply& reply);
+  void grant(const GrantRights& command, Reply& reply);
+  void revoke(const RevokeRights& command, Reply& reply);
+  bool count_patterns(std::string_view name, UserRow& user, int change, Reply& reply);
+  std::optional<UserRow> find_user(std::string_view name, Reply& reply) const;
+  std::vector<std::pair<std::string, Rights>> rights_of(PrincipalId principal) const;
+
+  // Membership.
+  void change_members(const ChangeMembers& command, Reply& reply);
+
+  T* tables_;
+  QueueId first_queue_;
+  EntryHeader header_;
+  /// The effects of the current entry; null between entries.
+  Effects* effects_ = nullptr;
+};
+
+}  // namespace v1
+}  // namespace peerq::engine
+
+#include "peerq/engine/catalog/catalog_engine_apply.ipp"
+#include "peerq/engine/catalog/catalog_engine_dead_letter.ipp"
+#include "peerq/engine/catalog/catalog_engine_members.ipp"
+#include "peerq/engine/catalog/catalog_engine_users.ipp"

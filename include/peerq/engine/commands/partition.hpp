@@ -1,0 +1,34 @@
+#pragma once
+// Assigns a message to a partition of its queue (S80).
+
+#include <cstdint>
+#include <optional>
+
+#include "peerq/base/bytes.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/queue/retry.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// FNV-1a followed by `mix`. It must never change or differ between platforms, because later versions find
+/// stored messages by it.
+constexpr std::uint64_t partition_hash(Bytes key) noexcept {
+  std::uint64_t hash = 0xcbf29ce484222325ULL;
+  for (const std::byte byte : key) {
+    hash ^= std::to_integer<std::uint64_t>(byte);
+    hash *= 0x100000001b3ULL;
+  }
+  return mix(hash);
+}
+
+/// Chooses by group id, or else by deduplication id. Returns nothing if the message has neither and may go to
+/// any partition.
+constexpr std::optional<std::uint32_t> partition_of(const SendItem& item, std::uint32_t partitions) noexcept {
+  const Bytes key = item.group_id.empty() ? item.deduplication_id : item.group_id;
+  if (key.empty()) return std::nullopt;
+  return static_cast<std::uint32_t>(partition_hash(key) % partitions);
+}
+
+}  // namespace v1
+}  // namespace peerq::engine

@@ -1,0 +1,151 @@
+#pragma once
+// The replies to commands and the effects of an entry: plain records that the engine fills and the node
+// reads.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "peerq/base/bytes.hpp"
+#include "peerq/base/errc.hpp"
+#include "peerq/base/ids.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/rows/rows.hpp"
+#include "peerq/engine/rows/schedule_rows.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// Reads a payload that is still on disk, so that the read can happen outside the thread that applies
+/// entries.
+class PayloadSource {
+ public:
+  virtual ~PayloadSource() = default;
+  /// Reads and checks the payload. **Errors** corrupt, node_failed. **Thread** any one; may wait for the
+  /// disk.
+  virtual Result<SharedBytes> fetch() = 0;
+};
+
+struct Payload {
+  SharedBytes bytes;
+  /// Set if the payload must first be fetched from disk; `bytes` is then empty.
+  std::shared_ptr<PayloadSource> cold;
+};
+
+/// One delivered message.
+struct Grant {
+  /// The queue that delivered it.
+  QueueId queue;
+  LeaseRef lease;
+  MessageId id;
+  std::uint32_t receive_count = 0;
+  /// Zero for `Receive::erase`.
+  LeaseTime deadline;
+  WallTime first_sent;
+  Payload payload;
+  /// Encoded `NoteRow` of a message that failed before or was dead-lettered, else empty.
+  std::string note;
+  std::uint8_t priority = limits::priority_default;
+  /// The queue that last dead-lettered the message; 0 = none.
+  QueueId source;
+  std::string group_id;
+};
+
+/// The result for one item of a batch.
+struct ItemReply {
+  errc code = errc::ok;
+  /// Send: the assigned id. Kick, cancel: the id that was named. Settle: unused.
+  MessageId id{};
+  /// Extend: the time granted, in ms from the entry's timestamp.
+  std::int64_t granted_ms = 0;
+  bool already_gone = false;
+  bool already_returned = false;
+  bool deduplicated = false;
+  /// Delete with a result: no requester is waiting for it any more (S77).
+  bool requester_gone = false;
+  /// Settle in a FIFO queue, outside a session: the entry's budget was used up and the item had no effect.
+  /// The caller must submit it again in the next entry (S44).
+  bool deferred = false;
+};
+
+/// The reply to the command at the same position in the entry.
+struct Reply {
+  errc code = errc::ok;
+  /// Names the field, limit or queue at fault, or is empty. A session stores the details of `QueueEngine`, so
+  /// their wording must not change; lib/node/stored_details.cpp rewords them for users.
+  std::string detail;
+  std::vector<ItemReply> items;
+  std::vector<Grant> grants;
+  /// A receive used up its skip budget: more may be deliverable in a later entry.
+  bool skipped = false;
+  /// Kick, purge: the messages affected. Removing a schedule: 1 if it existed.
+  std::uint64_t count = 0;
+  /// Successful catalog commands: the queue's resulting configuration.
+  std::optional<QueueConfig> config;
+  /// Catalog: the configurations to pass to data shards. These may be for the queue itself, its dead-letter
+  /// queue and its sources.
+  std::vector<Configure> to_configure;
+};
+
+enum class EventKind : std::uint8_t { expired, dead_lettered, parked, lease_lapsed, dropped };
+
+/// A count of things that happened to a queue's messages in one entry, for metrics and the observer.
+struct Event {
+  EventKind kind;
+  QueueId queue;
+  std::uint64_t count = 0;
+};
+
+/// What applying one entry caused.
+struct Effects {
+  /// One per command.
+  std::vector<Reply> replies;
+  /// Queues in which messages may have become deliverable.
+  std::vector<QueueId> ready;
+  /// Queues with overflow policy `block` in which capacity was freed (S15).
+  std::vector<QueueId> room;
+  /// Queues with messages that wait for another shard to accept them (S41).
+  std::vector<QueueId> moving;
+  /// Awaited messages whose outcome was recorded or has expired (S77).
+  std::vector<MessageId> outcomes;
+  /// Sessions that ended.
+  std::vector<SessionId> sessions;
+  /// Queues for which the proposer must resolve more delivery windows (S78).
+  std::vector<QueueId> calendars;
+  /// Schedules for which the proposer must resolve more runs (S79).
+  std::vector<ScheduleKey> schedules;
+  /// Users who were created, changed or removed, or whose rights changed.
+  std::vector<std::string> users;
+  /// A membership command succeeded, so the desired membership may have changed.
+  bool members = false;
+  /// Queues that were deleted, whether or not the shard knew them.
+  std::vector<QueueId> deleted;
+  std::vector<Event> events;
+  /// The entry stopped at a limit, such as the budget of due rows. Another entry should follow soon.
+  bool more_due = false;
+  /// Rows are left to reclaim.
+  bool reclaims = false;
+
+  void clear() {
+    replies.clear();
+    ready.clear();
+    room.clear();
+    moving.clear();
+    outcomes.clear();
+    sessions.clear();
+    calendars.clear();
+    schedules.clear();
+    users.clear();
+    members = false;
+    deleted.clear();
+    events.clear();
+    more_due = reclaims = false;
+  }
+};
+
+}  // namespace v1
+}  // namespace peerq::engine

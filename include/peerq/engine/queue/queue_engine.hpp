@@ -1,0 +1,389 @@
+#pragma once
+// The state machine of a shard of queues: apply(entry) -> replies + effects. It is deterministic and uses no
+// clock, I/O, threads or randomness. What it caches between entries is derived from the tables and never
+// changes a result.
+//
+// Invariants:
+// - A message has exactly the rows that rows/rows.hpp lists for its state.
+// - Counters are exact after every entry.
+// - A command checks first and changes afterwards, because the tables have no rollback.
+// - The engine never reads a payload, throws only `TablesFailure`, and never asserts on a condition that
+//   stored data or a client can cause.
+//
+// The engine has two layers of parts. Those in state/ keep the rows consistent; those in this folder handle
+// commands, due timers and queries. A part calls only parts that are constructed before it.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "peerq/base/limits.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/browser.hpp"
+#include "peerq/engine/queue/inspector.hpp"
+#include "peerq/engine/queue/message_admin.hpp"
+#include "peerq/engine/queue/queue_admin.hpp"
+#include "peerq/engine/queue/receiver.hpp"
+#include "peerq/engine/queue/reclaimer.hpp"
+#include "peerq/engine/queue/redrives.hpp"
+#include "peerq/engine/queue/schedules.hpp"
+#include "peerq/engine/queue/sender.hpp"
+#include "peerq/engine/queue/session_requests.hpp"
+#include "peerq/engine/queue/settler.hpp"
+#include "peerq/engine/queue/state/shard_state.hpp"
+#include "peerq/engine/queue/sweeper.hpp"
+#include "peerq/engine/queue/transactions.hpp"
+#include "peerq/engine/queue/transfers.hpp"
+#include "peerq/engine/rows/tables.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// The state machine of a shard of queues, over tables that it does not own. It can be neither copied nor
+/// moved, because its parts refer to each other.
+///
+/// **Errors** every method lets `TablesFailure` through; the engine and its tables must then be discarded
+/// (S55).
+/// **Thread** one at a time.
+template <Tables T>
+class QueueEngine {
+ public:
+  explicit QueueEngine(T& tables) noexcept : state_(tables) {}
+  QueueEngine(const QueueEngine&) = delete;
+  QueueEngine& operator=(const QueueEngine&) = delete;
+
+  /// Applies one entry: fires due timers, runs its commands, and reclaims some rows. Clears `effects` first.
+  /// **Errors** `TablesFailure{version_mismatch}` for an entry of a newer format, before any change (S53).
+  void apply(LogIndex index, const EntryView& entry, Effects& effects);
+
+  /// When the shard next needs an entry even if no request arrives.
+  NextDue next_due() const;
+
+  /// Empties the queue cache if it has grown too large. Returns the number of queues still cached.
+  std::size_t trim() noexcept;
+  /// The queue's configuration, or null if it is unknown or deleted. Valid until the next `apply` or `trim`.
+  const QueueConfig* config(QueueId queue) const;
+  /// How many messages a receive could get now, given the queue's pause, window, rate and in-flight cap.
+  std::uint64_t deliverable(QueueId queue) const;
+  /// How many groups of a FIFO queue can deliver now, counted up to `max`. Each serves one receive (S43).
+  std::uint64_t open_groups(QueueId queue, std::uint64_t max) const;
+  /// The message of which `item`, sent at `now`, would be a duplicate (S17).
+  std::optional<MessageId> sent_as(QueueId queue, const SendItem& item, WallTime now) const;
+  /// Whether a transaction at `now` would accept this receipt (S76).
+  Result<void> lease_state(QueueId queue, const LeaseRef& lease, Stamps now) const;
+  /// The messages and bytes that count against the queue's limits; zero for an unknown queue.
+  Depth depth(QueueId queue) const;
+  /// Whether a receive with this attempt id may still have live leases (S21).
+  bool remembers(QueueId queue, std::string_view attempt_id) const;
+  /// Whether a reply is stored for this request of a session (S18).
+  bool remembers(const Origin& origin) const;
+  /// The session, if it is open or has not been cleaned up yet.
+  std::optional<SessionRow> session(SessionId id) const;
+  /// The epoch of the receipts that the queue issues now (S58).
+  std::uint32_t receipt_epoch(QueueId queue) const;
+  /// The queue's exact counters. **Errors** queue_not_found, queue_deleted.
+  Result<QueueFacts> facts(QueueId queue, Stamps now) const;
+  /// A page of messages, in delivery order with `deliverable_only` and otherwise by sequence (S28).
+  /// **Errors** queue_not_found, queue_deleted, invalid_argument.
+  Result<MessagePage> page(const PageRequest& request, Stamps now) const;
+  /// One message by id. **Errors** queue_not_found, queue_deleted, message_not_found.
+  Result<MessageInfo> get(QueueId queue, MessageId id, Stamps now) const;
+  /// Why a message is not being delivered. **Errors** queue_not_found, queue_deleted, message_not_found.
+  Result<Explanation> explain(QueueId queue, MessageId id, Stamps now) const;
+  /// Groups whose names follow `after`, optionally only those in `state`.
+  /// **Errors** queue_not_found, queue_deleted.
+  Result<GroupPage> groups(QueueId queue, std::string_view after, std::size_t max,
+                           std::optional<GroupState> state) const;
+  /// The running or most recent redrive of a dead-letter queue. **Errors** queue_not_found, queue_deleted.
+  Result<std::optional<RedriveRow>> redrive(QueueId queue) const;
+  /// The first messages that wait for another shard to accept them, in chain order (S41).
+  std::vector<MovingMessage> moving(QueueId queue, std::size_t max) const;
+  std::vector<MovingMessage> moving(QueueId queue, QueueId target, std::size_t max) const;
+  /// The distinct targets of those messages.
+  std::vector<QueueId> targets_moving(QueueId queue) const;
+  /// The queues that have such messages, including deleted ones.
+  std::vector<QueueId> queues_moving() const;
+  /// The outcome of a message that was sent with `outcome_until`. **Errors** message_not_found.
+  Result<OutcomeRow> outcome(MessageId message) const;
+  /// Recurring schedules whose names follow `after`. **Errors** queue_not_found, queue_deleted.
+  Result<std::vector<ScheduleInfo>> schedules(QueueId queue, std::string_view after, std::size_t max) const;
+  std::optional<ScheduleRow> schedule(const ScheduleKey& key) const;
+  std::uint64_t schedule_count() const;
+  /// The queue's resolved delivery windows, unless they are missing or belong to an older configuration.
+  std::optional<WindowRow> window(QueueId queue) const;
+  /// The id and configuration version of every live queue, ordered by id.
+  std::vector<std::pair<QueueId, std::uint64_t>> queues() const;
+
+ private:
+  /// Passes a command to the part that handles it.
+  void dispatch(const Command& command, Reply& reply);
+  /// Stores the cached changes of the current entry and reports its events.
+  void write_back();
+
+  detail::ShardState<T> state_;
+  detail::Sender<T> sender_{state_};
+  detail::Receiver<T> receiver_{state_};
+  detail::Settler<T> settler_{state_};
+  detail::MessageAdmin<T> message_admin_{state_};
+  detail::Transactions<T> transactions_{state_, sender_, settler_};
+  detail::Schedules<T> schedules_{state_, sender_};
+  detail::Redrives<T> redrives_{state_};
+  detail::Transfers<T> transfers_{state_, redrives_};
+  detail::Reclaimer<T> reclaimer_{state_};
+  detail::QueueAdmin<T> queue_admin_{state_, schedules_, redrives_, reclaimer_};
+  detail::SessionRequests<T> sessions_{state_, settler_};
+  detail::Sweeper<T> sweeper_{state_, schedules_, redrives_, sessions_};
+  detail::Browser<T> browser_{state_};
+  detail::Inspector<T> inspector_{state_, browser_};
+  /// The index of the last entry that this object applied.
+  LogIndex applied_;
+};
+
+namespace detail {
+
+/// Combines lambdas into one visitor for `std::visit`.
+template <class... Handlers>
+struct Overloaded : Handlers... {
+  using Handlers::operator()...;
+};
+template <class... Handlers>
+Overloaded(Handlers...) -> Overloaded<Handlers...>;
+
+}  // namespace detail
+
+// The methods are defined outside the class so that they are not inline. A unit that declares the engine as
+// an `extern template` then instantiates neither them nor the methods of the parts.
+
+template <Tables T>
+void QueueEngine<T>::apply(LogIndex index, const EntryView& entry, Effects& effects) {
+  if (Error error = check_entry_version(entry.header.version); error.code != errc::ok)
+    throw TablesFailure{std::move(error)};
+  state_.entry.begin(entry, effects);
+  trim();
+#ifdef PEERQ_PLANTS
+  state_.dead_letters.release_held_back();
+#endif
+  sweeper_.sweep();
+  state_.entry.followers_left = limits::followers_per_entry;
+  for (const Command& command : entry.commands) {
+    Reply& reply = effects.replies.emplace_back();
+    const detail::Admission admission = sessions_.admit(command, reply);
+    if (admission != detail::Admission::answered) dispatch(command, reply);
+    if (admission == detail::Admission::run_and_store) sessions_.store(command, reply);
+  }
+  reclaimer_.run_slice();
+  write_back();
+  state_.entry.end();
+  applied_ = index;
+}
+
+template <Tables T>
+void QueueEngine<T>::dispatch(const Command& command, Reply& reply) {
+  const Origin& origin = command.origin;
+  const detail::Overloaded handlers{
+      [](const Tick&) {},
+      [&](const Send& body) { sender_.send(body, reply); },
+      [&](const Receive& body) { receiver_.receive(body, origin.session, reply); },
+      [&](const ReceiveSeveral& body) { receiver_.receive_several(body, origin.session, reply); },
+      [&](const Settle& body) { settler_.settle(body, origin.session.value != 0, reply); },
+      [&](const Kick& body) { message_admin_.kick(body, reply); },
+      [&](const Cancel& body) { message_admin_.cancel(body, reply); },
+      [&](const Transact& body) { transactions_.transact(body, reply); },
+      [&](const PutSchedule& body) { schedules_.put(body, reply); },
+      [&](const ExtendSchedule& body) { schedules_.extend(body, reply); },
+      [&](const RemoveSchedule& body) { schedules_.remove(body, reply); },
+      [&](const StartRedrive& body) { redrives_.start(body, reply); },
+      [&](const StopRedrive& body) { redrives_.stop(body, reply); },
+      [&](const Arrive& body) { transfers_.accept(body, reply); },
+      [&](const Moved& body) { transfers_.complete(body); },
+      [&](const Configure& body) { queue_admin_.configure(body, reply); },
+      [&](const Purge& body) { queue_admin_.purge(body, reply); },
+      [&](const OpenSession& body) { sessions_.open(body, origin.principal, reply); },
+      [&](const CloseSession& body) { sessions_.close(body.session, origin.principal, reply); },
+      [&](const ChangeGroup& body) { state_.groups.change(body, reply); },
+      [&](const SetWindow& body) { state_.windows.set(body, reply); },
+      [&](const NewEpoch& body) { state_.queues.new_epoch(body, reply); },
+      [&](const auto&) {
+        detail::fail(reply, errc::invalid_argument, "a command of the catalog in a shard of queues");
+      }};
+  std::visit(handlers, command.body);
+}
+
+template <Tables T>
+void QueueEngine<T>::write_back() {
+  std::size_t ids_left = limits::deduplication_budget;
+  for (detail::QueueContext* queue : state_.queues.touched_by_id()) {
+    if (!queue->erased) {
+      if (queue->groups.is_touched()) state_.groups.write_back(*queue);
+      state_.deduplication.reclaim_slice(*queue, ids_left);
+      state_.queues.write_back(*queue);
+    }
+    state_.queues.report(*queue);
+  }
+  state_.queues.end_entry();
+}
+
+template <Tables T>
+NextDue QueueEngine<T>::next_due() const {
+  NextDue due = state_.timers.next_due();
+  due.lease = std::min(due.lease, sessions_.next_due());
+  due.wall = std::min({due.wall, schedules_.next_due(), state_.outcomes.next_due()});
+  due.more = state_.entry.more_due || reclaimer_.has_work();
+  due.only_reclaims = !state_.entry.more_due;
+  return due;
+}
+
+template <Tables T>
+const QueueConfig* QueueEngine<T>::config(QueueId queue) const {
+  const detail::QueueContext* found = state_.queues.find(queue);
+  return found == nullptr || found->removed ? nullptr : &found->config;
+}
+
+template <Tables T>
+std::uint64_t QueueEngine<T>::deliverable(QueueId queue) const {
+  const detail::QueueContext* found = state_.queues.find(queue);
+  return found == nullptr ? 0 : found->deliverable();
+}
+
+template <Tables T>
+Depth QueueEngine<T>::depth(QueueId queue) const {
+  const detail::QueueContext* found = state_.queues.find(queue);
+  if (found == nullptr) return {};
+  return {found->row.live(), found->row.bytes + found->row.moving_bytes};
+}
+
+template <Tables T>
+std::uint32_t QueueEngine<T>::receipt_epoch(QueueId queue) const {
+  const detail::QueueContext* found = state_.queues.find(queue);
+  const std::uint32_t own = found == nullptr ? QueueRow{}.receipt_epoch : found->row.receipt_epoch;
+  return own + state_.queues.epoch().receipt_epoch;
+}
+
+template <Tables T>
+std::size_t QueueEngine<T>::trim() noexcept {
+  return state_.queues.trim();
+}
+
+template <Tables T>
+std::uint64_t QueueEngine<T>::open_groups(QueueId queue, std::uint64_t max) const {
+  return state_.groups.count_open(queue, max);
+}
+
+template <Tables T>
+std::optional<MessageId> QueueEngine<T>::sent_as(QueueId queue, const SendItem& item, WallTime now) const {
+  return state_.deduplication.sent_as(queue, item, now);
+}
+
+template <Tables T>
+Result<void> QueueEngine<T>::lease_state(QueueId queue, const LeaseRef& lease, Stamps now) const {
+  return transactions_.lease_state(queue, lease, now);
+}
+
+template <Tables T>
+bool QueueEngine<T>::remembers(QueueId queue, std::string_view attempt_id) const {
+  return state_.tables.template find<AttemptIdRow>({queue, std::string(attempt_id)}).has_value();
+}
+
+template <Tables T>
+bool QueueEngine<T>::remembers(const Origin& origin) const {
+  return sessions_.has_reply(origin);
+}
+
+template <Tables T>
+std::optional<SessionRow> QueueEngine<T>::session(SessionId id) const {
+  return sessions_.find(id);
+}
+
+template <Tables T>
+Result<QueueFacts> QueueEngine<T>::facts(QueueId queue, Stamps now) const {
+  return inspector_.statistics(queue, now);
+}
+
+template <Tables T>
+Result<MessagePage> QueueEngine<T>::page(const PageRequest& request, Stamps now) const {
+  return browser_.read_page(request, now, applied_);
+}
+
+template <Tables T>
+Result<MessageInfo> QueueEngine<T>::get(QueueId queue, MessageId id, Stamps now) const {
+  return browser_.get(queue, id, now);
+}
+
+template <Tables T>
+Result<Explanation> QueueEngine<T>::explain(QueueId queue, MessageId id, Stamps now) const {
+  return inspector_.explain(queue, id, now);
+}
+
+template <Tables T>
+Result<GroupPage> QueueEngine<T>::groups(QueueId queue, std::string_view after, std::size_t max,
+                                         std::optional<GroupState> state) const {
+  return inspector_.list_groups(queue, after, max, state);
+}
+
+template <Tables T>
+Result<std::optional<RedriveRow>> QueueEngine<T>::redrive(QueueId queue) const {
+  return redrives_.status(queue);
+}
+
+template <Tables T>
+std::vector<MovingMessage> QueueEngine<T>::moving(QueueId queue, std::size_t max) const {
+  return transfers_.pending(queue, max);
+}
+
+template <Tables T>
+std::vector<MovingMessage> QueueEngine<T>::moving(QueueId queue, QueueId target, std::size_t max) const {
+  return transfers_.pending_to(queue, target, max);
+}
+
+template <Tables T>
+std::vector<QueueId> QueueEngine<T>::targets_moving(QueueId queue) const {
+  return transfers_.targets(queue);
+}
+
+template <Tables T>
+std::vector<QueueId> QueueEngine<T>::queues_moving() const {
+  return transfers_.sources();
+}
+
+template <Tables T>
+Result<OutcomeRow> QueueEngine<T>::outcome(MessageId message) const {
+  return state_.outcomes.find(message);
+}
+
+template <Tables T>
+Result<std::vector<ScheduleInfo>> QueueEngine<T>::schedules(QueueId queue, std::string_view after,
+                                                            std::size_t max) const {
+  return schedules_.list(queue, after, max);
+}
+
+template <Tables T>
+std::optional<ScheduleRow> QueueEngine<T>::schedule(const ScheduleKey& key) const {
+  return schedules_.find(key);
+}
+
+template <Tables T>
+std::uint64_t QueueEngine<T>::schedule_count() const {
+  return schedules_.total();
+}
+
+template <Tables T>
+std::optional<WindowRow> QueueEngine<T>::window(QueueId queue) const {
+  return state_.windows.find(queue);
+}
+
+template <Tables T>
+std::vector<std::pair<QueueId, std::uint64_t>> QueueEngine<T>::queues() const {
+  return state_.queues.list();
+}
+
+}  // namespace v1
+}  // namespace peerq::engine

@@ -1,0 +1,77 @@
+#pragma once
+// The deduplication ids of a queue (S17); with scope `group`, each includes its group. A row outlives its
+// message until the window ends. After that it is invisible to every operation and is reclaimed in slices.
+
+#include <compare>
+#include <string>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/engine/rows/rows.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// The message that was accepted under this id.
+struct DeduplicationRow {
+  struct Key {
+    QueueId queue;
+    std::string id;
+    friend auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.rest(key.id);
+    }
+  };
+  static constexpr TableId table = TableId::deduplication;
+  static constexpr bool dense = false;
+
+  MessageId message;
+  WallTime until;
+
+  friend bool operator==(const DeduplicationRow&, const DeduplicationRow&) = default;
+  static void layout(auto& archive, auto& row) {
+    archive.field(row.message.incarnation);
+    archive.field(row.message.sequence);
+    archive.field(row.until);
+  }
+};
+
+/// Indexes the ids by the end of their window, then by message, so that rows are added at the end of the
+/// table and erased from its front.
+struct DeduplicationEndRow {
+  struct Key {
+    QueueId queue;
+    WallTime until;
+    Sequence message;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.field(key.until);
+      archive.field(key.message);
+    }
+  };
+  static constexpr TableId table = TableId::deduplication_ends;
+  static constexpr bool dense = false;
+
+  std::string id;
+
+  friend bool operator==(const DeduplicationEndRow&, const DeduplicationEndRow&) = default;
+  static void layout(auto& archive, auto& row) { archive.text(row.id); }
+};
+
+/// A message's deduplication id, kept while it is in the queue that it was sent to, so that a cancel can
+/// forget the id.
+struct MessageDeduplicationRow {
+  using Key = MessageKey;
+  static constexpr TableId table = TableId::message_deduplication;
+  static constexpr bool dense = false;
+
+  std::string id;
+
+  friend bool operator==(const MessageDeduplicationRow&, const MessageDeduplicationRow&) = default;
+  static void layout(auto& archive, auto& row) { archive.text(row.id); }
+};
+
+}  // namespace v1
+}  // namespace peerq::engine

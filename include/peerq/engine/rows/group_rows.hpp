@@ -1,0 +1,251 @@
+#pragma once
+// The rows of message groups (S29, S42-S47). Messages with a group share one lane, numbered in send order,
+// and the ready ones are indexed by group.
+//
+// A group exists while it has a message, is paused, parked or held, or its token bucket is not full. It is
+// *open* if it can deliver: it has a ready message and is not blocked by a FIFO lease, a retry delay, a cap,
+// its rate, a pause or parking. Each priority level has a round-robin *ring* of the open groups with messages
+// at that level, stored as `RankRow`s ordered by turn. A group that was served moves to the back.
+
+#include <compare>
+#include <cstdint>
+#include <string>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/base/queue_options.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/engine/rows/rows.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// The units in one token (S30). At a rate of one thousandth of a token per second, a bucket gains one unit
+/// per microsecond.
+inline constexpr std::int64_t token_units = 1'000'000'000;
+
+struct TokenBucket {
+  std::int64_t units = 0;
+  /// The lease time of the last refill; -1 if the bucket was never used and is therefore full.
+  LeaseTime at{-1};
+
+  friend bool operator==(const TokenBucket&, const TokenBucket&) = default;
+  static void layout(auto& archive, auto& bucket) {
+    archive.field(bucket.units);
+    archive.field(bucket.at);
+  }
+};
+
+struct GroupKey {
+  QueueId queue;
+  /// Unique within the queue and never reused.
+  std::uint64_t group = 0;
+
+  friend constexpr auto operator<=>(const GroupKey&, const GroupKey&) = default;
+  static void layout(auto& archive, auto& key) {
+    archive.field(key.queue);
+    archive.field(key.group);
+  }
+};
+
+/// Maps a group's name to its number.
+struct GroupNameRow {
+  struct Key {
+    QueueId queue;
+    std::string name;
+    friend auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.rest(key.name);
+    }
+  };
+  static constexpr TableId table = TableId::group_names;
+  static constexpr bool dense = false;
+
+  std::uint64_t group = 0;
+
+  friend bool operator==(const GroupNameRow&, const GroupNameRow&) = default;
+  static void layout(auto& archive, auto& row) { archive.field(row.group); }
+};
+
+struct GroupRow {
+  using Key = GroupKey;
+  static constexpr TableId table = TableId::groups;
+  static constexpr bool dense = false;
+
+  std::string name;
+  /// Messages by state; `live` counts delayed and parked ones too.
+  std::uint64_t live = 0;
+  std::uint64_t ready = 0;
+  std::uint64_t in_flight = 0;
+  /// Ready messages that cannot be received now: all of them if the group is closed, otherwise 0.
+  std::uint64_t held = 0;
+  /// Its position in the rings, and the levels whose ring it is in (bit n = level n).
+  std::uint64_t turn = 0;
+  std::uint16_t ranks = 0;
+  /// The levels with a ready message, numbered as in `GroupOrderRow`.
+  std::uint16_t levels = 0;
+  /// The value of `QueueRow::purges` when the row was last used. If that has changed, the counters are
+  /// obsolete (S8).
+  std::uint32_t purges = 0;
+  /// Increases with each lease of a FIFO group, to detect receipts from an earlier one (S32).
+  std::uint64_t lease = 0;
+  bool paused = false;
+  /// Waits for an operator (S45).
+  bool parked = false;
+  /// End of a retry delay that holds a FIFO group (S46); 0 = none.
+  WallTime held_until;
+  TokenBucket bucket;
+  /// The time of the group's `GroupTimerRow`; 0 = none.
+  LeaseTime timer{0};
+  /// The first ready message of each level has a DroppableRow.
+  bool droppable = false;
+
+  friend bool operator==(const GroupRow&, const GroupRow&) = default;
+  static void layout(auto& archive, auto& row) {
+    archive.text(row.name);
+    for (auto* number : {&row.live, &row.ready, &row.in_flight, &row.held, &row.turn, &row.lease}) {
+      archive.field(*number);
+    }
+    archive.field(row.ranks);
+    archive.field(row.levels);
+    archive.field(row.purges);
+    archive.field(row.paused);
+    archive.field(row.parked);
+    archive.field(row.held_until);
+    TokenBucket::layout(archive, row.bucket);
+    archive.field(row.timer);
+    if (archive.more(row.droppable)) archive.field(row.droppable);
+  }
+};
+
+/// Indexes the ready messages of a group by level, then by sequence. The level is the priority. In a FIFO
+/// queue, where priority does not affect the order, levels are rotated so that the default priority is level
+/// 0.
+struct GroupOrderRow {
+  struct Key {
+    QueueId queue;
+    std::uint64_t group = 0;
+    std::uint8_t level = 0;
+    Sequence sequence;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.field(key.group);
+      archive.field(key.level);
+      archive.field(key.sequence);
+    }
+  };
+  static constexpr TableId table = TableId::group_order;
+  static constexpr bool dense = false;
+
+  std::uint8_t priority = 0;
+
+  friend bool operator==(const GroupOrderRow&, const GroupOrderRow&) = default;
+  static void layout(auto& archive, auto& row) { archive.field(row.priority); }
+};
+
+/// The index for `drop_oldest`: the first ready message at each priority of each group that is not parked.
+/// The messages behind it are found through `GroupOrderRow`.
+struct DroppableRow {
+  struct Key {
+    QueueId queue;
+    std::uint8_t priority = 0;
+    Sequence sequence;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.field(key.priority);
+      archive.field(key.sequence);
+    }
+  };
+  static constexpr TableId table = TableId::droppable;
+  static constexpr bool dense = false;
+  friend bool operator==(const DroppableRow&, const DroppableRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
+/// Indexes parked and paused groups by name. A purge unparks every group, so rows with an older `purges` are
+/// obsolete.
+struct GroupMarkRow {
+  struct Key {
+    QueueId queue;
+    GroupState state = GroupState::parked;
+    /// For a parked group, `GroupRow::purges`; otherwise 0.
+    std::uint32_t purges = 0;
+    std::string name;
+    friend auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.field(key.state);
+      archive.field(key.purges);
+      archive.rest(key.name);
+    }
+  };
+  static constexpr TableId table = TableId::group_marks;
+  static constexpr bool dense = false;
+  friend bool operator==(const GroupMarkRow&, const GroupMarkRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
+/// Messages of a FIFO group that are in flight.
+struct GroupFlightRow {
+  struct Key {
+    QueueId queue;
+    std::uint64_t group = 0;
+    Sequence sequence;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.field(key.group);
+      archive.field(key.sequence);
+    }
+  };
+  static constexpr TableId table = TableId::group_flights;
+  static constexpr bool dense = false;
+  friend bool operator==(const GroupFlightRow&, const GroupFlightRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
+/// The ring of a level: open groups by turn.
+struct RankRow {
+  struct Key {
+    QueueId queue;
+    std::uint8_t level = 0;
+    std::uint64_t turn = 0;
+    std::uint64_t group = 0;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.queue);
+      archive.field(key.level);
+      archive.field(key.turn);
+      archive.field(key.group);
+    }
+  };
+  static constexpr TableId table = TableId::ranks;
+  static constexpr bool dense = false;
+  friend bool operator==(const RankRow&, const RankRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
+/// A lease-time timer for a token bucket. Group 0 is the queue's own bucket, and the largest number is its
+/// redrive.
+struct GroupTimerRow {
+  struct Key {
+    LeaseTime at;
+    QueueId queue;
+    std::uint64_t group = 0;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.at);
+      archive.field(key.queue);
+      archive.field(key.group);
+    }
+  };
+  static constexpr TableId table = TableId::group_timers;
+  static constexpr bool dense = false;
+  friend bool operator==(const GroupTimerRow&, const GroupTimerRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
+}  // namespace v1
+}  // namespace peerq::engine

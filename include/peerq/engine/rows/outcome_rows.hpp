@@ -1,0 +1,71 @@
+#pragma once
+// The outcomes of messages whose sender waits for a result (S77).
+
+#include <cstdint>
+#include <string>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/engine/rows/rows.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+enum class Fate : std::uint8_t {
+  open = 0,
+  done = 1,       ///< deleted; `result` is what the consumer passed with the delete
+  failed = 2,     ///< dead-lettered or parked: `cause`, `error`
+  expired = 3,    ///< expired without being dead-lettered
+  cancelled = 4,  ///< cancelled, purged, dropped, or its queue deleted
+};
+
+struct OutcomeRow {
+  struct Key {
+    MessageId id;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.id.incarnation);
+      archive.field(key.id.sequence);
+    }
+  };
+  static constexpr TableId table = TableId::outcomes;
+  static constexpr bool dense = false;
+
+  Fate fate = Fate::open;
+  Cause cause = Cause::none;
+  /// The requester's deadline, at which the row is erased.
+  WallTime until;
+  std::string error;
+  /// An encoded message, or empty.
+  std::string result;
+
+  friend bool operator==(const OutcomeRow&, const OutcomeRow&) = default;
+  static void layout(auto& archive, auto& row) {
+    archive.field(row.fate);
+    archive.field(row.cause);
+    archive.field(row.until);
+    archive.text(row.error);
+    archive.text(row.result);
+  }
+};
+
+/// Indexes outcomes by their deadline.
+struct OutcomeDueRow {
+  struct Key {
+    WallTime until;
+    MessageId id;
+    friend constexpr auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.until);
+      archive.field(key.id.incarnation);
+      archive.field(key.id.sequence);
+    }
+  };
+  static constexpr TableId table = TableId::outcome_due;
+  static constexpr bool dense = false;
+  friend bool operator==(const OutcomeDueRow&, const OutcomeDueRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
+}  // namespace v1
+}  // namespace peerq::engine

@@ -1,0 +1,78 @@
+#pragma once
+// The catalog's users, with their credentials and rights.
+
+#include <compare>
+#include <string>
+#include <type_traits>
+#include <vector>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/base/rights.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/engine/rows/rows.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// A user, by name.
+struct UserRow {
+  using Key = TextKey;
+  static constexpr TableId table = TableId::users;
+  static constexpr bool dense = false;
+
+  /// Never reused, so the sessions and receipts of a removed user match no other user.
+  PrincipalId principal;
+  /// An administrator has every right and can manage users.
+  bool administrator = false;
+  /// The encoded Argon2id parameters, salt and hash; empty disables password login.
+  std::string password;
+  std::vector<PublicKey> keys;
+  WallTime created;
+  /// The number of this user's `UserRightRow`s.
+  std::uint32_t patterns = 0;
+
+  friend bool operator==(const UserRow&, const UserRow&) = default;
+  static void layout(auto& archive, auto& row) {
+    archive.field(row.principal);
+    archive.field(row.administrator);
+    archive.text(row.password);
+    auto count = static_cast<std::uint32_t>(row.keys.size());
+    archive.field(count);
+    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
+      if (count > archive.remaining() / sizeof(PublicKey)) count = 0;  // leftover bytes fail the decoding
+      row.keys.resize(count);
+    }
+    for (auto& key : row.keys) {
+      for (auto& byte : key) archive.field(byte);
+    }
+    archive.field(row.created);
+    archive.field(row.patterns);
+  }
+};
+
+/// A user's rights on the queues that match one pattern.
+struct UserRightRow {
+  struct Key {
+    PrincipalId principal;
+    std::string pattern;
+    friend auto operator<=>(const Key&, const Key&) = default;
+    static void layout(auto& archive, auto& key) {
+      archive.field(key.principal);
+      archive.rest(key.pattern);
+    }
+  };
+  static constexpr TableId table = TableId::user_rights;
+  static constexpr bool dense = false;
+
+  Rights rights;
+
+  friend bool operator==(const UserRightRow&, const UserRightRow&) = default;
+  static void layout(auto& archive, auto& row) {
+    std::uint8_t bits = row.rights.bits();
+    archive.field(bits);
+    if constexpr (std::remove_reference_t<decltype(archive)>::reading) row.rights = Rights::of_bits(bits);
+  }
+};
+
+}  // namespace v1
+}  // namespace peerq::engine
