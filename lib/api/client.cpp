@@ -12,7 +12,7 @@
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/base/input.hpp"
-#include "remote/client.hpp"
+#include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/body_digest.hpp"

@@ -5,7 +5,7 @@
 
 #include "node/service.hpp"
 #include "peerq/port/credentials.hpp"
-#include "remote/server.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 

@@ -9,8 +9,8 @@
 
 #include "api/open_parts.hpp"
 #include "peerq/cluster.hpp"
-#include "remote/founding.hpp"
-#include "remote/router.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/peer/router.hpp"
 
 namespace peerq::detail {
 

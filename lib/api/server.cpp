@@ -8,7 +8,7 @@
 #include "api/node_state.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
-#include "remote/server.hpp"
+#include "remote/server/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"
 #include "wire/protocol.hpp"

@@ -12,7 +12,7 @@
 #include "api/peer.hpp"
 #include "node/core.hpp"
 #include "peerq/base/assert.hpp"
-#include "remote/peer_certificate.hpp"
+#include "remote/peer/peer_certificate.hpp"
 #include "replication/configuration.hpp"
 #include "testkit/machine_of.hpp"
 #include "testkit/sim_network.hpp"

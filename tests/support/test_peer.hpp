@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "peerq/node.hpp"
-#include "remote/guest_executor.hpp"
-#include "remote/peer_links.hpp"
-#include "remote/server.hpp"
+#include "remote/peer/peer_links.hpp"
+#include "remote/peer/timer_executor.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::test {
 

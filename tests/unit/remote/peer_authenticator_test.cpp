@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "remote/peer_authenticator.hpp"
-#include "remote/peer_hearing.hpp"
+#include "remote/peer/peer_authenticator.hpp"
+#include "remote/peer/peer_inbox.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
 

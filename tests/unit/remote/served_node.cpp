@@ -4,7 +4,7 @@
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/client.hpp"
+#include "remote/client/client.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
 #include "wire/codec.hpp"

@@ -1,0 +1,127 @@
+#include "remote/peer/peer_authenticator.hpp"
+
+#include <string>
+#include <utility>
+
+#include "remote/peer/peer_certificate.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+Error rejected(std::string why) { return {errc::peer_rejected, std::move(why)}; }
+
+std::string named(PeerId peer) { return "peer " + std::to_string(peer.value); }
+
+class AsPeer final : public Identification {
+ public:
+  explicit AsPeer(std::shared_ptr<const PeerAuthenticator> authenticator) noexcept
+      : authenticator_(std::move(authenticator)) {}
+
+  Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
+    return authenticator_->login(handshake, server, {});
+  }
+  Error check(const Handshake& handshake, const port::PeerIdentity& server,
+              const port::Welcome& welcome) const override {
+    return authenticator_->check(handshake, server, welcome);
+  }
+
+ private:
+  const std::shared_ptr<const PeerAuthenticator> authenticator_;
+};
+
+}  // namespace
+
+Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const port::PeerIdentity& other,
+                                             PeerId wanted) const {
+  const port::Greeting& greeting = handshake.greeting;
+  if (greeting.cluster != rules_.cluster)
+    return rejected("the server at this address belongs to another cluster");
+  if (wanted == PeerId() ? !known_->has(greeting.peer) : greeting.peer != wanted)
+    return rejected("the server at this address is " + named(greeting.peer) + ", not the expected peer");
+  if (Error error = check_way(other, greeting.peer); error.code != errc::ok) return error;
+  port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
+  if (needs_key(other)) login.proof = sign(facts(handshake, other, rules_.self), port::PeerSide::dialling);
+  return login;
+}
+
+Error PeerAuthenticator::check(const Handshake& handshake, const port::PeerIdentity& other,
+                               const port::Welcome& welcome) const {
+  if (!needs_key(other)) return {};
+  return check_signature(facts(handshake, other, rules_.self), port::PeerSide::dialled, welcome.proof);
+}
+
+Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const port::PeerIdentity& other,
+                                           const port::Login& login) const {
+  const auto peer = known_->find(login.peer);
+  if (!peer) return rejected(named(login.peer) + " is not a member of this cluster");
+  if (login.peer == rules_.self) return rejected(named(login.peer) + " has the same id as this peer");
+  if (Error error = check_way(other, login.peer); error.code != errc::ok) return error;
+  // Who dials has its transport check the host.
+  if (Error error = check_certified_host(other, peer->address); error.code != errc::ok) return error;
+  if (needs_key(other)) {
+    Error error = check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof);
+    if (error.code != errc::ok) return error;
+  }
+  return login.peer;
+}
+
+port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port::PeerIdentity& other,
+                                         PeerId caller) const {
+  port::Welcome welcome;
+  port::Membership agreed = known_->agreed();
+  welcome.peers = std::move(agreed.servers);
+  welcome.peers_as_of = agreed.index;
+  if (needs_key(other)) welcome.proof = sign(facts(handshake, other, caller), port::PeerSide::dialled);
+  return welcome;
+}
+
+port::PeerFacts PeerAuthenticator::facts(const Handshake& handshake, const port::PeerIdentity& other,
+                                         PeerId caller) const {
+  return {.cluster = rules_.cluster,
+          .dialling = caller,
+          .dialled = handshake.greeting.peer,
+          .dialling_nonce = handshake.hello.nonce,
+          .dialled_nonce = handshake.greeting.nonce,
+          .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
+}
+
+/// What the transport must know of the other side, whatever that can sign.
+Error PeerAuthenticator::check_way(const port::PeerIdentity& other, PeerId claimed) const {
+  if (other.same_process) return {};
+  if (other.uid) {
+    if (*other.uid == rules_.uid) return {};
+    return rejected("the other peer runs as uid " + std::to_string(*other.uid) +
+                    ", but peers on shm:// must all run as uid " + std::to_string(rules_.uid));
+  }
+  if (other.is_private)
+    return check_certified_id(other, rules_.ids_are_places ? std::nullopt : std::optional(claimed));
+  if (rules_.key != nullptr || rules_.insecure) return {};
+  return rejected(
+      "peers on an unencrypted connection need the cluster's key; set key_file, use tls://, or set insecure");
+}
+
+/// With a key it is asked for, but for what is in this process.
+bool PeerAuthenticator::needs_key(const port::PeerIdentity& other) const noexcept {
+  return rules_.key != nullptr && !other.same_process;
+}
+
+std::string PeerAuthenticator::sign(const port::PeerFacts& facts, port::PeerSide side) const {
+  return std::string(as_text(rules_.key->sign(port::peer_text(facts, side))));
+}
+
+Error PeerAuthenticator::check_signature(const port::PeerFacts& facts, port::PeerSide side,
+                                         const std::string& proof) const {
+  const PublicKey& key = rules_.key->public_key();
+  if (rules_.credentials->is_signed(port::peer_text(facts, side), proof, {&key, 1})) return {};
+  return rejected(proof.empty()
+                      ? "the other peer has no cluster key; give all peers the same key_file"
+                      : "the other peer has a different cluster key; give all peers the same key_file");
+}
+
+std::shared_ptr<const Identification> make_peer_identification(
+    std::shared_ptr<const PeerAuthenticator> authenticator) {
+  return std::make_shared<AsPeer>(std::move(authenticator));
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,121 @@
+#include "remote/peer/peer_links.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "remote/peer/joining.hpp"
+#include "remote/transport_for.hpp"
+
+namespace peerq::remote {
+
+void PeerLinks::connect(const port::Membership& members, const std::vector<port::Server>& coming) {
+  KnownPeers& known = parts_.link.authenticator->known();
+  known.when_met([weak = weak_from_this()](PeerId peer) {
+    const auto self = weak.lock();
+    if (const auto link = self == nullptr ? nullptr : self->find(peer)) link->try_now();
+  });
+  known.agree(members.servers, members.index);
+  known.hear(parts_.link.authenticator->rules().self, coming);
+  arm(parts_.link.clock->steady());
+}
+
+Error PeerLinks::check(const std::string& address) const {
+  const std::lock_guard lock(mutex_);
+  const auto transport = transport_for(parts_.transports, address);
+  if (transport == nullptr) return {errc::invalid_argument, no_transport_text(address)};
+  if (auto usable = transport->check_peer_address(address); !usable) return std::move(usable).error();
+  const PeerRules& rules = parts_.link.authenticator->rules();
+  if (scheme_of(address) != "tcp" || rules.key != nullptr || rules.insecure) return {};
+  return {errc::invalid_argument,
+          address + ": peers on tcp:// need the cluster's key; set key_file on every peer first"};
+}
+
+void PeerLinks::expect(const std::vector<std::string>& addresses) {
+  if (parts_.newcomers != nullptr) parts_.newcomers->agree(places_of(addresses));
+}
+
+void PeerLinks::send(PeerId peer, std::vector<port::PeerWord>&& words) {
+  if (const auto link = find(peer)) link->send(std::move(words));
+}
+
+std::optional<std::size_t> PeerLinks::unsent_bytes(PeerId peer) const {
+  const auto link = find(peer);
+  return link == nullptr ? std::nullopt : link->unsent_bytes();
+}
+
+std::shared_ptr<PeerLink> PeerLinks::find(PeerId peer) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = links_.find(peer);
+  return found == links_.end() ? nullptr : found->second;
+}
+
+/// A later time than the one that is armed is found when that comes.
+void PeerLinks::arm(SteadyTime at) {
+  const std::lock_guard lock(timer_mutex_);
+  if (at >= armed_at_) return;
+  armed_at_ = at;
+  parts_.executor->arm(at, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->look();
+  });
+}
+
+void PeerLinks::look() {
+  {
+    const std::lock_guard lock(timer_mutex_);
+    armed_at_ = SteadyTime::never();
+  }
+  SteadyTime next = SteadyTime::never();
+  for (const auto& [id, link] : renewed()) next = std::min(next, link->look());
+  arm(next);
+}
+
+/// The links to all who are known by now. Who is elsewhere gets a new one.
+PeerLinks::Links PeerLinks::renewed() {
+  const auto peers = parts_.link.authenticator->known().all();
+  Links before;
+  Links now;
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return now;
+    before.swap(links_);
+    for (const auto& peer : peers) {
+      if (peer.id == parts_.link.authenticator->rules().self) continue;
+      const auto found = before.find(peer.id);
+      if (found != before.end() && found->second->to().address == peer.address) {
+        links_.insert(before.extract(found));
+      } else {
+        links_.emplace(peer.id, link_to(peer));
+      }
+    }
+    now = links_;
+  }
+  for (const auto& [id, link] : before) link->close();
+  return now;
+}
+
+/// Under the lock.
+std::shared_ptr<PeerLink> PeerLinks::link_to(const port::Server& peer) {
+  auto transport = transport_for(parts_.transports, peer.address);
+  if (transport == nullptr) {
+    parts_.link.observer->log(
+        LogLevel::error, "peer " + std::to_string(peer.id.value) + ": " + no_transport_text(peer.address));
+  }
+  return std::make_shared<PeerLink>(parts_.link, peer, std::move(transport),
+                                    [weak = weak_from_this()](SteadyTime at) {
+                                      if (const auto self = weak.lock()) self->arm(at);
+                                    });
+}
+
+void PeerLinks::close() {
+  Links links;
+  std::vector<std::shared_ptr<port::Transport>> transports;
+  {
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+    links.swap(links_);
+    transports.swap(parts_.transports);
+  }
+  for (const auto& [id, link] : links) link->close();
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,126 @@
+#include "remote/server/open_calls.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+namespace peerq::remote {
+
+namespace {
+
+constexpr std::size_t mebibyte = 1024 * 1024;
+
+constexpr std::size_t worked_on_max = 8'192;
+constexpr std::size_t worked_on_bytes_max = 32 * mebibyte;
+/// Questions among those calls. The answers that the node makes in one step are in memory together, and each
+/// may show a thousand messages.
+constexpr std::size_t questions_max = 32;
+constexpr std::size_t waiting_max = limits::waiters_max;
+/// Of all receives together; beyond it each asks for little, and gets its first message all the same.
+constexpr std::uint64_t receive_bytes_most = 256 * mebibyte;
+constexpr std::uint64_t receive_bytes_least = 64 * 1024;
+
+/// Whether the node answers it as soon as it looks at it.
+bool is_question(const node::Request& request) {
+  switch (request.kind) {
+    case node::Kind::find_queue:
+    case node::Kind::list_queues:
+    case node::Kind::facts:
+    case node::Kind::page:
+    case node::Kind::get:
+    case node::Kind::explain:
+    case node::Kind::groups:
+    case node::Kind::redrive_status:
+    case node::Kind::schedules:
+    case node::Kind::usage:
+    case node::Kind::list_users: return true;
+    default: return false;
+  }
+}
+
+}  // namespace
+
+bool OpenCalls::Load::exceeds(std::size_t part) const noexcept {
+  return calls > worked_on_max / part || bytes > worked_on_bytes_max / part ||
+         questions > questions_max / part;
+}
+
+Error OpenCalls::add(Pointer request, bool waits) {
+  if (waits && waiting_ >= waiting_max) {
+    return {errc::limit_exceeded,
+            "too many waiting calls on one connection; the limit is " + std::to_string(waiting_max)};
+  }
+  const std::uint64_t number = request->call_number;
+  const std::size_t bytes = request->source.size();
+  const Open call{.request = std::move(request), .bytes = bytes, .waits = waits};
+  if (!calls_.emplace(number, call).second)
+    return {errc::frame_invalid, "two pending calls have the same number"};
+  if (call.request->kind == node::Kind::receive) {
+    auto& receive = static_cast<node::ReceiveRequest&>(*call.request);
+    const std::uint64_t left = receive_bytes_most - std::min(receive_bytes_, receive_bytes_most);
+    receive.max_bytes = std::min(receive.max_bytes, std::max(left, receive_bytes_least));
+    receive_bytes_ += receive.max_bytes;
+  }
+  count(call);
+  return {};
+}
+
+void OpenCalls::waits(std::uint64_t number, bool stays) {
+  const auto found = calls_.find(number);
+  if (found == calls_.end() || found->second.waits) return;
+  discount(found->second);
+  found->second.waits = true;
+  found->second.stays = stays;
+  count(found->second);
+}
+
+OpenCalls::Pointer OpenCalls::find(std::uint64_t number) const {
+  const auto found = calls_.find(number);
+  return found == calls_.end() ? nullptr : found->second.request;
+}
+
+OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
+  const auto found = calls_.find(number);
+  if (found == calls_.end()) return nullptr;
+  const Open call = std::move(found->second);
+  calls_.erase(found);
+  discount(call);
+  if (call.request->kind == node::Kind::receive)
+    receive_bytes_ -= static_cast<const node::ReceiveRequest&>(*call.request).max_bytes;
+  return call.request;
+}
+
+std::vector<OpenCalls::Pointer> OpenCalls::waiting() const {
+  std::vector<Pointer> out;
+  for (const auto& [number, call] : calls_) {
+    const bool is_receive = call.request->kind == node::Kind::receive;
+    // The client repeats a numbered send elsewhere. If this copy stayed, it could expire before the new one
+    // while later sends of this connection went ahead (S61).
+    const bool is_repeated =
+        call.request->kind == node::Kind::send && call.request->origin.session.value != 0;
+    if (is_receive || is_repeated || (call.waits && !call.stays)) out.push_back(call.request);
+  }
+  return out;
+}
+
+void OpenCalls::count(const Open& call) {
+  if (call.waits) {
+    ++waiting_;
+    return;
+  }
+  ++load_.calls;
+  load_.bytes += call.bytes;
+  if (is_question(*call.request)) ++load_.questions;
+}
+
+void OpenCalls::discount(const Open& call) {
+  if (call.waits) {
+    --waiting_;
+    return;
+  }
+  --load_.calls;
+  load_.bytes -= call.bytes;
+  if (is_question(*call.request)) --load_.questions;
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,61 @@
+#include "remote/server/refusal_log.hpp"
+
+#include <fmt/format.h>
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+namespace peerq::remote {
+
+namespace {
+
+constexpr std::uint32_t lines_max = 20;
+constexpr auto lines_interval = std::chrono::seconds(10);
+constexpr std::size_t text_max = 200;
+
+/// Printable ASCII in one line, in which nobody can end a quotation.
+std::string escaped(std::string_view text) {
+  std::string out;
+  for (const char one : text.substr(0, text_max)) {
+    const bool is_plain = one >= ' ' && one <= '~' && one != '\\' && one != '"';
+    out += is_plain ? std::string(1, one) : fmt::format("\\x{:02x}", static_cast<unsigned char>(one));
+  }
+  return text.size() > text_max ? out + "..." : out;
+}
+
+}  // namespace
+
+void RefusalLog::note(std::string_view address, std::string_view user, const Error& why) {
+  if (!may_write()) return;
+  std::string line = address.empty() ? "a client" : "client " + escaped(address);
+  if (!user.empty()) line += fmt::format(", user \"{}\"", escaped(user));
+  line += fmt::format(": {}", name_of(why.code));
+  if (!why.detail.empty()) line += ": " + escaped(why.detail);
+  service_->observer().log(LogLevel::warning, line);
+}
+
+bool RefusalLog::may_write() {
+  const std::lock_guard lock(mutex_);
+  if (written_ == lines_max) {
+    ++left_out_;
+    return false;
+  }
+  if (written_++ == 0) began_ = service_->clock().steady();
+  return true;
+}
+
+void RefusalLog::look() {
+  std::uint64_t left_out = 0;
+  {
+    const std::lock_guard lock(mutex_);
+    if (written_ == 0 || began_ + lines_interval > service_->clock().steady()) return;
+    written_ = 0;
+    left_out = std::exchange(left_out_, 0);
+  }
+  if (left_out != 0)
+    service_->observer().log(LogLevel::warning,
+                             fmt::format("{} more clients were rejected or disconnected", left_out));
+}
+
+}  // namespace peerq::remote

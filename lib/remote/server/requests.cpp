@@ -1,0 +1,526 @@
+#include "remote/server/requests.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/validate.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+using node::Kind;
+using node::Request;
+using RequestPointer = std::shared_ptr<Request>;
+
+Error invalid(std::string detail) { return {errc::invalid_argument, std::move(detail)}; }
+
+Error check_count(std::size_t count, std::string_view what) {
+  if (count >= 1 && count <= limits::batch_max) return {};
+  return {count == 0 ? errc::invalid_argument : errc::batch_too_large,
+          "the batch has " + std::to_string(count) + " " + std::string(what) + "; it must have 1 to " +
+              std::to_string(limits::batch_max)};
+}
+
+Error out_of_range(const char* field, auto value, int least, auto most) {
+  return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, least, most));
+}
+
+/// Body and attributes. What else a message needs is little: bytes beyond that count as well, or what it does
+/// not show would pass its queue's limits.
+std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& view) {
+  constexpr std::size_t rest_max = 512;
+  constexpr std::size_t rest_of_attribute_max = 32;
+  const std::size_t shown = port::counted_size(port::MessageParts{
+      .body = view.body, .attributes = view.attributes, .reply_to = {}, .correlation_id = {}});
+  const std::size_t rest = rest_max + rest_of_attribute_max * view.attributes.size();
+  return static_cast<std::uint32_t>(std::max(shown, message.size() - std::min(message.size(), rest)));
+}
+
+/// How long somebody waits for the outcome: a client does not say until when, as its calendar is its own.
+Error check_wait(WallTime outcome_until) {
+  if (outcome_until.ms <= 0 && outcome_until.ms >= -limits::request_timeout_max.count()) return {};
+  return invalid("the timeout of a request must be at most " +
+                 std::to_string(limits::request_timeout_max.count()) + " ms");
+}
+
+/// Makes a request of each command that a client may give.
+class RequestMaker {
+ public:
+  RequestMaker(const port::Call& call, const SharedBytes& frame, SteadyTime now, const CallContext& context)
+      : call_(call), frame_(frame), now_(now), context_(context) {}
+
+  Result<RequestPointer> make(const engine::Command& command) {
+    auto request = std::visit([this](const auto& body) { return of(body); }, command.body);
+    if (request == nullptr || error_.code != errc::ok) return refused();
+    request->origin = command.origin;
+    return request;
+  }
+
+ private:
+  Error refused() {
+    return error_.code == errc::ok ? invalid("clients may not send this command") : std::move(error_);
+  }
+
+  void require(Error error) {
+    if (error_.code == errc::ok) error_ = std::move(error);
+  }
+
+  RequestPointer of(const engine::Send& command) {
+    auto request = std::make_shared<node::SendRequest>();
+    request->queue = command.queue;
+    request->atomic = command.atomic;
+    take(command.items, *request);
+    require(check_count(command.items.size(), "messages"));
+    return request;
+  }
+
+  /// The items point into the frame, as they did.
+  void take(std::span<const engine::SendItem> items, node::Outgoing& to) {
+    if (items.size() > limits::send_entries_max) return;
+    to.items.assign(items.begin(), items.end());
+    to.payloads.reserve(items.size());
+    for (auto& item : to.items) {
+      const SharedBytes& own = to.payloads.emplace_back(frame_.slice(item.payload));
+      const auto view = context_.codec.read_message(own);
+      if (!view) return require(view.error());
+      item.own = &own;
+      item.counted_bytes = counted_size(own, *view);
+      to.payload_bytes += own.size();
+      require(check_wait(item.outcome_until));
+    }
+  }
+
+  RequestPointer of(const engine::Receive& command) {
+    auto request = std::make_shared<node::ReceiveRequest>();
+    request->queue = command.queue;
+    request->erase = command.erase;
+    request->bind_to_session = command.bind_to_session;
+    request->attempt_id = owned(as_text(command.attempt_id));
+    require(take_bounds(command, *request));
+    if (command.attempt_id.size() > limits::attempt_id_size_max)
+      require(out_of_range("the length of attempt_id", command.attempt_id.size(), 0,
+                           limits::attempt_id_size_max));
+    return request;
+  }
+
+  /// Of two users who take the same id, neither gets what the other one leased. Who passes a call on has done
+  /// this.
+  std::string owned(std::string_view attempt_id) const {
+    const bool is_own = context_.principal == PrincipalId() || context_.is_passed_on || attempt_id.empty();
+    if (is_own) return std::string(attempt_id);
+    return std::to_string(context_.principal.value) + ' ' + std::string(attempt_id);
+  }
+
+  RequestPointer of(const engine::ReceiveSeveral& command) {
+    auto request = std::make_shared<node::ReceiveRequest>();
+    request->several.assign(command.queues.begin(), command.queues.end());
+    request->bind_to_session = command.bind_to_session;
+    require(take_bounds(command, *request));
+    if (command.queues.empty() || command.queues.size() > limits::receive_queues_max)
+      require(out_of_range("the number of queues", command.queues.size(), 1, limits::receive_queues_max));
+    if (!command.queues.empty()) request->queue = command.queues.front().queue;
+    return request;
+  }
+
+  template <class Command>
+  Error take_bounds(const Command& command, node::ReceiveRequest& to) const {
+    to.max_messages = command.max_messages;
+    to.max_bytes = command.max_bytes;
+    to.visibility_ms = command.visibility_ms;
+    to.wait_until =
+        now_ + Milliseconds(std::clamp<std::int64_t>(call_.wait_ms, 0, limits::expiry_max.count()));
+    if (to.max_messages < 1 || to.max_messages > limits::receive_messages_max)
+      return out_of_range("max_messages", to.max_messages, 1, limits::receive_messages_max);
+    if (to.max_bytes < 1 || to.max_bytes > limits::receive_bytes_max)
+      return out_of_range("max_bytes", to.max_bytes, 1, limits::receive_bytes_max);
+    if (to.visibility_ms < 0 || to.visibility_ms > limits::visibility_timeout_max.count())
+      return out_of_range("visibility_timeout in ms", to.visibility_ms, 0,
+                          limits::visibility_timeout_max.count());
+    return {};
+  }
+
+  RequestPointer of(const engine::Settle& command) {
+    auto request = std::make_shared<node::SettleRequest>();
+    request->queue = command.queue;
+    request->verb = command.verb;
+    require(check_count(command.items.size(), "receipts"));
+    if (error_.code != errc::ok) return request;
+    take(command.queue, command.items, request->items, request->epochs, request->seals);
+    for (auto& item : request->items) take_result(item, request->results);
+    return request;
+  }
+
+  void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
+            std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
+    const bool is_sealed = !context_.is_passed_on || context_.principal != PrincipalId();
+    items.assign(from.begin(), from.end());
+    for (auto& item : items) {
+      if (next_proof_ == call_.proofs.size()) return require(errc::invalid_receipt);
+      const port::LeaseProof& proof = call_.proofs[next_proof_++];
+      const port::ReceiptParts parts{
+          .queue = queue, .lease = item.lease, .epoch = proof.epoch, .principal = context_.principal};
+      if (is_sealed && context_.sealer.seal_of(parts) != proof.seal && !PEERQ_PLANTED(receipt_unsealed))
+        return require(errc::invalid_receipt);
+      if (item.reason.size() > limits::reason_size_max)
+        item.reason = item.reason.first(limits::reason_size_max);
+      epochs.push_back(proof.epoch);
+      seals.push_back(proof.seal);
+    }
+  }
+
+  void take_result(engine::SettleItem& item, std::vector<SharedBytes>& results) {
+    if (item.result.empty()) return;
+    const SharedBytes& result = results.emplace_back(frame_.slice(item.result));
+    const auto view = context_.codec.read_message(result);
+    if (!view) return require(view.error());
+    if (counted_size(result, *view) > limits::max_message_size_max) require(errc::message_too_large);
+  }
+
+  RequestPointer of(const engine::Transact& command) {
+    auto request = std::make_shared<node::TransactRequest>();
+    require(check_count(command.parts.size(), "queues"));
+    if (error_.code != errc::ok) return request;
+    std::size_t count = 0;
+    for (const auto& part : command.parts) {
+      node::TransactRequest::Part& to = request->parts.emplace_back();
+      to.queue = part.queue;
+      take(part.queue, part.erases, to.erases, to.epochs, to.seals);
+      for (auto& item : to.erases) take_result(item, to.results);
+      take(part.sends, to.sends);
+      count += part.erases.size() + part.sends.size();
+      request->queue = part.queue;
+    }
+    require(check_count(count, "deletes and sends"));
+    return request;
+  }
+
+  RequestPointer of(const engine::Kick& command) {
+    auto request = std::make_shared<node::KickRequest>();
+    request->queue = command.queue;
+    request->ids.assign(command.ids.begin(), command.ids.end());
+    request->max_messages = std::min<std::uint32_t>(command.max_messages, limits::page_max);
+    if (!command.ids.empty()) require(check_count(command.ids.size(), "message ids"));
+    return request;
+  }
+
+  RequestPointer of(const engine::Cancel& command) {
+    auto request = std::make_shared<node::CancelMessagesRequest>();
+    request->queue = command.queue;
+    request->ids.assign(command.ids.begin(), command.ids.end());
+    require(check_count(command.ids.size(), "message ids"));
+    return request;
+  }
+
+  RequestPointer of(const engine::Purge& command) {
+    auto request = std::make_shared<node::PurgeRequest>();
+    request->queue = command.queue;
+    return request;
+  }
+
+  RequestPointer of(const engine::ChangeGroup& command) {
+    auto request = std::make_shared<node::ChangeGroupRequest>();
+    request->queue = command.queue;
+    request->verb = command.verb;
+    request->group_id = as_text(command.group_id);
+    if (command.group_id.empty() || command.group_id.size() > limits::group_id_size_max)
+      require(out_of_range("the length of group_id", command.group_id.size(), 1, limits::group_id_size_max));
+    return request;
+  }
+
+  RequestPointer of(const engine::StartRedrive& command) {
+    auto request = std::make_shared<node::RedriveRequest>(Kind::start_redrive);
+    request->queue = command.queue;
+    request->command = command;
+    request->source = command.source;
+    if (!command.source.empty()) require(engine::validate_name(command.source));
+    return request;
+  }
+  RequestPointer of(const engine::StopRedrive& command) {
+    auto request = std::make_shared<node::RedriveRequest>(Kind::stop_redrive);
+    request->queue = command.queue;
+    return request;
+  }
+
+  RequestPointer of(const engine::PutSchedule& command) {
+    auto request = std::make_shared<node::ScheduleRequest>(Kind::put_schedule);
+    request->queue = command.queue;
+    request->name = command.name;
+    request->specification = command.specification;
+    request->zone = command.zone;
+    request->missed = command.missed;
+    take(std::span(&command.item, 1), *request);
+    require(engine::validate_name(command.name));
+    if (auto known = context_.calendar.check_schedule(request->specification, request->zone); !known)
+      require(known.error());
+    return request;
+  }
+  RequestPointer of(const engine::RemoveSchedule& command) {
+    auto request = std::make_shared<node::ScheduleRequest>(Kind::remove_schedule);
+    request->queue = command.queue;
+    request->name = command.name;
+    require(engine::validate_name(command.name));
+    return request;
+  }
+
+  RequestPointer of(const engine::OpenSession& command) {
+    auto request = session(command.session, node::SessionRequest::Verb::open);
+    request->idle_ms = command.idle_ms;
+    return request;
+  }
+  RequestPointer of(const engine::CloseSession& command) {
+    return session(command.session, node::SessionRequest::Verb::close);
+  }
+  /// Request 0 of a session: it only puts off the session's end.
+  RequestPointer of(const engine::Tick&) {
+    const auto& origin = std::get<engine::Command>(call_.body).origin;
+    return origin.sequence == 0 ? session(origin.session, node::SessionRequest::Verb::keep) : nullptr;
+  }
+  std::shared_ptr<node::SessionRequest> session(SessionId id, node::SessionRequest::Verb verb) {
+    auto request = std::make_shared<node::SessionRequest>();
+    request->session = id;
+    request->verb = verb;
+    if (id.value == 0) require(invalid("a session id must not be 0"));
+    return request;
+  }
+
+  std::shared_ptr<node::CatalogRequest> named(Kind kind, std::string_view name, QueueId queue, bool flag) {
+    auto request = std::make_shared<node::CatalogRequest>(kind);
+    request->name = name;
+    request->queue = queue;
+    request->flag = flag;
+    require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
+    return request;
+  }
+  void take_options(const QueueOptions& options, node::CatalogRequest& to) {
+    to.options = options;
+    require(engine::validate(options));
+    if (options.windows.empty()) return;
+    if (auto known = context_.calendar.check(options.windows); !known) require(known.error());
+  }
+  RequestPointer of(const engine::PutUser& command) {
+    auto request = user(Kind::put_user, command.name);
+    request->create = command.create;
+    request->administrator = command.administrator;
+    if (command.password) request->password.emplace(*command.password);
+    if (command.keys) request->keys.emplace(command.keys->begin(), command.keys->end());
+    return request;
+  }
+  RequestPointer of(const engine::RemoveUser& command) { return user(Kind::remove_user, command.name); }
+  RequestPointer of(const engine::GrantRights& command) { return rights(Kind::grant_rights, command); }
+  RequestPointer of(const engine::RevokeRights& command) { return rights(Kind::revoke_rights, command); }
+  static std::shared_ptr<node::UserRequest> user(Kind kind, std::string_view name) {
+    auto request = std::make_shared<node::UserRequest>(kind);
+    request->name = name;
+    return request;
+  }
+  template <class Command>
+  static RequestPointer rights(Kind kind, const Command& command) {
+    auto request = user(kind, command.user);
+    request->pattern = command.pattern;
+    request->rights = command.rights;
+    return request;
+  }
+
+  /// What only a peer says is not a client's to say.
+  RequestPointer of(const engine::ChangeMembers& command) {
+    const bool is_claim = command.verb == engine::MemberVerb::claim;
+    if (command.verb == engine::MemberVerb::begin || (is_claim && !context_.is_passed_on)) return nullptr;
+    auto request = std::make_shared<node::MembersRequest>();
+    request->verb = command.verb;
+    request->peer = command.peer;
+    request->address = command.address;
+    request->votes = command.votes;
+    return request;
+  }
+
+  RequestPointer of(const engine::CreateQueue& command) {
+    auto request = named(Kind::create_queue, command.name, {}, command.any_home);
+    take_options(command.options, *request);
+    return request;
+  }
+  RequestPointer of(const engine::UpdateQueue& command) {
+    auto request = named(Kind::update_queue, command.name, command.queue, false);
+    take_options(command.options, *request);
+    return request;
+  }
+  RequestPointer of(const engine::PauseQueue& command) {
+    return named(Kind::pause_queue, command.name, command.queue, command.paused);
+  }
+  RequestPointer of(const engine::DeleteQueue& command) {
+    return named(Kind::delete_queue, command.name, command.queue, command.force);
+  }
+  /// What only a node says to itself.
+  template <class Other>
+  RequestPointer of(const Other&) {
+    return nullptr;
+  }
+
+  const port::Call& call_;
+  const SharedBytes& frame_;
+  const SteadyTime now_;
+  const CallContext& context_;
+  std::size_t next_proof_ = 0;
+  Error error_;
+};
+
+std::shared_ptr<node::QueryRequest> query(Kind kind, const port::Ask& ask) {
+  auto request = std::make_shared<node::QueryRequest>(kind);
+  request->id = ask.id;
+  request->after = ask.after;
+  request->max_groups = std::min<std::size_t>(ask.max, limits::page_max);
+  request->group_state = ask.group_state;
+  request->page_request = ask.page;
+  request->page_request.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
+  return request;
+}
+
+std::shared_ptr<node::CatalogRequest> about_names(Kind kind, const port::Ask& ask) {
+  auto request = std::make_shared<node::CatalogRequest>(kind);
+  (kind == Kind::find_queue ? request->name : request->prefix) = ask.name;
+  request->after = ask.after;
+  request->max = std::min<std::size_t>(ask.max, limits::page_max);
+  return request;
+}
+
+RequestPointer request_of(const port::Ask& ask) {
+  switch (ask.question) {
+    case port::Question::find_queue: return about_names(Kind::find_queue, ask);
+    case port::Question::list_queues: return about_names(Kind::list_queues, ask);
+    case port::Question::facts: return query(Kind::facts, ask);
+    case port::Question::page: return query(Kind::page, ask);
+    case port::Question::get: return query(Kind::get, ask);
+    case port::Question::explain: return query(Kind::explain, ask);
+    case port::Question::groups: return query(Kind::groups, ask);
+    case port::Question::redrive_status: return query(Kind::redrive_status, ask);
+    case port::Question::schedules: return query(Kind::schedules, ask);
+    case port::Question::outcome: {
+      auto request = std::make_shared<node::OutcomeRequest>();
+      request->id = ask.id;
+      return request;
+    }
+    case port::Question::usage: return std::make_shared<node::UsageRequest>();
+    case port::Question::cluster: return std::make_shared<node::ClusterRequest>();
+    case port::Question::list_users: {
+      auto request = std::make_shared<node::UserRequest>(Kind::list_users);
+      request->after = ask.after;
+      request->max = std::min<std::size_t>(ask.max, limits::page_max);
+      return request;
+    }
+  }
+  return nullptr;
+}
+
+void put_grants(const node::ReceiveRequest& request, const CallContext& context, port::Answer& answer) {
+  const auto& grants = answer.reply.grants;
+  answer.proofs.reserve(grants.size());
+  for (std::size_t i = 0; i < grants.size(); ++i) {
+    const std::uint32_t epoch = request.epoch_of(i);
+    const port::ReceiptParts parts{
+        .queue = grants[i].queue, .lease = grants[i].lease, .epoch = epoch, .principal = context.principal};
+    answer.proofs.push_back({epoch, context.sealer.seal_of(parts)});
+  }
+}
+
+void put_details(node::QueryRequest& request, const CallContext& context, port::Answer& answer) {
+  switch (request.kind) {
+    case Kind::facts: answer.facts = std::move(request.facts); return;
+    case Kind::page:
+    case Kind::get: answer.page = std::move(request.page); return;
+    case Kind::explain: {
+      const auto names_lease = [](const engine::Hold& hold) { return hold.lease.attempt != 0; };
+      const auto& holds = request.explanation.holds;
+      if (const auto hold = std::find_if(holds.begin(), holds.end(), names_lease); hold != holds.end()) {
+        const port::ReceiptParts parts{.queue = request.queue,
+                                       .lease = hold->lease,
+                                       .epoch = request.epoch,
+                                       .principal = context.principal};
+        answer.explained = {request.epoch, context.sealer.seal_of(parts)};
+      }
+      answer.explanation = std::move(request.explanation);
+      return;
+    }
+    case Kind::groups: answer.groups = std::move(request.groups); return;
+    case Kind::redrive_status: answer.redrive = std::move(request.redrive); return;
+    default: answer.schedules = std::move(request.schedules); return;
+  }
+}
+
+}  // namespace
+
+Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& frame, SteadyTime now,
+                                  const CallContext& context) {
+  if (call.shard.value >= shard_count)
+    return invalid(fmt::format("shard {} does not exist", call.shard.value));
+  Result<RequestPointer> made = errc::invalid_argument;
+  if (const auto* ask = std::get_if<port::Ask>(&call.body)) {
+    made = request_of(*ask);
+    (*made)->queue = ask->queue;
+    (*made)->stale_ok = ask->stale_ok;
+  } else {
+    made = RequestMaker(call, frame, now, context).make(std::get<engine::Command>(call.body));
+  }
+  if (!made) return made;
+  Request& request = **made;
+  if (call.shard == catalog_shard && !node::is_for_node(request.kind))
+    return invalid("a queue operation was sent to the catalog shard");
+  request.source = frame;
+  request.shard = call.shard;
+  if (request.kind == Kind::update_queue) request.guard.expected_version = call.expected_version;
+  request.guard.repeated = call.repeated && node::can_undo_later_change(request);
+  if (call.first_sent_at > SteadyTime()) request.guard.first_sent_at = std::min(call.first_sent_at, now);
+  request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
+  request.origin.principal = context.principal;
+  if (call.timeout_ms > 0)
+    request.deadline = now + Milliseconds(std::min(call.timeout_ms, limits::expiry_max.count()));
+  if (call.deadline == SteadyTime()) return made;
+  // The call may have waited in a socket while this process was frozen or the network was down. Once its
+  // caller has given up, applying it would put it behind that caller's later calls (S61).
+  if (call.deadline <= now) return Error(errc::timeout, "the call reached the server after its deadline");
+  request.deadline = std::min(request.deadline, call.deadline);
+  return made;
+}
+
+port::Answer answer_of(Request& request, std::uint64_t number, const CallContext& context) {
+  port::Answer answer;
+  answer.number = number;
+  answer.error = std::move(request.error);
+  // A failed receive may hold grants whose bodies were never read, and the node may still be writing its
+  // reply.
+  if (request.kind != Kind::receive || answer.error.code == errc::ok) answer.reply = std::move(request.reply);
+  answer.stamped_at = request.stamped_at;
+  answer.stamped_lease = request.stamped_lease;
+  if (answer.error.code != errc::ok) return answer;
+  switch (request.kind) {
+    case Kind::receive: put_grants(static_cast<node::ReceiveRequest&>(request), context, answer); break;
+    case Kind::create_queue:
+    case Kind::update_queue:
+    case Kind::pause_queue:
+    case Kind::delete_queue:
+    case Kind::find_queue:
+    case Kind::list_queues:
+      answer.configs = std::move(static_cast<node::CatalogRequest&>(request).configs);
+      break;
+    case Kind::facts:
+    case Kind::page:
+    case Kind::get:
+    case Kind::explain:
+    case Kind::groups:
+    case Kind::redrive_status:
+    case Kind::schedules: put_details(static_cast<node::QueryRequest&>(request), context, answer); break;
+    case Kind::outcome:
+      answer.outcome = std::move(static_cast<node::OutcomeRequest&>(request).outcome);
+      break;
+    case Kind::list_users: answer.users = std::move(static_cast<node::UserRequest&>(request).users); break;
+    case Kind::usage: answer.usage = static_cast<node::UsageRequest&>(request).usage; break;
+    case Kind::cluster: answer.cluster = std::move(static_cast<node::ClusterRequest&>(request).view); break;
+    default: break;
+  }
+  return answer;
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,330 @@
+// A peer that passes on the calls of others to who leads, in virtual time.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "api/node_state.hpp"
+#include "calendar/system_calendar.hpp"
+#include "node/request.hpp"
+#include "node/retries.hpp"
+#include "peerq/testkit/node.hpp"
+#include "peerq/transports/inproc.hpp"
+#include "remote/client/client.hpp"
+#include "security/body_digest.hpp"
+#include "security/receipt_sealer.hpp"
+#include "support/sim/made_send.hpp"
+#include "support/test_peer.hpp"
+#include "wire.hpp"
+#include "wire/codec.hpp"
+#include "wire/protocol.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+using node::Kind;
+
+/// Peers 1 and 3 lead, one after the other; they share a node, as if it were their log. Peer 2 passes on.
+struct PassingScene {
+  PassingScene() {
+    const std::vector<port::Server> servers{first.server_at(), third.server_at(), {PeerId(2), "inproc://2"}};
+    first.links->connect(servers, {});
+    third.links->connect(servers, {});
+    auto known = std::make_shared<remote::KnownPeers>();
+    known->agree(servers);
+    const remote::PeerRules rules{.cluster = {{std::byte{7}}}, .self = PeerId(2)};
+    const auto executor = std::make_shared<remote::GuestExecutor>(simulation.executor());
+    executor->start(detail::Access::state(node)->service());
+    client = std::make_shared<remote::Client>(
+        node::Surroundings{.clock = simulation.clock(),
+                           .executor = executor,
+                           .codec = wire::make_codec(),
+                           .digest = security::make_body_digest(),
+                           .calendar = calendar::make_calendar(),
+                           .observer = simulation.observer()},
+        remote::ClientParts{.protocol = wire::make_protocol_codec(),
+                            .entropy = simulation.entropy(),
+                            .identification = remote::make_peer_identification(
+                                std::make_shared<remote::PeerAuthenticator>(rules, std::move(known))),
+                            .passes_on = true,
+                            .transports = {wire},
+                            .addresses = {}});
+    REQUIRE(node.add_user("ann"));
+    REQUIRE(node.grant("ann", "hers", Right::manage | Right::send | Right::receive));
+    ann = detail::Access::state(node)->service()->permissions()->find("ann")->principal();
+  }
+  ~PassingScene() { client->shut(); }
+
+  /// A request of this principal at peer 2.
+  template <class Request>
+  std::shared_ptr<Request> of(PrincipalId principal, std::shared_ptr<Request> request) const {
+    request->origin.principal = principal;
+    request->deadline = simulation.clock()->steady() + 10s;
+    return request;
+  }
+  errc create(PrincipalId principal, const std::string& name) const {
+    const auto request = of(principal, std::make_shared<node::CatalogRequest>(Kind::create_queue));
+    request->name = name;
+    client->call(request);
+    return request->error.code;
+  }
+  std::shared_ptr<node::ReceiveRequest> receive(PrincipalId principal, QueueId queue) const {
+    auto request = of(principal, std::make_shared<node::ReceiveRequest>());
+    request->queue = queue;
+    request->shard = data_shard;
+    request->wait_until = request->deadline;
+    return request;
+  }
+  errc erase(PrincipalId principal, const node::ReceiveRequest& received, std::uint64_t seal) const {
+    const auto request = of(principal, std::make_shared<node::SettleRequest>());
+    request->queue = received.queue;
+    request->shard = data_shard;
+    request->items.push_back({.lease = received.reply.grants.at(0).lease, .reason = {}, .result = {}});
+    request->epochs.push_back(received.epoch_of(0));
+    request->seals.push_back(seal);
+    client->call(request);
+    return request->error.code;
+  }
+  QueueId queue_named(const std::string& name) const {
+    const auto request = of({}, std::make_shared<node::CatalogRequest>(Kind::find_queue));
+    request->name = name;
+    client->call(request);
+    return request->configs.at(0).id;
+  }
+
+  testkit::Simulation simulation;
+  std::shared_ptr<Wire> wire = std::make_shared<Wire>(
+      make_inproc_transport({.executor = std::make_shared<testkit::SimExecutor>(simulation.scheduler())}));
+  Node node = testkit::open_node(simulation).value();
+  TestPeer first{node, {.id = PeerId(1), .address = "inproc://1", .transports = {wire}}};
+  TestPeer third{node, {.id = PeerId(3), .address = "inproc://3", .transports = {wire}}};
+  std::shared_ptr<remote::Client> client;
+  PrincipalId ann;
+};
+
+}  // namespace
+
+TEST_CASE("passed on: the rights of who asked count, and receipts are his") {
+  PassingScene scene;
+  scene.client->redirect({"inproc://1"});
+  CHECK(scene.create(scene.ann, "anything") == errc::permission_denied);
+  CHECK(scene.create(scene.ann, "hers") == errc::ok);
+  CHECK(scene.create({}, "anything") == errc::ok);
+
+  const Queue hers = scene.node.open_queue("hers").value();
+  REQUIRE(hers.send("one"));
+  REQUIRE(hers.send("two"));
+  const QueueId queue = scene.queue_named("hers");
+  const auto received = scene.receive(scene.ann, queue);
+  scene.client->call(received);
+  REQUIRE(received->error.code == errc::ok);
+  REQUIRE(received->reply.grants.size() == 1);
+  CHECK(scene.erase(scene.ann, *received, received->seal_of(0) + 1) == errc::invalid_receipt);
+  CHECK(scene.erase(scene.ann, *received, received->seal_of(0)) == errc::ok);
+
+  // The application of peer 2 itself shows no seal.
+  const auto own = scene.receive({}, queue);
+  scene.client->call(own);
+  REQUIRE(own->reply.grants.size() == 1);
+  CHECK(scene.erase({}, *own, 0) == errc::ok);
+}
+
+TEST_CASE("passed on: calls wait for somebody to lead, and follow to the next one") {
+  PassingScene scene;
+  REQUIRE(scene.node.create_queue("jobs"));
+  const Queue jobs = scene.node.open_queue("jobs").value();
+  scene.client->redirect({"inproc://1"});
+  const QueueId queue = scene.queue_named("jobs");
+  scene.client->redirect({});
+  const auto received = scene.receive({}, queue);
+  received->call_number = 77;
+  scene.client->submit(received);
+  scene.simulation.run_for(1s);
+  scene.client->redirect({"inproc://1"});
+  scene.simulation.run_for(1s);
+  CHECK(scene.first.server->connections() == 2);  // of peer 3, and this one
+  scene.client->redirect({"nowhere://x", "inproc://3"});
+  scene.simulation.run_for(1s);
+  CHECK(scene.first.server->connections() == 1);
+  CHECK_FALSE(received->finished());
+  REQUIRE(jobs.send("late"));
+  scene.simulation.run_for(1s);
+  REQUIRE(received->finished());
+  CHECK(received->reply.grants.size() == 1);
+  CHECK(received->call_number == 77);
+}
+
+TEST_CASE("passed on: who leads himself by now gets the open requests back") {
+  PassingScene scene;
+  REQUIRE(scene.node.create_queue("jobs"));
+  scene.client->redirect({"inproc://1"});
+  const auto received = scene.receive({}, scene.queue_named("jobs"));
+  scene.client->submit(received);
+  scene.simulation.run_for(1s);
+  const auto back = scene.client->withdraw();
+  CHECK(back == std::vector<std::shared_ptr<node::Request>>{received});
+  scene.simulation.run_for(1s);
+  CHECK_FALSE(received->finished());
+  CHECK(scene.first.server->connections() == 1);
+  const auto error = scene.create({}, "later");
+  CHECK(error == errc::no_quorum);
+}
+
+TEST_CASE("passed on: who leads himself by now does not refuse what the first try has done (S57)") {
+  PassingScene scene;
+  REQUIRE(scene.node.create_queue("jobs"));
+  scene.client->redirect({"inproc://1"});
+  REQUIRE(scene.create({}, "connected") == errc::ok);
+  const auto deletion = scene.of({}, std::make_shared<node::CatalogRequest>(Kind::delete_queue));
+  deletion->name = "jobs";
+  const auto addition = scene.of({}, std::make_shared<node::UserRequest>(Kind::put_user));
+  addition->name = "bob";
+  addition->create = true;
+  scene.wire->silent.insert("inproc://1");
+  scene.client->submit(deletion);
+  scene.client->submit(addition);
+  scene.simulation.run_for(500ms);
+  REQUIRE(scene.node.delete_queue("jobs").error() == errc::queue_not_found);
+
+  const auto back = scene.client->withdraw();
+  REQUIRE(back.size() == 2);
+  for (const auto& request : back) detail::Access::state(scene.node)->service()->call(request);
+  CHECK(deletion->error.code == errc::ok);
+  CHECK(addition->error.code == errc::outcome_unknown);
+}
+
+TEST_CASE("passed on: a second try that is not looked at says nothing of the first (S57)") {
+  PassingScene scene;
+  const Queue hers = scene.node.create_queue("hers").value();
+  const auto session = scene.of(scene.ann, std::make_shared<node::SessionRequest>());
+  session->session = SessionId(7);
+  session->shard = data_shard;
+  scene.client->redirect({"inproc://1"});
+  scene.client->call(session);
+  const auto send = scene.of(scene.ann, made_send(hers, "x"));
+  send->origin = {.session = session->session, .sequence = 1, .principal = scene.ann};
+  scene.wire->silent.insert("inproc://1");
+  scene.client->submit(send);
+  scene.simulation.run_for(500ms);
+  REQUIRE(hers.statistics().value().ready == 1);
+
+  std::string reason;
+  SECTION("the right is gone") {
+    reason = "permission_denied";
+    REQUIRE(scene.node.revoke("ann", "hers", Right::send));
+    scene.client->redirect({"inproc://3"});
+  }
+  SECTION("it is cancelled while it waits for an entry") {
+    reason = "cancelled";
+    scene.simulation.disk().set_log_sync({1s, 1s});
+    scene.simulation.scheduler().after(100ms, [&] { scene.client->redirect({"inproc://3"}); });
+    scene.simulation.scheduler().after(500ms, [&] { scene.client->cancel(send); });
+    REQUIRE(hers.send("in its way"));
+  }
+  scene.simulation.run_for(5s);
+  CHECK(send->error.code == errc::outcome_unknown);
+  INFO(send->error.detail);
+  CHECK(send->error.detail.find(reason) != std::string::npos);
+}
+
+TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unless it is about a session") {
+  for (const errc code : {errc::corrupt, errc::version_mismatch}) {
+    CHECK(node::told_of_both_tries(node::SendRequest(), code).code == errc::outcome_unknown);
+    CHECK(node::told_of_both_tries(node::SessionRequest(), code).code == code);
+  }
+}
+
+TEST_CASE("passed on: who has gone while he was given messages finds them when he asks again (S21)") {
+  PassingScene scene;
+  const Queue jobs = scene.node.create_queue("jobs").value();
+  REQUIRE(jobs.send("x"));
+  scene.client->redirect({"inproc://1"});
+  const QueueId queue = scene.queue_named("jobs");
+  const auto ask = [&] {
+    auto request = scene.receive({}, queue);
+    request->attempt_id = "a";
+    request->wait_until = {};
+    return request;
+  };
+  scene.simulation.disk().set_log_sync({100ms, 100ms});
+  const auto first = ask();
+  scene.client->submit(first);
+  scene.simulation.run_for(50ms);
+  node::CancelRequest cancel;
+  cancel.target = first;
+  cancel.may_ask_again = true;
+  scene.client->cancel(cancel);
+  scene.simulation.run_for(500ms);
+  CHECK(jobs.receive().value().empty());
+  const auto again = ask();
+  scene.client->call(again);
+  CHECK(again->reply.grants.size() == 1);
+}
+
+TEST_CASE("passed on: a send that may have happened is not refused as if it had not (S57)") {
+  PassingScene scene;
+  const Queue queue = scene.node.create_queue("jobs").value();
+  scene.client->abandon();
+  for (const bool came_back : {false, true}) {
+    const auto send = scene.of({}, made_send(queue, "x"));
+    send->may_have_happened = came_back;
+    scene.client->call(send);
+    CHECK(send->error.code == (came_back ? errc::outcome_unknown : errc::closed));
+  }
+}
+
+TEST_CASE("passed on: who handed over a send hears that it waits for room (S15)") {
+  struct Noted final : node::WaitObserver {
+    void waits(std::uint64_t call_number, bool is_elsewhere) override {
+      CHECK(is_elsewhere);
+      numbers.push_back(call_number);
+    }
+    std::vector<std::uint64_t> numbers;
+  };
+  PassingScene scene;
+  const Queue queue =
+      scene.node.create_queue("jobs", {.max_messages = 1, .overflow = Overflow::block}).value();
+  scene.client->redirect({"inproc://1"});
+  const auto observer = std::make_shared<Noted>();
+  for (const std::uint64_t number : {7, 8}) {
+    const auto send = scene.of({}, made_send(queue, "x"));
+    send->call_number = number;
+    send->wait_observer = observer;
+    scene.client->submit(send);
+  }
+  scene.simulation.run_for(9s);
+  CHECK(observer->numbers == std::vector<std::uint64_t>{8});
+}
+
+TEST_CASE("passed on: the largest call that a client may make is taken by the next peer too") {
+  PassingScene scene;
+  const Queue queue =
+      scene.node.create_queue("jobs", {.max_message_size = limits::max_message_size_max}).value();
+  scene.client->redirect({"inproc://1"});
+  const detail::QueueHandle& handle = *detail::Access::handle(queue);
+  const auto send = scene.of({}, std::make_shared<node::SendRequest>());
+  detail::reserve(*send, 2);
+  detail::address(*send, handle);
+  const std::string half(remote::call_bytes_max / 2 - 1024, 'x');
+  for (int i = 0; i < 2; ++i) detail::add_message(handle, half, {}, *send);
+  scene.client->call(send);
+  CHECK(send->error.code == errc::ok);
+  CHECK(queue.statistics().value().ready == 2);
+}
+
+TEST_CASE("a handler is the node's, also when a part with a timer of its own calls it") {
+  testkit::Simulation simulation;
+  bool is_inside = false;
+  const auto request = std::make_shared<node::CallAtRequest>();
+  request->inline_done = true;
+  request->on_done = [&](const node::Request&) { is_inside = node::completes_here(*simulation.executor()); };
+  node::Done done{request};
+  node::complete(*std::make_shared<remote::GuestExecutor>(simulation.executor()), done);
+  CHECK(is_inside);
+  CHECK_FALSE(node::completes_here(*simulation.executor()));
+}
+
+}  // namespace peerq::test
