@@ -33,11 +33,11 @@ Result<Client> detail::assemble_client(ConnectParts parts, const std::vector<std
       .calendar = calendar::make_calendar(),
       .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>()};
   auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                                                   .entropy = parts.entropy,
-                                                   .identification = std::move(parts.identification),
-                                                   .transports = options.transports,
-                                                   .addresses = addresses});
+      std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                                                    .entropy = parts.entropy,
+                                                    .identification = std::move(parts.identification),
+                                                    .transports = options.transports,
+                                                    .addresses = addresses});
   auto state = std::make_shared<NodeState>(NodeParts{.core = client,
                                                      .executor = std::move(parts.executor),
                                                      .sealer = security::make_carried_receipts(),

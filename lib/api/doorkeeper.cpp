@@ -28,7 +28,7 @@ Result<PrincipalId> verdict(Result<PrincipalId> who, port::Freshness freshness) 
 }
 
 /// Default deny: only this process and this system user need no login.
-class NodeDoorkeeper final : public remote::Doorkeeper {
+class NodeDoorkeeper final : public remote::ClientAuthenticator {
  public:
   NodeDoorkeeper(std::shared_ptr<node::Service> service, bool insecure,
                  std::unique_ptr<port::Authenticator> authenticator)
@@ -72,8 +72,8 @@ class NodeDoorkeeper final : public remote::Doorkeeper {
 
 }  // namespace
 
-std::shared_ptr<remote::Doorkeeper> make_doorkeeper(std::shared_ptr<node::Service> node, bool insecure,
-                                                    std::unique_ptr<port::Authenticator> authenticator) {
+std::shared_ptr<remote::ClientAuthenticator> make_doorkeeper(
+    std::shared_ptr<node::Service> node, bool insecure, std::unique_ptr<port::Authenticator> authenticator) {
   if (authenticator == nullptr) authenticator = security::make_authenticator(security::make_credentials());
   return std::make_shared<NodeDoorkeeper>(std::move(node), insecure, std::move(authenticator));
 }

@@ -76,9 +76,9 @@ struct PeerOpening::Joined {
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<remote::KnownPeers> known = std::make_shared<remote::KnownPeers>();
   std::shared_ptr<const remote::PeerAuthenticator> authenticator;
-  std::shared_ptr<const remote::Founders> founders;
-  std::shared_ptr<const remote::Joining> joining;
-  std::shared_ptr<remote::GuestExecutor> links_timer;
+  std::shared_ptr<const remote::BootstrapPeer> founders;
+  std::shared_ptr<const remote::JoinConfig> joining;
+  std::shared_ptr<remote::TimerExecutor> links_timer;
   std::shared_ptr<remote::PeerLinks> links;
   std::shared_ptr<node::Core> core;
   std::shared_ptr<remote::Router> router;
@@ -179,11 +179,11 @@ remote::PeerRules PeerOpening::rules(ClusterId cluster, PeerId self) const {
 
 remote::PeerRules PeerOpening::guest_rules(ClusterId cluster, PeerId place) const {
   remote::PeerRules out = rules(cluster, place);
-  out.ids_are_places = true;
+  out.ids_are_provisional = true;
   return out;
 }
 
-std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding answer) const {
+std::shared_ptr<const remote::BootstrapPeer> PeerOpening::founders(port::Founding answer) const {
   const auto addresses = sorted(options_.peers);
   std::vector<port::Server> places;
   PeerId own;
@@ -192,20 +192,20 @@ std::shared_ptr<const remote::Founders> PeerOpening::founders(port::Founding ans
     if (address == options_.address) own = places.back().id;
   }
   auto known = std::make_shared<remote::KnownPeers>();
-  known->agree(places);
+  known->set_committed(places);
   auto authenticator =
       std::make_shared<remote::PeerAuthenticator>(guest_rules(founding_id(addresses), own), std::move(known));
-  return std::make_shared<remote::Founders>(std::move(authenticator), std::move(answer));
+  return std::make_shared<remote::BootstrapPeer>(std::move(authenticator), std::move(answer));
 }
 
-remote::FoundingParts PeerOpening::founding_parts(const OpenParts& parts,
-                                                  std::shared_ptr<const remote::Founders> founders) const {
+remote::BootstrapConfig PeerOpening::founding_parts(
+    const OpenParts& parts, std::shared_ptr<const remote::BootstrapPeer> founders) const {
   return {.clock = parts.clock,
           .executor = parts.executor,
           .entropy = parts.entropy,
           .protocol = protocol_,
           .transports = transports_,
-          .founders = std::move(founders)};
+          .self = std::move(founders)};
 }
 
 /// Only founders are answered meanwhile.
@@ -217,25 +217,25 @@ Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId s
                                                                           .digest = nullptr,
                                                                           .calendar = nullptr,
                                                                           .observer = parts.observer},
-                                                       remote::ClientParts{.protocol = protocol_,
-                                                                           .entropy = parts.entropy,
-                                                                           .identification = nullptr,
-                                                                           .transports = {},
-                                                                           .addresses = {}});
-  const auto server = std::make_shared<remote::Server>(remote::ServerParts{.service = nobody,
-                                                                           .protocol = protocol_,
-                                                                           .sealer = nullptr,
-                                                                           .entropy = parts.entropy,
-                                                                           .doorkeeper = nullptr,
-                                                                           .cluster = {},
-                                                                           .peer = self,
-                                                                           .founders = founders});
+                                                       remote::ClientConfig{.protocol = protocol_,
+                                                                            .entropy = parts.entropy,
+                                                                            .identification = nullptr,
+                                                                            .transports = {},
+                                                                            .addresses = {}});
+  const auto server = std::make_shared<remote::Server>(remote::ServerConfig{.service = nobody,
+                                                                            .protocol = protocol_,
+                                                                            .sealer = nullptr,
+                                                                            .entropy = parts.entropy,
+                                                                            .authenticator = nullptr,
+                                                                            .cluster = {},
+                                                                            .peer = self,
+                                                                            .bootstrap = founders});
   server->retire();
   auto founding = [&]() -> Result<port::Founding> {
     if (auto listening = listen(*server); !listening) return listening.error();
     parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
-    return remote::find_founding(founding_parts(parts, founders),
-                                 deadline_after(parts.clock->steady(), options_.forming_timeout));
+    return remote::bootstrap_cluster(founding_parts(parts, founders),
+                                     deadline_after(parts.clock->steady(), options_.forming_timeout));
   }();
   server->abandon();
   nobody->shut();
@@ -245,14 +245,14 @@ Result<port::Founding> PeerOpening::find_others(const OpenParts& parts, PeerId s
 /// Asks a cluster that is there to be let in.
 Result<port::Founding> PeerOpening::knock(const OpenParts& parts, PeerId self) const {
   auto known = std::make_shared<remote::KnownPeers>();
-  known->agree(remote::places_of(options_.peers));
+  known->set_committed(remote::provisional_members(options_.peers));
   auto authenticator = std::make_shared<remote::PeerAuthenticator>(
-      guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), std::move(known));
+      guest_rules(remote::joining_cluster(), remote::provisional_id(options_.address)), std::move(known));
   parts.observer->log(LogLevel::info, "waiting to join the cluster; an administrator must add this peer at " +
                                           options_.address);
-  return remote::find_entrance(
-      founding_parts(
-          parts, std::make_shared<remote::Founders>(std::move(authenticator), port::Founding{.peer = self})),
+  return remote::join_cluster(
+      founding_parts(parts, std::make_shared<remote::BootstrapPeer>(std::move(authenticator),
+                                                                    port::Founding{.peer = self})),
       deadline_after(parts.clock->steady(), options_.forming_timeout));
 }
 
@@ -314,7 +314,7 @@ Result<void> PeerOpening::join(OpenParts& parts) {
     if (!entrance) return std::move(entrance).error();
     entrance_ = std::move(*entrance);
   }
-  if (entrance_) joined.known->hear(entrance_->peer, entrance_->members);
+  if (entrance_) joined.known->set_reported(entrance_->peer, entrance_->members);
   for (const auto& member : members->peers) {
     if (member.id == joined.identity.peer && member.address != options_.address)
       return invalid("this directory belongs to the peer at " + member.address +
@@ -325,22 +325,22 @@ Result<void> PeerOpening::join(OpenParts& parts) {
       .peer = joined.identity.peer, .identity = joined.identity, .members = std::move(members->founders)};
   if (!joins()) joined.founders = founders(std::move(answer));
   auto newcomers = std::make_shared<remote::KnownPeers>();
-  joined.joining = std::make_shared<remote::Joining>(remote::Joining{
+  joined.joining = std::make_shared<remote::JoinConfig>(remote::JoinConfig{
       .authenticator = std::make_shared<remote::PeerAuthenticator>(
-          guest_rules(remote::joining_cluster(), remote::place_of(options_.address)), newcomers),
+          guest_rules(remote::joining_cluster(), remote::provisional_id(options_.address)), newcomers),
       .identity = joined.identity});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       rules(joined.identity.cluster, joined.identity.peer), joined.known);
-  joined.links_timer = std::make_shared<remote::GuestExecutor>(parts.executor);
+  joined.links_timer = std::make_shared<remote::TimerExecutor>(parts.executor);
   joined.links = std::make_shared<remote::PeerLinks>(
-      remote::PeerLinksParts{.link = {.clock = parts.clock,
-                                      .entropy = parts.entropy,
-                                      .observer = parts.observer,
-                                      .protocol = protocol_,
-                                      .authenticator = joined.authenticator},
-                             .executor = joined.links_timer,
-                             .transports = transports_,
-                             .newcomers = std::move(newcomers)});
+      remote::PeerLinksConfig{.link = {.clock = parts.clock,
+                                       .entropy = parts.entropy,
+                                       .observer = parts.observer,
+                                       .protocol = protocol_,
+                                       .authenticator = joined.authenticator},
+                              .executor = joined.links_timer,
+                              .transports = transports_,
+                              .joining_peers = std::move(newcomers)});
   parts.network = joined.links;
   parts.election_timeout = options_.election_timeout;
   parts.introduce = [this](const std::shared_ptr<node::Core>& core) { return stand_before(core); };
@@ -353,34 +353,35 @@ std::shared_ptr<node::Service> PeerOpening::stand_before(const std::shared_ptr<n
   Joined& joined = *joined_;
   joined.core = core;
   joined.links_timer->start(core);
-  remote::ClientParts parts{.protocol = protocol_,
-                            .entropy = joined.entropy,
-                            .identification = remote::make_peer_identification(joined.authenticator),
-                            .passes_on = true,
-                            .transports = transports_,
-                            .addresses = {},
-                            .max_waiting_bytes = joined.max_waiting_bytes};
-  const auto make_client = [core](remote::ClientParts own) {
+  remote::ClientConfig parts{.protocol = protocol_,
+                             .entropy = joined.entropy,
+                             .identification = remote::make_peer_identification(joined.authenticator),
+                             .forwards = true,
+                             .transports = transports_,
+                             .addresses = {},
+                             .max_waiting_bytes = joined.max_waiting_bytes};
+  const auto make_client = [core](remote::ClientConfig own) {
     node::Surroundings surroundings = core->surroundings();
-    auto timer = std::make_shared<remote::GuestExecutor>(std::move(surroundings.executor));
+    auto timer = std::make_shared<remote::TimerExecutor>(std::move(surroundings.executor));
     timer->start(core);
     surroundings.executor = std::move(timer);
     return std::make_shared<remote::Client>(std::move(surroundings), std::move(own));
   };
   auto others = make_client(parts);
   auto make_way = [make_client, parts](PeerId home) {
-    remote::ClientParts own = parts;
-    own.numbers_calls = false;
-    own.missing =
+    remote::ClientConfig own = parts;
+    own.uses_session = false;
+    own.no_quorum_detail =
         "the queue is stored only on peer " + std::to_string(home.value) + ", which does not answer";
     return make_client(std::move(own));
   };
-  joined.router = std::make_shared<remote::Router>(remote::RouterParts{.core = core,
-                                                                       .others = std::move(others),
-                                                                       .make_way = std::move(make_way),
-                                                                       .known = joined.known,
-                                                                       .links = joined.links,
-                                                                       .transports = transports_});
+  joined.router =
+      std::make_shared<remote::Router>(remote::RouterConfig{.core = core,
+                                                            .leader_client = std::move(others),
+                                                            .make_home_client = std::move(make_way),
+                                                            .known = joined.known,
+                                                            .links = joined.links,
+                                                            .transports = transports_});
   core->set_elsewhere(joined.router);
   return joined.router;
 }
@@ -389,18 +390,18 @@ Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticat
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
   const bool trusts_all = options_.insecure && key_ == nullptr;
-  auto server = std::make_shared<remote::Server>(
-      remote::ServerParts{.service = joined.router,
-                          .protocol = protocol_,
-                          .sealer = security::make_receipt_sealer(identity.receipt_key),
-                          .entropy = joined.entropy,
-                          .doorkeeper = make_doorkeeper(joined.router, trusts_all, std::move(authenticator)),
-                          .cluster = identity.cluster,
-                          .peer = identity.peer,
-                          .peers = joined.authenticator,
-                          .peer_listener = joined.core,
-                          .founders = joined.founders,
-                          .joining = joined.joining});
+  auto server = std::make_shared<remote::Server>(remote::ServerConfig{
+      .service = joined.router,
+      .protocol = protocol_,
+      .sealer = security::make_receipt_sealer(identity.receipt_key),
+      .entropy = joined.entropy,
+      .authenticator = make_doorkeeper(joined.router, trusts_all, std::move(authenticator)),
+      .cluster = identity.cluster,
+      .peer = identity.peer,
+      .peers = joined.authenticator,
+      .peer_listener = joined.core,
+      .bootstrap = joined.founders,
+      .joining = joined.joining});
   joined.router->serve(server);
   return listen(*server);
 }

@@ -64,10 +64,10 @@ class PeerOpening {
   /// A cluster that is there.
   bool joins() const;
   Result<port::Founding> knock(const OpenParts& parts, PeerId self) const;
-  remote::FoundingParts founding_parts(const OpenParts& parts,
-                                       std::shared_ptr<const remote::Founders> founders) const;
+  remote::BootstrapConfig founding_parts(const OpenParts& parts,
+                                         std::shared_ptr<const remote::BootstrapPeer> founders) const;
   Result<port::Founding> find_others(const OpenParts& parts, PeerId self) const;
-  std::shared_ptr<const remote::Founders> founders(port::Founding answer) const;
+  std::shared_ptr<const remote::BootstrapPeer> founders(port::Founding answer) const;
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
   remote::PeerRules guest_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;

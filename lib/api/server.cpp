@@ -53,18 +53,18 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
   const auto& state = detail::Access::state(node);
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);
-  auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::Doorkeeper>> {
+  auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::ClientAuthenticator>> {
     return detail::make_doorkeeper(state->service(), options.insecure);
   });
   if (!doorkeeper) return std::move(doorkeeper).error();
   auto server = std::make_shared<remote::Server>(
-      remote::ServerParts{.service = state->service(),
-                          .protocol = wire::make_protocol_codec(),
-                          .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
-                          .entropy = security::make_system_entropy(),
-                          .doorkeeper = std::move(*doorkeeper),
-                          .cluster = identity->cluster,
-                          .peer = identity->peer});
+      remote::ServerConfig{.service = state->service(),
+                           .protocol = wire::make_protocol_codec(),
+                           .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
+                           .entropy = security::make_system_entropy(),
+                           .authenticator = std::move(*doorkeeper),
+                           .cluster = identity->cluster,
+                           .peer = identity->peer});
   auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);
   for (const std::string& address : addresses) {
     const std::string standard =

@@ -34,26 +34,26 @@ TestPeer::TestPeer(const Node& node, const TestPeerOptions& options) : id(option
                         .insecure = options.insecure},
       std::make_shared<remote::KnownPeers>());
   const auto executor =
-      std::make_shared<remote::GuestExecutor>(std::shared_ptr<port::Executor>(state, &service->executor()));
+      std::make_shared<remote::TimerExecutor>(std::shared_ptr<port::Executor>(state, &service->executor()));
   executor->start(service);
   links = std::make_shared<remote::PeerLinks>(
-      remote::PeerLinksParts{.link = {.clock = std::shared_ptr<port::Clock>(state, &service->clock()),
-                                      .entropy = entropy,
-                                      .observer = std::shared_ptr<Observer>(state, &service->observer()),
-                                      .protocol = protocol,
-                                      .authenticator = authenticator},
-                             .executor = executor,
-                             .transports = options.transports});
+      remote::PeerLinksConfig{.link = {.clock = std::shared_ptr<port::Clock>(state, &service->clock()),
+                                       .entropy = entropy,
+                                       .observer = std::shared_ptr<Observer>(state, &service->observer()),
+                                       .protocol = protocol,
+                                       .authenticator = authenticator},
+                              .executor = executor,
+                              .transports = options.transports});
   server = std::make_shared<remote::Server>(
-      remote::ServerParts{.service = options.service == nullptr ? service : options.service,
-                          .protocol = protocol,
-                          .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
-                          .entropy = entropy,
-                          .doorkeeper = detail::make_doorkeeper(service, false),
-                          .cluster = options.cluster,
-                          .peer = id,
-                          .peers = authenticator,
-                          .peer_listener = options.listener == nullptr ? heard : options.listener});
+      remote::ServerConfig{.service = options.service == nullptr ? service : options.service,
+                           .protocol = protocol,
+                           .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
+                           .entropy = entropy,
+                           .authenticator = detail::make_doorkeeper(service, false),
+                           .cluster = options.cluster,
+                           .peer = id,
+                           .peers = authenticator,
+                           .peer_listener = options.listener == nullptr ? heard : options.listener});
   const auto transport = remote::transport_for(options.transports, options.address);
   if (transport != nullptr) address = server->listen(transport, options.address).value();
 }

@@ -30,8 +30,8 @@ std::int64_t wait_ms(const node::ReceiveRequest& request, SteadyTime now) {
 }
 
 void add_proofs(const std::vector<std::uint32_t>& epochs, const std::vector<std::uint64_t>& seals,
-                CallRoom& room) {
-  for (std::size_t i = 0; i < epochs.size(); ++i) room.proofs.push_back({epochs[i], seals[i]});
+                CallBuffers& buffers) {
+  for (std::size_t i = 0; i < epochs.size(); ++i) buffers.proofs.push_back({epochs[i], seals[i]});
 }
 
 Ask ask_of(const node::CatalogRequest& request) {
@@ -100,12 +100,12 @@ std::optional<Ask> ask_of(const Request& request) {
   }
 }
 
-engine::CommandBody transaction_of(const node::TransactRequest& request, CallRoom& room) {
+engine::CommandBody transaction_of(const node::TransactRequest& request, CallBuffers& buffers) {
   for (const auto& part : request.parts) {
-    room.parts.push_back({part.queue, part.erases, part.sends.items});
-    add_proofs(part.epochs, part.seals, room);
+    buffers.parts.push_back({part.queue, part.erases, part.sends.items});
+    add_proofs(part.epochs, part.seals, buffers);
   }
-  return engine::Transact{room.parts};
+  return engine::Transact{buffers.parts};
 }
 
 /// Whether the answer holds what was asked for: each message with its proof, and none of another queue.
@@ -185,13 +185,13 @@ void name_deleted(node::TransactRequest& request) {
 }  // namespace
 
 port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
-                   CallRoom& room) {
+                   CallBuffers& buffers) {
   port::Call call;
   call.number = number;
   call.shard = request.shard;
   call.timeout_ms = left_ms(request.deadline, now);
-  room.parts.clear();
-  room.proofs.clear();
+  buffers.parts.clear();
+  buffers.proofs.clear();
   if (auto ask = ask_of(request)) {
     ask->stale_ok = request.stale_ok;
     call.body = *ask;
@@ -201,26 +201,26 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
     call.wait_ms = wait_ms(static_cast<const node::ReceiveRequest&>(request), now);
   } else if (request.kind == Kind::settle) {
     const auto& settle = static_cast<const node::SettleRequest&>(request);
-    add_proofs(settle.epochs, settle.seals, room);
+    add_proofs(settle.epochs, settle.seals, buffers);
   }
   const bool transact = request.kind == Kind::transact;
   call.body =
       engine::Command{node::origin_of(request),
-                      transact ? transaction_of(static_cast<const node::TransactRequest&>(request), room)
+                      transact ? transaction_of(static_cast<const node::TransactRequest&>(request), buffers)
                                : node::command_of(request)};
-  call.proofs = room.proofs;
+  call.proofs = buffers.proofs;
   call.expected_version = request.guard.expected_version;
   call.in_order = request.in_order;
   call.repeated = request.guard.repeated;
-  call.first_sent_at = time.there(request.guard.first_sent_at);
-  if (call.timeout_ms != 0) call.deadline = time.there(request.deadline);
+  call.first_sent_at = time.to_server(request.guard.first_sent_at);
+  if (call.timeout_ms != 0) call.deadline = time.to_server(request.deadline);
   return call;
 }
 
 void take_answer(Request& request, port::Answer&& answer, const ServerTime& time) {
   request.error = std::move(answer.error);
   request.reply = std::move(answer.reply);
-  request.stamped_at = time.here(answer.stamped_at);
+  request.stamped_at = time.to_local(answer.stamped_at);
   request.stamped_lease = answer.stamped_lease;
   if (request.kind == Kind::transact) name_deleted(static_cast<node::TransactRequest&>(request));
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;

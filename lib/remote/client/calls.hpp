@@ -12,14 +12,14 @@
 namespace peerq::remote {
 
 /// What a call's views point into besides the request.
-struct CallRoom {
+struct CallBuffers {
   std::vector<engine::Transact::Part> parts;
   std::vector<port::LeaseProof> proofs;
 };
 
 /// A view of `request` and `room`. Durations are what is left at `now`; times are by the server's clock.
 port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
-                   CallRoom& room);
+                   CallBuffers& buffers);
 
 /// Puts the outcome into the request. What the answer lacks is a fault of the server: `frame_invalid`.
 void take_answer(node::Request& request, port::Answer&& answer, const ServerTime& time);

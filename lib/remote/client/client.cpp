@@ -50,11 +50,11 @@ std::uint64_t waiting_bytes_of(const Request& request) {
 
 }  // namespace
 
-Client::Client(node::Surroundings surroundings, ClientParts parts)
-    : Service(std::move(surroundings)), parts_(std::move(parts)) {
-  random_.seed(static_cast<std::minstd_rand::result_type>(parts_.entropy->number()));
-  attempt_prefix_ = fmt::format("{:016x}-", parts_.entropy->number());
-  if (parts_.addresses.empty()) last_error_ = {errc::unreachable, "no server has answered"};
+Client::Client(node::Surroundings surroundings, ClientConfig config)
+    : Service(std::move(surroundings)), config_(std::move(config)) {
+  random_.seed(static_cast<std::minstd_rand::result_type>(config_.entropy->number()));
+  attempt_prefix_ = fmt::format("{:016x}-", config_.entropy->number());
+  if (config_.addresses.empty()) last_error_ = {errc::unreachable, "no server has answered"};
 }
 
 void Client::submit(std::shared_ptr<Request> request) {
@@ -92,10 +92,10 @@ Error Client::admit(const std::shared_ptr<Request>& request, Done& done) {
 
 /// Under the lock. Whether another send may wait for the server.
 Error Client::check_waiting(const Request& request) const {
-  if (waiting_bytes_ < parts_.max_waiting_bytes || waiting_bytes_of(request) == 0) return {};
+  if (waiting_bytes_ < config_.max_waiting_bytes || waiting_bytes_of(request) == 0) return {};
   return {errc::limit_exceeded, std::to_string(waiting_bytes_) +
                                     " bytes of messages are waiting for the server, and the limit is " +
-                                    std::to_string(parts_.max_waiting_bytes) +
+                                    std::to_string(config_.max_waiting_bytes) +
                                     "; wait for earlier calls to finish"};
 }
 
@@ -241,7 +241,7 @@ bool Client::goes_again(std::uint64_t number, Open& open, Error& error) {
 /// Of a peer: whoever was asked does not serve, or no longer. What it did not make goes again, and what it
 /// may have made as after a break.
 bool Client::rests(std::uint64_t number, Open& open, errc code) {
-  if (!parts_.passes_on) return false;
+  if (!config_.forwards) return false;
   if (code == errc::no_quorum && node::OrderGate::concerns(*open.request)) {
     renew_at_ = std::min(renew_at_, clock().steady() + rest_time);
     arm(renew_at_);
@@ -335,7 +335,7 @@ void Client::send_away(bool senders) {
   }
   // The clients of a peer that closes repeat their receives at another one.
   for (const auto& request : waiting)
-    end(request, errc::closed, parts_.passes_on && is_named_by_caller(*request, attempt_prefix_));
+    end(request, errc::closed, config_.forwards && is_named_by_caller(*request, attempt_prefix_));
 }
 
 /// Calls have ended without an answer: `close` may wait for them.
@@ -380,7 +380,7 @@ void Client::shut() {
   abandon();
   std::vector<std::shared_ptr<port::Transport>> transports;
   const std::lock_guard lock(mutex_);
-  transports.swap(parts_.transports);
+  transports.swap(config_.transports);
 }
 
 /// Told by its checksum when it is read here: the server's disk, its memory or the way between is at fault.

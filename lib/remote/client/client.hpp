@@ -38,18 +38,18 @@
 
 namespace peerq::remote {
 
-struct ClientParts {
+struct ClientConfig {
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<const Identification> identification;
   /// This is a peer that passes requests on: each names its principal, and who turns this peer or a request
   /// away is asked again until the requests end, then with `no_quorum`. `identification` is a peer's.
-  bool passes_on = false;
+  bool forwards = false;
   /// Whether calls get numbers of a session of this client's own, so that each is made once. Without one,
   /// what was sent and has no answer is not sent again, but ends with `outcome_unknown`.
-  bool numbers_calls = true;
+  bool uses_session = true;
   /// For who passes on: whom calls wait for in vain that end with `no_quorum`.
-  std::string missing = {};
+  std::string no_quorum_detail = {};
   std::vector<std::shared_ptr<port::Transport>> transports;
   /// Tried in this order, then from the start again.
   std::vector<std::string> addresses;
@@ -59,7 +59,7 @@ struct ClientParts {
 
 class Client final : public node::Service, public std::enable_shared_from_this<Client> {
  public:
-  Client(node::Surroundings surroundings, ClientParts parts);
+  Client(node::Surroundings surroundings, ClientConfig config);
 
   /// Connects for the first time: tries each address once. Blocks. **Errors** invalid_argument: no transport
   /// for an address; else what the last address said: unreachable, timeout, auth_required, auth_failed,
@@ -192,7 +192,7 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   bool await_calls(SteadyTime deadline);
   void tell_progress();
   static Error error_of(const Open& open, Error unsent);
-  errc without_server() const noexcept { return parts_.passes_on ? errc::no_quorum : errc::unreachable; }
+  errc without_server() const noexcept { return config_.forwards ? errc::no_quorum : errc::unreachable; }
   static bool may_go_again(const Open& open);
   /// Whether the answer may take long although nothing is wrong. Such a call can be cancelled at any time.
   static bool is_long_poll(const node::Request& request) noexcept {
@@ -262,7 +262,7 @@ class Client final : public node::Service, public std::enable_shared_from_this<C
   SteadyTime silent_at() const;
   int patience() const;
 
-  ClientParts parts_;
+  ClientConfig config_;
   std::atomic<std::uint64_t> principal_{0};
   /// Raised when the first connection is there, or every address has refused.
   std::atomic<std::uint32_t> tried_{0};

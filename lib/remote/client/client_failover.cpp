@@ -28,14 +28,14 @@ bool needs_leader(const node::Request& request) {
 
 /// Under the lock.
 bool Client::has_other_address() const {
-  return std::any_of(parts_.addresses.begin(), parts_.addresses.end(),
+  return std::any_of(config_.addresses.begin(), config_.addresses.end(),
                      [this](const std::string& address) { return address != place_; });
 }
 
 /// Under the lock. A forwarding peer has no other address, but tells its clients when the leader is stalled.
 SteadyTime Client::next_ping() const {
   if (stage_ != Stage::ready) return SteadyTime::never();
-  if (calls_.empty() || !(parts_.passes_on || has_other_address())) return pinged_at_ + idle_ping_interval;
+  if (calls_.empty() || !(config_.forwards || has_other_address())) return pinged_at_ + idle_ping_interval;
   const bool only_long_polls = std::all_of(
       calls_.begin(), calls_.end(), [](const auto& call) { return is_long_poll(*call.second.request); });
   return pinged_at_ + (only_long_polls ? long_poll_ping_interval : busy_ping_interval);
@@ -43,7 +43,7 @@ SteadyTime Client::next_ping() const {
 
 /// Under the lock, for each new call.
 void Client::watch_server() {
-  if (!parts_.passes_on && !has_other_address()) return;
+  if (!config_.forwards && !has_other_address()) return;
   arm(stage_ == Stage::ready ? pinged_at_ + busy_ping_interval : search_at());
 }
 
@@ -68,7 +68,7 @@ ServerSearch::Actions Client::poll_search(SteadyTime now) {
   if (!search_.is_running()) {
     // Clients that lose the same server begin at different addresses. Without a connection, a fresh dial to
     // the current address may also succeed sooner than the one that is in progress.
-    std::vector<std::string> others = parts_.addresses;
+    std::vector<std::string> others = config_.addresses;
     std::erase(others, place_);
     std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (stage_ != Stage::ready) others.push_back(place_);
@@ -92,7 +92,7 @@ bool Client::candidate_welcomed(std::uint64_t link, const port::Welcome& welcome
     if (!has_logged_in_ || welcome.principal == principal()) {
       const SteadyTime now = clock().steady();
       candidate->principal = welcome.principal;
-      candidate->server_time.heard(asked, now, welcome.now);
+      candidate->server_time.add_sample(asked, now, welcome.now);
       search_.logged_in(link, now);
       arm(now);
       return true;
@@ -117,7 +117,7 @@ bool Client::candidate_answered(std::uint64_t link, const port::Pong& pong) {
       arm(search_.next_poll());
       return true;
     }
-    candidate->server_time.heard({static_cast<std::int64_t>(pong.number)}, now, pong.now);
+    candidate->server_time.add_sample({static_cast<std::int64_t>(pong.number)}, now, pong.now);
     auto previous = move_to(std::move(*candidate), now, done);
     health_.moved();
     std::swap(way, way_);

@@ -30,7 +30,7 @@ constexpr std::chrono::nanoseconds stay_min = std::chrono::seconds(30);
 void Client::look_for_leader(const port::Pong& pong) {
   const PeerId leader = pong.leader ? pong.leader->id : PeerId();
   const Named before = std::exchange(named_, {leader, next_call_});
-  if (parts_.passes_on || leader == PeerId() || leader != before.leader) return;
+  if (config_.forwards || leader == PeerId() || leader != before.leader) return;
   if (stage_ != Stage::ready || closing_ || way_.link != 0 || heard_at_ < stays_until_) return;
   const auto takes_long = [](const auto& call) {
     return call.second.sent && !is_long_poll(*call.second.request);
@@ -49,7 +49,7 @@ void Client::look_for_leader(const port::Pong& pong) {
 /// be at one that it was given. Else there, but never by a kind of way that it was not given: that may be
 /// less safe, or lead to another machine's own. Empty: nothing is left to be tried.
 std::string Client::way_to(const std::string& address) const {
-  const std::vector<std::string>& own = parts_.addresses;
+  const std::vector<std::string>& own = config_.addresses;
   const auto is_new = [this](const std::string& one) { return one != place_ && !in_vain_.contains(one); };
   if (std::find(own.begin(), own.end(), address) == own.end()) {
     const auto next = std::find_if(own.begin(), own.end(), is_new);
@@ -92,7 +92,7 @@ bool Client::opens_way(std::uint64_t link, const port::Welcome& welcome, SteadyT
   way_.principal = welcome.principal;
   way_.is_logged_in = welcome.principal == principal();
   way_.until = way_.is_logged_in ? now + answers_max : now;
-  way_.server_time.heard(asked, now, welcome.now);
+  way_.server_time.add_sample(asked, now, welcome.now);
   if (way_.is_logged_in) recall_waiting();
   arm(now);
   return true;

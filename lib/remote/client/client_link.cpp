@@ -43,14 +43,14 @@ bool is_refusal(errc code) {
 /// One connection from its dial on: logs in, then passes on what comes.
 class Client::Link final : public port::ConnectionHandler {
  public:
-  Link(std::weak_ptr<Client> client, std::uint64_t number, const ClientParts& parts,
+  Link(std::weak_ptr<Client> client, std::uint64_t number, const ClientConfig& config,
        std::shared_ptr<port::Clock> clock)
       : client_(std::move(client)),
         number_(number),
-        identification_(parts.identification),
-        decoder_(parts.protocol->make_decoder()),
+        identification_(config.identification),
+        decoder_(config.protocol->make_decoder()),
         clock_(std::move(clock)) {
-    parts.entropy->fill(handshake_.hello.nonce);
+    config.entropy->fill(handshake_.hello.nonce);
     handshake_.hello.features = port::feature_guarded_calls;
   }
 
@@ -136,12 +136,12 @@ class Client::Link final : public port::ConnectionHandler {
 };
 
 Result<void> Client::connect(SteadyTime deadline) {
-  for (const std::string& address : parts_.addresses) {
-    if (transport_for(parts_.transports, address) == nullptr) {
+  for (const std::string& address : config_.addresses) {
+    if (transport_for(config_.transports, address) == nullptr) {
       return Error(errc::invalid_argument, no_transport_text(address));
     }
   }
-  if (parts_.addresses.empty()) return Error(errc::invalid_argument, "no server address was given");
+  if (config_.addresses.empty()) return Error(errc::invalid_argument, "no server address was given");
   {
     const std::lock_guard lock(mutex_);
     dial();
@@ -159,7 +159,7 @@ void Client::dial() {
   dial_at_ = SteadyTime::never();
   heard_at_ = clock().steady();
   received_bytes_ = 0;
-  place_ = parts_.addresses[address_];
+  place_ = config_.addresses[address_];
   link_ = ++links_;
   connection_ = dial(place_, link_);
   health_.asked(heard_at_);
@@ -168,9 +168,9 @@ void Client::dial() {
 
 /// Under the lock.
 std::shared_ptr<port::Connection> Client::dial(const std::string& address, std::uint64_t link) {
-  return transport_for(parts_.transports, address)
+  return transport_for(config_.transports, address)
       ->dial(address, {.timeout = dial_timeout * patience(), .observer = surroundings().observer},
-             std::make_shared<Link>(weak_from_this(), link, parts_, surroundings().clock));
+             std::make_shared<Link>(weak_from_this(), link, config_, surroundings().clock));
 }
 
 std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) const {
@@ -180,7 +180,7 @@ std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) cons
 }
 
 void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) const {
-  if (const auto connection = connection_of(link)) (void)connection->send(parts_.protocol->encode(message));
+  if (const auto connection = connection_of(link)) (void)connection->send(config_.protocol->encode(message));
 }
 
 void Client::welcomed(std::uint64_t link, const port::Welcome& welcome, SteadyTime asked) {
@@ -191,7 +191,7 @@ void Client::welcomed(std::uint64_t link, const port::Welcome& welcome, SteadyTi
     if (link != link_ || stage_ != Stage::connecting) return;
     const SteadyTime now = clock().steady();
     server_time_ = {};  // it may be another server
-    server_time_.heard(asked, now, welcome.now);
+    server_time_.add_sample(asked, now, welcome.now);
     begin_ready(welcome.principal, now);
   }
   end_first_connect();
@@ -230,7 +230,7 @@ void Client::heard(std::uint64_t link, const port::Pong& pong) {
   health_.reacted();
   health_.reported(!pong.has_no_leader, heard_at_);
   // The number of a ping is the time at which it left.
-  server_time_.heard({static_cast<std::int64_t>(pong.number)}, heard_at_, pong.now);
+  server_time_.add_sample({static_cast<std::int64_t>(pong.number)}, heard_at_, pong.now);
   look_for_leader(pong);
   arm(search_at());
 }
@@ -262,11 +262,12 @@ void Client::ended(std::uint64_t link, Error why) {
     // A connection that broke may be had again at once. A host that fell silent takes a whole dial to say so.
     // Where it went to who serves, the next is the one that it came from.
     const bool is_spent = !was_ready || last_error_.code == errc::timeout;
-    if (is_spent && place_ == parts_.addresses[address_]) address_ = (address_ + 1) % parts_.addresses.size();
-    all_tried = failures_ >= parts_.addresses.size();
+    if (is_spent && place_ == config_.addresses[address_])
+      address_ = (address_ + 1) % config_.addresses.size();
+    all_tried = failures_ >= config_.addresses.size();
     // A peer that has left its cluster says nothing of the others.
-    const bool is_for_all = last_error_.code != errc::peer_rejected || parts_.addresses.size() == 1;
-    if (all_tried && is_refusal(last_error_.code) && is_for_all && !parts_.passes_on) refuse_calls(done);
+    const bool is_for_all = last_error_.code != errc::peer_rejected || config_.addresses.size() == 1;
+    if (all_tried && is_refusal(last_error_.code) && is_for_all && !config_.forwards) refuse_calls(done);
     schedule_dial(was_ready, all_tried);
   }
   if (connection != nullptr) connection->cancel();
@@ -281,8 +282,8 @@ void Client::schedule_dial(bool was_ready, bool all_tried) {
   std::chrono::nanoseconds longest =
       last_error_.code == errc::unreachable ? unreachable_pause_max : pause_max;
   const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;
-  if (parts_.passes_on && !is_unwanted) longest = peer_pause_max;
-  const auto rounds = std::min<std::size_t>(failures_ / parts_.addresses.size(), 8);
+  if (config_.forwards && !is_unwanted) longest = peer_pause_max;
+  const auto rounds = std::min<std::size_t>(failures_ / config_.addresses.size(), 8);
   std::chrono::nanoseconds pause = was_ready ? pause_min : Milliseconds(0);
   if (all_tried) pause = std::min<std::chrono::nanoseconds>(pause_min * (1U << rounds), longest);
   dial_at_ = clock().steady() + pause * (random_() % 1024) / 1024;
@@ -295,10 +296,10 @@ void Client::redirect(std::vector<std::string> addresses) {
   {
     const std::lock_guard lock(mutex_);
     std::erase_if(addresses,
-                  [this](const auto& one) { return transport_for(parts_.transports, one) == nullptr; });
-    if (stage_ == Stage::closed || addresses == parts_.addresses) return;
+                  [this](const auto& one) { return transport_for(config_.transports, one) == nullptr; });
+    if (stage_ == Stage::closed || addresses == config_.addresses) return;
     connection = leave(std::move(addresses), done);
-    if (!parts_.addresses.empty()) dial();
+    if (!config_.addresses.empty()) dial();
   }
   if (connection != nullptr) connection->cancel();
   tell_progress();
@@ -331,7 +332,7 @@ std::vector<std::shared_ptr<node::Request>> Client::withdraw() {
 
 /// Under the lock. Returns what is to be cancelled.
 std::shared_ptr<port::Connection> Client::leave(std::vector<std::string> addresses, Done& done) {
-  parts_.addresses = std::move(addresses);
+  config_.addresses = std::move(addresses);
   address_ = 0;
   failures_ = 0;
   link_ = ++links_;
@@ -346,7 +347,7 @@ std::shared_ptr<port::Connection> Client::leave(std::vector<std::string> address
 /// Under the lock, when it is time. Returns what is to be cancelled.
 std::shared_ptr<port::Connection> Client::renew(SteadyTime now, Done& done) {
   if (renew_at_ > now) return nullptr;
-  auto before = leave(parts_.addresses, done);
+  auto before = leave(config_.addresses, done);
   dial();
   return before;
 }

@@ -80,7 +80,7 @@ void Client::enqueue(std::uint64_t number, Open& open) {
   }
   const bool needs = !open.numbered && needs_number(*open.request);
   // The session is the owner's.
-  const bool has_session = parts_.numbers_calls && open.request->origin.principal == PrincipalId();
+  const bool has_session = config_.uses_session && open.request->origin.principal == PrincipalId();
   open.goes_once = needs && !has_session;
   auto& waiting = needs && !open.goes_once ? to_number_ : plain_;
   waiting.insert(std::lower_bound(waiting.begin(), waiting.end(), number), number);
@@ -95,18 +95,18 @@ void Client::send_waiting() {
     sending_ = true;
   }
   std::unique_lock reading(reading_);
-  CallRoom room;
+  CallBuffers room;
   Done refused;
   for (Batch batch = take_waiting(refused); batch.connection != nullptr; batch = take_waiting(refused)) {
     const SteadyTime now = clock().steady();
     for (const auto& [number, request] : batch.calls) {
       // When the connection has ended, its end sends everything again.
       port::Call call = call_of(*request, number, now, batch.server_time, room);
-      if (parts_.passes_on) call.principal = request->origin.principal;
-      (void)batch.connection->send(parts_.protocol->encode(call));
+      if (config_.forwards) call.principal = request->origin.principal;
+      (void)batch.connection->send(config_.protocol->encode(call));
     }
     for (const port::CancelCall& cancel : batch.cancelled)
-      (void)batch.connection->send(parts_.protocol->encode(cancel));
+      (void)batch.connection->send(config_.protocol->encode(cancel));
   }
   reading.unlock();
   if (refused.empty()) return;
@@ -156,7 +156,7 @@ void Client::take(std::deque<std::uint64_t>& from, Batch& batch, Done& refused) 
   if (guard.expected_version != 0 && (features_ & port::feature_guarded_calls) == 0)
     return finish(number, unguarded(open.sent_before), refused);
   if (node::has_change_id(*open.request) && open.request->origin.sequence == 0) {
-    open.request->origin.sequence = parts_.entropy->number() | 1U;
+    open.request->origin.sequence = config_.entropy->number() | 1U;
     // A peer or client that sent it before gave it no id, so that attempt would not be recognised.
     if (!guard.repeated) guard.first_sent_at = clock().steady();
   }
@@ -189,7 +189,7 @@ bool Client::may_number() {
 void Client::open_session() {
   if (session_.id.value != 0) old_sessions_.push_back(session_.id);
   close_unused_sessions();
-  session_ = {.id = SessionId(parts_.entropy->number() | 1U), .awaited = session_shards.size()};
+  session_ = {.id = SessionId(config_.entropy->number() | 1U), .awaited = session_shards.size()};
   ask_shards(session_.id, SessionRequest::Verb::open);
 }
 

@@ -40,7 +40,7 @@ void Client::look() {
     while (!timers_.empty() && timers_.begin()->first <= now)
       done.push_back(std::move(timers_.extract(timers_.begin()).mapped()));
     if (next_deadline_ <= now) expire(now, done);
-    before = parts_.passes_on ? renew(now, done) : take_way(now, done);
+    before = config_.forwards ? renew(now, done) : take_way(now, done);
     sends = wake_resting(now) || before != nullptr;
     if (stage_ == Stage::waiting && dial_at_ <= now) dial();
     if (connection_ != nullptr) note_traffic(now);
@@ -50,7 +50,7 @@ void Client::look() {
       pinged_at_ = now;
       health_.asked(now);
       actions.ping.push_back(link_);
-      if (parts_.passes_on) waits = find_waits(now);  // nobody else asks for it
+      if (config_.forwards) waits = find_waits(now);  // nobody else asks for it
     }
     arm(next_look());
   }
@@ -114,7 +114,7 @@ SteadyTime Client::silent_at() const {
 /// Under the lock. Each time that no address has let it in it waits longer: the server may have a thousand to
 /// let in. While one of several says nothing, another may have come back.
 int Client::patience() const {
-  const std::size_t addresses = parts_.addresses.size();
+  const std::size_t addresses = config_.addresses.size();
   if (addresses == 0) return 1;
   return 1 << std::min<std::size_t>(failures_ / addresses, addresses == 1 ? 3 : 1);
 }
@@ -141,7 +141,7 @@ void Client::expire(SteadyTime now, Done& done) {
 /// Under the lock. A long poll that ends with nobody to ask says so then (S48).
 SteadyTime Client::ends_at(const Open& open) const {
   const node::Request& request = *open.request;
-  if (!parts_.passes_on || open.sent || request.kind != node::Kind::receive) return request.deadline;
+  if (!config_.forwards || open.sent || request.kind != node::Kind::receive) return request.deadline;
   const SteadyTime waits_until = static_cast<const node::ReceiveRequest&>(request).wait_until;
   if (waits_until == SteadyTime()) return request.deadline;
   return std::min(request.deadline, waits_until + election_patience);
@@ -149,7 +149,8 @@ SteadyTime Client::ends_at(const Open& open) const {
 
 /// Under the lock. Of a call whose time is over.
 Error Client::unanswered(const Open& open) const {
-  if (parts_.passes_on) return open.sent ? Error(errc::timeout) : Error(errc::no_quorum, parts_.missing);
+  if (config_.forwards)
+    return open.sent ? Error(errc::timeout) : Error(errc::no_quorum, config_.no_quorum_detail);
   if (stage_ == Stage::ready) return {errc::timeout, "the server did not answer in time"};
   if (last_error_.code == errc::ok) return {errc::unreachable, "no server answered in time"};
   return last_error_.code == errc::unreachable ? last_error_ : Error(errc::unreachable, last_error_.text());

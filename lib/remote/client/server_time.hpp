@@ -16,28 +16,28 @@ namespace peerq::remote {
 /// **Thread** one.
 class ServerTime {
  public:
-  void heard(SteadyTime asked, SteadyTime answered, SteadyTime server) noexcept {
+  void add_sample(SteadyTime asked, SteadyTime answered, SteadyTime server) noexcept {
     const std::chrono::nanoseconds offset = asked - server;
-    const std::chrono::nanoseconds aged = offset_max_ + (answered - heard_at_) / drift_divisor;
-    offset_max_ = has_heard_ ? std::min(answered - server, aged) : answered - server;
-    heard_at_ = answered;
-    if (!has_heard_ || answered - since_ > window) {
-      before_ = has_heard_ ? newest_ : offset;
-      newest_ = offset;
-      since_ = answered;
-      has_heard_ = true;
+    const std::chrono::nanoseconds aged = offset_max_ + (answered - sampled_at_) / drift_divisor;
+    offset_max_ = has_sample_ ? std::min(answered - server, aged) : answered - server;
+    sampled_at_ = answered;
+    if (!has_sample_ || answered - window_start_ > window) {
+      previous_offset_ = has_sample_ ? offset_ : offset;
+      offset_ = offset;
+      window_start_ = answered;
+      has_sample_ = true;
     }
-    newest_ = std::max(newest_, offset);
+    offset_ = std::max(offset_, offset);
   }
 
   /// No time stays none.
-  SteadyTime here(SteadyTime server) const noexcept {
-    return server == SteadyTime() ? server : server + std::max(before_, newest_);
+  SteadyTime to_local(SteadyTime server) const noexcept {
+    return server == SteadyTime() ? server : server + std::max(previous_offset_, offset_);
   }
 
   /// The reverse of `here`, and likewise never later than the true time: the server read its clock before its
   /// answer arrived. No time stays none.
-  SteadyTime there(SteadyTime local) const noexcept {
+  SteadyTime to_server(SteadyTime local) const noexcept {
     return local == SteadyTime() ? local : SteadyTime{local.ns - offset_max_.count()};
   }
 
@@ -46,13 +46,13 @@ class ServerTime {
   static constexpr int drift_divisor = 100;
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
-  bool has_heard_ = false;
-  SteadyTime since_;
-  std::chrono::nanoseconds newest_{0};
-  std::chrono::nanoseconds before_{0};
+  bool has_sample_ = false;
+  SteadyTime window_start_;
+  std::chrono::nanoseconds offset_{0};
+  std::chrono::nanoseconds previous_offset_{0};
   /// An upper bound of the local time minus the server's, as of `heard_at_`.
   std::chrono::nanoseconds offset_max_{0};
-  SteadyTime heard_at_;
+  SteadyTime sampled_at_;
 };
 
 }  // namespace peerq::remote

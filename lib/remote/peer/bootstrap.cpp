@@ -17,42 +17,42 @@ namespace peerq::remote {
 
 namespace {
 
-constexpr auto question_time = std::chrono::seconds(2);
+constexpr auto query_timeout = std::chrono::seconds(2);
 /// Between two rounds of questions.
 constexpr auto round_pause = std::chrono::milliseconds(100);
 /// Twice the longest pause between two calls of a peer that finds nobody listening (peer_link.cpp).
-constexpr auto lone_founder_pause = std::chrono::seconds(2);
+constexpr auto sole_member_pause = std::chrono::seconds(2);
 
 /// What the others said in one round.
-struct FounderAnswers {
-  FounderAnswers(std::size_t asked, std::size_t founders)
-      : open(asked), said(founders, Error(errc::timeout, "no response")) {}
+struct RoundResults {
+  RoundResults(std::size_t asked, std::size_t founders)
+      : open(asked), results(founders, Error(errc::timeout, "no response")) {}
 
   std::mutex mutex;
   std::size_t open;
-  std::vector<Result<port::Founding>> said;
+  std::vector<Result<port::Founding>> results;
   /// Raised when nobody is left to answer.
   std::atomic<std::uint32_t> complete{0};
 };
 
 /// One connection to another founder, from its dial to its answer.
-class FounderQuestion final : public port::ConnectionHandler {
+class StatusQuery final : public port::ConnectionHandler {
  public:
-  FounderQuestion(const FoundingParts& parts, PeerId to, std::shared_ptr<FounderAnswers> answers,
-                  std::size_t place)
-      : parts_(without_transports(parts)),
+  StatusQuery(const BootstrapConfig& config, PeerId to, std::shared_ptr<RoundResults> round_results,
+              std::size_t place)
+      : config_(without_transports(config)),
         to_(to),
-        answers_(std::move(answers)),
+        round_(std::move(round_results)),
         place_(place),
-        decoder_(parts.protocol->make_decoder()) {
-    handshake_.hello.cluster = parts.founders->rules().cluster;
-    parts.entropy->fill(handshake_.hello.nonce);
+        decoder_(config.protocol->make_decoder()) {
+    handshake_.hello.cluster = config.self->rules().cluster;
+    config.entropy->fill(handshake_.hello.nonce);
   }
 
-  static std::shared_ptr<port::Connection> ask(const std::shared_ptr<FounderQuestion>& question,
-                                               port::Transport& transport, const std::string& address) {
+  static std::shared_ptr<port::Connection> query_all(const std::shared_ptr<StatusQuery>& question,
+                                                     port::Transport& transport, const std::string& address) {
     const std::lock_guard lock(question->mutex_);
-    question->connection_ = transport.dial(address, {.timeout = question_time}, question);
+    question->connection_ = transport.dial(address, {.timeout = query_timeout}, question);
     return question->connection_;
   }
 
@@ -67,31 +67,31 @@ class FounderQuestion final : public port::ConnectionHandler {
 
  private:
   /// A transport's thread may be the last to hold this, and no transport can end there.
-  static FoundingParts without_transports(FoundingParts parts) {
-    parts.transports.clear();
-    return parts;
+  static BootstrapConfig without_transports(BootstrapConfig config) {
+    config.transports.clear();
+    return config;
   }
   std::shared_ptr<port::Connection> connection() {
     const std::lock_guard lock(mutex_);
     return connection_;
   }
   void say(const port::ProtocolMessage& message) {
-    (void)connection()->send(parts_.protocol->encode(message));
+    (void)connection()->send(config_.protocol->encode(message));
   }
 
   Error take(port::Greeting& greeting) {
     if (Error error = check_version(greeting); error.code != errc::ok) return error;
     handshake_.greeting = greeting;
-    auto login = parts_.founders->authenticator().login(handshake_, connection()->peer(), to_);
+    auto login = config_.self->authenticator().login(handshake_, connection()->peer(), to_);
     if (!login) return std::move(login).error();
-    connection()->allow_frames(founding_bytes_max);
+    connection()->allow_frames(bootstrap_bytes_max);
     say(std::move(*login));
     return {};
   }
   Error take(port::Welcome& welcome) {
-    Error error = parts_.founders->authenticator().check(handshake_, connection()->peer(), welcome);
+    Error error = config_.self->authenticator().check(handshake_, connection()->peer(), welcome);
     is_welcome_ = error.code == errc::ok;
-    if (is_welcome_) say(port::Founding{.peer = parts_.founders->answer().peer});
+    if (is_welcome_) say(port::Founding{.peer = config_.self->status().peer});
     return error;
   }
   Error take(port::Founding& founding) {
@@ -109,18 +109,18 @@ class FounderQuestion final : public port::ConnectionHandler {
   }
 
   /// The first counts.
-  void answer(Result<port::Founding> said) {
+  void answer(Result<port::Founding> results) {
     if (std::exchange(has_answered_, true)) return;
-    const std::lock_guard lock(answers_->mutex);
-    answers_->said[place_] = std::move(said);
-    if (--answers_->open != 0) return;
-    answers_->complete.store(1, std::memory_order_release);
-    parts_.executor->wake(answers_->complete);
+    const std::lock_guard lock(round_->mutex);
+    round_->results[place_] = std::move(results);
+    if (--round_->open != 0) return;
+    round_->complete.store(1, std::memory_order_release);
+    config_.executor->wake(round_->complete);
   }
 
-  const FoundingParts parts_;
+  const BootstrapConfig config_;
   const PeerId to_;
-  const std::shared_ptr<FounderAnswers> answers_;
+  const std::shared_ptr<RoundResults> round_;
   const std::size_t place_;
   const std::unique_ptr<port::FrameDecoder> decoder_;
   Handshake handshake_;
@@ -130,14 +130,14 @@ class FounderQuestion final : public port::ConnectionHandler {
   std::shared_ptr<port::Connection> connection_;
 };
 
-constexpr std::string_view stranger_to_founders =
+constexpr std::string_view rejected_at_bootstrap =
     "rejected this peer: it has a different list of peers or a different key, or belongs to another cluster";
-constexpr std::string_view stranger_to_peers =
+constexpr std::string_view rejected_at_join =
     "rejected this peer: its address has not been added to the cluster, or the keys differ";
 
-std::string named(const port::Server& founder, const Error& error, std::string_view stranger) {
-  const bool is_stranger = error.code == errc::peer_rejected && error.detail.empty();
-  return fmt::format("{} ({})", founder.address, is_stranger ? std::string(stranger) : error.text());
+std::string describe_failure(const port::Server& member, const Error& error, std::string_view rejection) {
+  const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
+  return fmt::format("{} ({})", member.address, is_rejection ? std::string(rejection) : error.text());
 }
 
 bool are_distinct(std::vector<port::Server> members) {
@@ -148,29 +148,29 @@ bool are_distinct(std::vector<port::Server> members) {
 }
 
 /// Rounds of questions, until one of them tells how the cluster begins.
-class Search {
+class ClusterDiscovery {
  public:
-  explicit Search(const FoundingParts& parts)
-      : parts_(parts),
-        self_(parts.founders->answer().peer),
-        place_(parts.founders->rules().self),
-        founders_(parts.founders->authenticator().known().agreed().servers) {}
+  explicit ClusterDiscovery(const BootstrapConfig& config)
+      : config_(config),
+        self_(config.self->status().peer),
+        place_(config.self->rules().self),
+        listed_(config.self->authenticator().known().committed().servers) {}
 
   /// Nothing: it is not known yet, see `missing`.
-  std::optional<Result<port::Founding>> round() {
+  std::optional<Result<port::Founding>> bootstrap_round() {
     missing_.clear();
-    auto members = founders_;
+    auto members = listed_;
     own(members).id = self_;
-    const auto said = ask();
-    for (std::size_t i = 0; i < founders_.size(); ++i) {
-      if (founders_[i].id == place_) continue;
-      if (!said[i]) {
+    const auto results = query_all();
+    for (std::size_t i = 0; i < listed_.size(); ++i) {
+      if (listed_[i].id == place_) continue;
+      if (!results[i]) {
         missing_.append(missing_.empty() ? "" : "; ")
-            .append(named(founders_[i], said[i].error(), stranger_to_founders));
-      } else if (said[i]->identity) {
-        return taken_over(founders_[i], *said[i]);
+            .append(describe_failure(listed_[i], results[i].error(), rejected_at_bootstrap));
+      } else if (results[i]->identity) {
+        return adopt(listed_[i], *results[i]);
       } else {
-        members[i].id = said[i]->peer;
+        members[i].id = results[i]->peer;
       }
     }
     if (!missing_.empty()) return std::nullopt;
@@ -178,19 +178,20 @@ class Search {
       return Error(errc::invalid_argument,
                    "two initial members have the same peer id because one data directory is a "
                    "copy of the other; start one of them with an empty directory");
-    if (&own(founders_) == &founders_.front()) return founded(std::move(members));
-    missing_ = founders_.front().address + " (has not formed the cluster yet)";
+    if (&own(listed_) == &listed_.front()) return create_cluster(std::move(members));
+    missing_ = listed_.front().address + " (has not formed the cluster yet)";
     return std::nullopt;
   }
   /// Of a newcomer, which is none of them: any of them can let it in.
-  std::optional<Result<port::Founding>> knock() {
+  std::optional<Result<port::Founding>> join_round() {
     missing_.clear();
-    auto said = ask();
-    for (std::size_t i = 0; i < founders_.size(); ++i) {
-      if (said[i] && said[i]->identity) return std::move(said[i]);
-      const Error why =
-          said[i] ? Error(errc::frame_invalid, "its response does not identify a cluster") : said[i].error();
-      missing_.append(missing_.empty() ? "" : "; ").append(named(founders_[i], why, stranger_to_peers));
+    auto results = query_all();
+    for (std::size_t i = 0; i < listed_.size(); ++i) {
+      if (results[i] && results[i]->identity) return std::move(results[i]);
+      const Error why = results[i] ? Error(errc::frame_invalid, "its response does not identify a cluster")
+                                   : results[i].error();
+      missing_.append(missing_.empty() ? "" : "; ")
+          .append(describe_failure(listed_[i], why, rejected_at_join));
     }
     return std::nullopt;
   }
@@ -198,34 +199,35 @@ class Search {
 
  private:
   port::Server& own(std::vector<port::Server>& founders) const {
-    const auto is_own = [this](const port::Server& founder) { return founder.id == place_; };
+    const auto is_own = [this](const port::Server& member) { return member.id == place_; };
     return *std::find_if(founders.begin(), founders.end(), is_own);
   }
 
   /// All at once; of this one itself nothing is heard.
-  std::vector<Result<port::Founding>> ask() const {
-    const auto is_other = [this](const port::Server& founder) { return founder.id != place_; };
-    const auto others = std::count_if(founders_.begin(), founders_.end(), is_other);
-    const auto answers = std::make_shared<FounderAnswers>(static_cast<std::size_t>(others), founders_.size());
+  std::vector<Result<port::Founding>> query_all() const {
+    const auto is_other = [this](const port::Server& member) { return member.id != place_; };
+    const auto others = std::count_if(listed_.begin(), listed_.end(), is_other);
+    const auto round_results =
+        std::make_shared<RoundResults>(static_cast<std::size_t>(others), listed_.size());
     std::vector<std::shared_ptr<port::Connection>> connections;
-    for (std::size_t i = 0; i < founders_.size(); ++i) {
-      if (founders_[i].id == place_) continue;
-      const std::string& address = founders_[i].address;
-      const auto question = std::make_shared<FounderQuestion>(parts_, founders_[i].id, answers, i);
+    for (std::size_t i = 0; i < listed_.size(); ++i) {
+      if (listed_[i].id == place_) continue;
+      const std::string& address = listed_[i].address;
+      const auto question = std::make_shared<StatusQuery>(config_, listed_[i].id, round_results, i);
       connections.push_back(
-          FounderQuestion::ask(question, *transport_for(parts_.transports, address), address));
+          StatusQuery::query_all(question, *transport_for(config_.transports, address), address));
     }
-    const SteadyTime until = parts_.clock->steady() + question_time;
-    while (answers->complete.load(std::memory_order_acquire) == 0 && !connections.empty() &&
-           parts_.clock->steady() < until)
-      parts_.executor->wait(answers->complete, 0, until);
+    const SteadyTime until = config_.clock->steady() + query_timeout;
+    while (round_results->complete.load(std::memory_order_acquire) == 0 && !connections.empty() &&
+           config_.clock->steady() < until)
+      config_.executor->wait(round_results->complete, 0, until);
     for (const auto& connection : connections) connection->cancel();
-    const std::lock_guard lock(answers->mutex);
-    return answers->said;
+    const std::lock_guard lock(round_results->mutex);
+    return round_results->results;
   }
 
-  Result<port::Founding> taken_over(const port::Server& from, const port::Founding& theirs) {
-    const port::Server wanted{self_, own(founders_).address, port::ServerRole::voter};
+  Result<port::Founding> adopt(const port::Server& from, const port::Founding& theirs) {
+    const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
     const auto& members = theirs.members;
     if (std::find(members.begin(), members.end(), wanted) != members.end()) return theirs;
     return Error(errc::peer_rejected,
@@ -235,38 +237,38 @@ class Search {
                              from.address));
   }
 
-  port::Founding founded(std::vector<port::Server> members) const {
-    return {.peer = self_, .identity = port::new_identity(*parts_.entropy), .members = std::move(members)};
+  port::Founding create_cluster(std::vector<port::Server> members) const {
+    return {.peer = self_, .identity = port::new_identity(*config_.entropy), .members = std::move(members)};
   }
 
-  const FoundingParts& parts_;
+  const BootstrapConfig& config_;
   const PeerId self_;
   const PeerId place_;
-  std::vector<port::Server> founders_;
+  std::vector<port::Server> listed_;
   std::string missing_;
 };
 
-void pause_until(const FoundingParts& parts, SteadyTime end) {
+void pause_until(const BootstrapConfig& config, SteadyTime end) {
   std::atomic<std::uint32_t> nothing{0};
-  while (parts.clock->steady() < end) parts.executor->wait(nothing, 0, end);
+  while (config.clock->steady() < end) config.executor->wait(nothing, 0, end);
 }
 
 /// Rounds of questions until one of them is the last.
 template <class Round>
-Result<port::Founding> repeat(const FoundingParts& parts, SteadyTime deadline, Round round) {
+Result<port::Founding> repeat(const BootstrapConfig& config, SteadyTime deadline, Round round) {
   for (;;) {
     if (auto found = round()) return std::move(*found);
-    const SteadyTime now = parts.clock->steady();
+    const SteadyTime now = config.clock->steady();
     if (now >= deadline) return errc::timeout;
-    pause_until(parts, std::min(deadline, now + round_pause));
+    pause_until(config, std::min(deadline, now + round_pause));
   }
 }
 
 /// Who begins a cluster alone has nobody to ask whether it has done so before, and lost its directory since.
 /// But the peers that were added then keep calling, if they run: a precaution, and no proof (D81).
-Error listen_for_former_peers(const FoundingParts& parts) {
-  pause_until(parts, parts.clock->steady() + lone_founder_pause);
-  if (!parts.founders->is_sought()) return {};
+Error check_for_former_peers(const BootstrapConfig& config) {
+  pause_until(config, config.clock->steady() + sole_member_pause);
+  if (!config.self->was_contacted()) return {};
   return {errc::peer_rejected,
           "refusing to start a new cluster: members of an existing one are connecting to this "
           "address. If this peer lost its data, run `peerq cluster replace` on that cluster "
@@ -276,21 +278,21 @@ Error listen_for_former_peers(const FoundingParts& parts) {
 
 }  // namespace
 
-Result<port::Founding> find_founding(const FoundingParts& parts, SteadyTime deadline) {
-  if (parts.founders->is_alone()) {
-    if (Error error = listen_for_former_peers(parts); error.code != errc::ok) return error;
+Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline) {
+  if (config.self->is_alone()) {
+    if (Error error = check_for_former_peers(config); error.code != errc::ok) return error;
   }
-  Search search(parts);
-  auto found = repeat(parts, deadline, [&] { return search.round(); });
+  ClusterDiscovery discovery(config);
+  auto found = repeat(config, deadline, [&] { return discovery.bootstrap_round(); });
   if (found || found.error().code != errc::timeout) return found;
-  return Error(errc::timeout, "the cluster is not formed yet; missing: " + search.missing());
+  return Error(errc::timeout, "the cluster is not formed yet; missing: " + discovery.missing());
 }
 
-Result<port::Founding> find_entrance(const FoundingParts& parts, SteadyTime deadline) {
-  Search search(parts);
-  auto found = repeat(parts, deadline, [&] { return search.knock(); });
+Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline) {
+  ClusterDiscovery discovery(config);
+  auto found = repeat(config, deadline, [&] { return discovery.join_round(); });
   if (found || found.error().code != errc::timeout) return found;
-  return Error(errc::timeout, "cannot join the cluster: " + search.missing());
+  return Error(errc::timeout, "cannot join the cluster: " + discovery.missing());
 }
 
 }  // namespace peerq::remote

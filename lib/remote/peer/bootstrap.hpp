@@ -22,42 +22,42 @@
 namespace peerq::remote {
 
 /// The largest frame of a founder that has logged in.
-inline constexpr std::size_t founding_bytes_max = 1024 * 1024;
+inline constexpr std::size_t bootstrap_bytes_max = 1024 * 1024;
 
 /// What one founder says to the others. **Thread** any.
-class Founders {
+class BootstrapPeer {
  public:
   /// `authenticator`: knows the founders by their places, from 1.
-  Founders(std::shared_ptr<const PeerAuthenticator> authenticator, port::Founding answer)
-      : authenticator_(std::move(authenticator)), answer_(std::move(answer)) {}
+  BootstrapPeer(std::shared_ptr<const PeerAuthenticator> authenticator, port::Founding status)
+      : authenticator_(std::move(authenticator)), status_(std::move(status)) {}
 
   const PeerRules& rules() const noexcept { return authenticator_->rules(); }
   const PeerAuthenticator& authenticator() const noexcept { return *authenticator_; }
-  const port::Founding& answer() const noexcept { return answer_; }
-  bool is_alone() const { return authenticator_->known().agreed().servers.size() == 1; }
+  const port::Founding& status() const noexcept { return status_; }
+  bool is_alone() const { return authenticator_->known().committed().servers.size() == 1; }
 
   /// A peer of some cluster has called at this founder's address: it takes it for one of its own.
-  void note_sought() const noexcept { is_sought_ = true; }
-  bool is_sought() const noexcept { return is_sought_; }
+  void note_contacted() const noexcept { was_contacted_ = true; }
+  bool was_contacted() const noexcept { return was_contacted_; }
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
-  const port::Founding answer_;
-  mutable std::atomic<bool> is_sought_{false};
+  const port::Founding status_;
+  mutable std::atomic<bool> was_contacted_{false};
 };
 
-struct FoundingParts {
+struct BootstrapConfig {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Executor> executor;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::vector<std::shared_ptr<port::Transport>> transports;
-  std::shared_ptr<const Founders> founders;
+  std::shared_ptr<const BootstrapPeer> self;
 };
 
 /// Asks the other founders until it is known how the cluster begins. Blocks.
 /// **Errors** timeout: the detail says who is missing; peer_rejected: the cluster was formed without this
 /// directory, or this is the only founder and the peers of a cluster call at its address.
-Result<port::Founding> find_founding(const FoundingParts& parts, SteadyTime deadline);
+Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

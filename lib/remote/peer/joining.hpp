@@ -28,19 +28,19 @@ inline ClusterId joining_cluster() {
 }
 
 /// A number for the address, the same everywhere; never 0.
-inline PeerId place_of(std::string_view address) noexcept {
+inline PeerId provisional_id(std::string_view address) noexcept {
   return PeerId(checksum(0, as_bytes(address)) | 1);
 }
 
-inline std::vector<port::Server> places_of(const std::vector<std::string>& addresses) {
+inline std::vector<port::Server> provisional_members(const std::vector<std::string>& addresses) {
   std::vector<port::Server> out;
   for (const std::string& address : addresses)
-    out.push_back({place_of(address), address, port::ServerRole::standby});
+    out.push_back({provisional_id(address), address, port::ServerRole::standby});
   return out;
 }
 
 /// What a peer needs to let newcomers in. **Thread** any.
-struct Joining {
+struct JoinConfig {
   /// Knows those who are expected, by their places.
   std::shared_ptr<const PeerAuthenticator> authenticator;
   /// With what they begin; `peer` in it does not count.
@@ -49,6 +49,6 @@ struct Joining {
 
 /// Asks the peers of a cluster, `parts.founders` by their places, until one lets this one in. Blocks.
 /// **Errors** timeout: the detail has what each of them said.
-Result<port::Founding> find_entrance(const FoundingParts& parts, SteadyTime deadline);
+Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

@@ -6,46 +6,46 @@
 
 namespace peerq::remote {
 
-void KnownPeers::agree(const std::vector<port::Server>& peers, LogIndex index) {
+void KnownPeers::set_committed(const std::vector<port::Server>& peers, LogIndex index) {
   const std::lock_guard lock(mutex_);
-  const port::Membership former = std::exchange(agreed_, {peers, index});
+  const port::Membership former = std::exchange(committed_, {peers, index});
   was_member_ = was_member_ || peers.size() > 1;
-  std::erase_if(heard_, [this](const auto& said) { return is_old(said.second); });
+  std::erase_if(reported_, [this](const auto& report) { return is_outdated(report.second); });
   for (const auto& before : former.servers) {
-    const auto is_it = [&](const port::Server& peer) { return peer.id == before.id; };
-    if (std::any_of(peers.begin(), peers.end(), is_it)) continue;
-    left_.insert(before.id);
-    heard_.erase(before.id);
-    for (auto& [from, said] : heard_) std::erase_if(said.servers, is_it);
+    const auto has_id = [&](const port::Server& peer) { return peer.id == before.id; };
+    if (std::any_of(peers.begin(), peers.end(), has_id)) continue;
+    removed_.insert(before.id);
+    reported_.erase(before.id);
+    for (auto& [from, report] : reported_) std::erase_if(report.servers, has_id);
   }
 }
 
-void KnownPeers::hear(PeerId from, std::vector<port::Server> peers, LogIndex index) {
+void KnownPeers::set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index) {
   const std::lock_guard lock(mutex_);
-  std::erase_if(peers, [this](const port::Server& peer) { return left_.contains(peer.id); });
-  port::Membership said(std::move(peers), index);
-  if (is_old(said)) said = {};
-  heard_[from] = std::move(said);
+  std::erase_if(peers, [this](const port::Server& peer) { return removed_.contains(peer.id); });
+  port::Membership report(std::move(peers), index);
+  if (is_outdated(report)) report = {};
+  reported_[from] = std::move(report);
 }
 
 /// Under the lock.
-bool KnownPeers::is_old(const port::Membership& said) const noexcept {
-  return said.index != LogIndex() && said.index < agreed_.index;
+bool KnownPeers::is_outdated(const port::Membership& report) const noexcept {
+  return report.index != LogIndex() && report.index < committed_.index;
 }
 
-port::Membership KnownPeers::agreed() const {
+port::Membership KnownPeers::committed() const {
   const std::lock_guard lock(mutex_);
-  return agreed_;
+  return committed_;
 }
 
 std::vector<port::Server> KnownPeers::all() const {
   const std::lock_guard lock(mutex_);
-  std::vector<port::Server> out = agreed_.servers;
+  std::vector<port::Server> out = committed_.servers;
   const auto is_new = [&](const port::Server& peer) {
     return std::none_of(out.begin(), out.end(), [&](const auto& other) { return other.id == peer.id; });
   };
-  for (const auto& [from, said] : heard_)
-    std::copy_if(said.servers.begin(), said.servers.end(), std::back_inserter(out), is_new);
+  for (const auto& [from, report] : reported_)
+    std::copy_if(report.servers.begin(), report.servers.end(), std::back_inserter(out), is_new);
   return out;
 }
 
@@ -60,29 +60,29 @@ bool KnownPeers::has(PeerId peer) const {
   return look_up(peer) != nullptr;
 }
 
-void KnownPeers::answered(PeerId peer, Answer answer) {
+void KnownPeers::set_login_result(PeerId peer, LoginResult result) {
   const std::lock_guard lock(mutex_);
-  if (answer == Answer::none) {
-    answers_.erase(peer);
+  if (result == LoginResult::none) {
+    login_results_.erase(peer);
   } else {
-    answers_[peer] = answer;
+    login_results_[peer] = result;
   }
 }
 
 bool KnownPeers::is_outsider() const {
   const auto peers = all();  // after a restart the log does not know yet that its last change is committed
   const std::lock_guard lock(mutex_);
-  const auto refuses = [](const auto& answer) { return answer.second == Answer::refuses; };
-  if (std::all_of(answers_.begin(), answers_.end(), refuses)) return !answers_.empty();
+  const auto rejected = [](const auto& result) { return result.second == LoginResult::rejected; };
+  if (std::all_of(login_results_.begin(), login_results_.end(), rejected)) return !login_results_.empty();
   std::size_t voters = 0;
-  std::size_t refusing = 0;
+  std::size_t rejecting = 0;
   for (const port::Server& peer : peers) {
     if (peer.role != port::ServerRole::voter) continue;
     ++voters;
-    const auto answer = answers_.find(peer.id);
-    if (answer != answers_.end() && refuses(*answer)) ++refusing;
+    const auto result = login_results_.find(peer.id);
+    if (result != login_results_.end() && rejected(*result)) ++rejecting;
   }
-  return refusing > 0 && 2 * refusing >= voters;
+  return rejecting > 0 && 2 * rejecting >= voters;
 }
 
 bool KnownPeers::was_member() const {
@@ -90,30 +90,30 @@ bool KnownPeers::was_member() const {
   return was_member_;
 }
 
-void KnownPeers::when_met(std::function<void(PeerId)> welcome) {
+void KnownPeers::set_login_callback(std::function<void(PeerId)> callback) {
   const std::lock_guard lock(mutex_);
-  welcome_ = std::move(welcome);
+  login_callback_ = std::move(callback);
 }
 
-void KnownPeers::met(PeerId peer) const {
-  std::function<void(PeerId)> welcome;
+void KnownPeers::notify_login(PeerId peer) const {
+  std::function<void(PeerId)> callback;
   {
     const std::lock_guard lock(mutex_);
-    welcome = welcome_;
+    callback = login_callback_;
   }
-  if (welcome) welcome(peer);
+  if (callback) callback(peer);
 }
 
 /// Under the lock. What the log says of somebody counts before what others say.
 const port::Server* KnownPeers::look_up(PeerId peer) const {
   const auto in = [&](const std::vector<port::Server>& peers) -> const port::Server* {
-    const auto is_it = [&](const port::Server& one) { return one.id == peer; };
-    const auto found = std::find_if(peers.begin(), peers.end(), is_it);
+    const auto has_id = [&](const port::Server& one) { return one.id == peer; };
+    const auto found = std::find_if(peers.begin(), peers.end(), has_id);
     return found == peers.end() ? nullptr : &*found;
   };
-  const port::Server* found = in(agreed_.servers);
-  for (auto said = heard_.begin(); found == nullptr && said != heard_.end(); ++said)
-    found = in(said->second.servers);
+  const port::Server* found = in(committed_.servers);
+  for (auto report = reported_.begin(); found == nullptr && report != reported_.end(); ++report)
+    found = in(report->second.servers);
   return found;
 }
 

@@ -21,21 +21,21 @@ class KnownPeers {
  public:
   /// The log's word, as far as it is committed. Who was in it before and no longer is has left, whatever
   /// others said. `index`: of the entry that says it; 0 = unknown.
-  void agree(const std::vector<port::Server>& peers, LogIndex index = {});
+  void set_committed(const std::vector<port::Server>& peers, LogIndex index = {});
   /// What `from` has in its log; also this peer's own, committed or not. Replaces what it said before. A list
   /// that is older than this log's says nothing: who is in it alone may have left.
-  void hear(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
+  void set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
 
   /// The log's word.
-  port::Membership agreed() const;
+  port::Membership committed() const;
   /// Everybody, each once.
   std::vector<port::Server> all() const;
   std::optional<port::Server> find(PeerId peer) const;
   bool has(PeerId peer) const;
 
   /// What another peer said when this one came to it; none: there is no connection.
-  enum class Answer : std::uint8_t { none, lets_in, refuses };
-  void answered(PeerId peer, Answer answer);
+  enum class LoginResult : std::uint8_t { none, accepted, rejected };
+  void set_login_result(PeerId peer, LoginResult result);
   /// Somebody turns this peer away, and nobody lets it in: it has left, whatever its own log says. That may
   /// never hear of it. Also when half of the voters do: others that have left would let it in.
   bool is_outsider() const;
@@ -43,21 +43,21 @@ class KnownPeers {
   bool was_member() const;
 
   /// `welcome` is called whenever a peer was let in here: it is there, so it can be reached too.
-  void when_met(std::function<void(PeerId)> welcome);
-  void met(PeerId peer) const;
+  void set_login_callback(std::function<void(PeerId)> callback);
+  void notify_login(PeerId peer) const;
 
  private:
-  bool is_old(const port::Membership& said) const noexcept;
+  bool is_outdated(const port::Membership& report) const noexcept;
   const port::Server* look_up(PeerId peer) const;
 
   mutable std::mutex mutex_;
-  port::Membership agreed_;
+  port::Membership committed_;
   bool was_member_ = false;
-  std::map<PeerId, port::Membership> heard_;
+  std::map<PeerId, port::Membership> reported_;
   /// No id comes back (S51).
-  std::set<PeerId> left_;
-  std::map<PeerId, Answer> answers_;
-  std::function<void(PeerId)> welcome_;
+  std::set<PeerId> removed_;
+  std::map<PeerId, LoginResult> login_results_;
+  std::function<void(PeerId)> login_callback_;
 };
 
 }  // namespace peerq::remote

@@ -11,11 +11,11 @@ namespace {
 
 Error rejected(std::string why) { return {errc::peer_rejected, std::move(why)}; }
 
-std::string named(PeerId peer) { return "peer " + std::to_string(peer.value); }
+std::string peer_name(PeerId peer) { return "peer " + std::to_string(peer.value); }
 
-class AsPeer final : public Identification {
+class PeerIdentification final : public Identification {
  public:
-  explicit AsPeer(std::shared_ptr<const PeerAuthenticator> authenticator) noexcept
+  explicit PeerIdentification(std::shared_ptr<const PeerAuthenticator> authenticator) noexcept
       : authenticator_(std::move(authenticator)) {}
 
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
@@ -33,13 +33,13 @@ class AsPeer final : public Identification {
 }  // namespace
 
 Result<port::Login> PeerAuthenticator::login(const Handshake& handshake, const port::PeerIdentity& other,
-                                             PeerId wanted) const {
+                                             PeerId expected) const {
   const port::Greeting& greeting = handshake.greeting;
   if (greeting.cluster != rules_.cluster)
     return rejected("the server at this address belongs to another cluster");
-  if (wanted == PeerId() ? !known_->has(greeting.peer) : greeting.peer != wanted)
-    return rejected("the server at this address is " + named(greeting.peer) + ", not the expected peer");
-  if (Error error = check_way(other, greeting.peer); error.code != errc::ok) return error;
+  if (expected == PeerId() ? !known_->has(greeting.peer) : greeting.peer != expected)
+    return rejected("the server at this address is " + peer_name(greeting.peer) + ", not the expected peer");
+  if (Error error = check_transport(other, greeting.peer); error.code != errc::ok) return error;
   port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
   if (needs_key(other)) login.proof = sign(facts(handshake, other, rules_.self), port::PeerSide::dialling);
   return login;
@@ -54,9 +54,9 @@ Error PeerAuthenticator::check(const Handshake& handshake, const port::PeerIdent
 Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const port::PeerIdentity& other,
                                            const port::Login& login) const {
   const auto peer = known_->find(login.peer);
-  if (!peer) return rejected(named(login.peer) + " is not a member of this cluster");
-  if (login.peer == rules_.self) return rejected(named(login.peer) + " has the same id as this peer");
-  if (Error error = check_way(other, login.peer); error.code != errc::ok) return error;
+  if (!peer) return rejected(peer_name(login.peer) + " is not a member of this cluster");
+  if (login.peer == rules_.self) return rejected(peer_name(login.peer) + " has the same id as this peer");
+  if (Error error = check_transport(other, login.peer); error.code != errc::ok) return error;
   // Who dials has its transport check the host.
   if (Error error = check_certified_host(other, peer->address); error.code != errc::ok) return error;
   if (needs_key(other)) {
@@ -69,9 +69,9 @@ Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const por
 port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port::PeerIdentity& other,
                                          PeerId caller) const {
   port::Welcome welcome;
-  port::Membership agreed = known_->agreed();
-  welcome.peers = std::move(agreed.servers);
-  welcome.peers_as_of = agreed.index;
+  port::Membership committed = known_->committed();
+  welcome.peers = std::move(committed.servers);
+  welcome.peers_as_of = committed.index;
   if (needs_key(other)) welcome.proof = sign(facts(handshake, other, caller), port::PeerSide::dialled);
   return welcome;
 }
@@ -87,7 +87,7 @@ port::PeerFacts PeerAuthenticator::facts(const Handshake& handshake, const port:
 }
 
 /// What the transport must know of the other side, whatever that can sign.
-Error PeerAuthenticator::check_way(const port::PeerIdentity& other, PeerId claimed) const {
+Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
   if (other.uid) {
     if (*other.uid == rules_.uid) return {};
@@ -95,7 +95,7 @@ Error PeerAuthenticator::check_way(const port::PeerIdentity& other, PeerId claim
                     ", but peers on shm:// must all run as uid " + std::to_string(rules_.uid));
   }
   if (other.is_private)
-    return check_certified_id(other, rules_.ids_are_places ? std::nullopt : std::optional(claimed));
+    return check_certified_id(other, rules_.ids_are_provisional ? std::nullopt : std::optional(claimed));
   if (rules_.key != nullptr || rules_.insecure) return {};
   return rejected(
       "peers on an unencrypted connection need the cluster's key; set key_file, use tls://, or set insecure");
@@ -121,7 +121,7 @@ Error PeerAuthenticator::check_signature(const port::PeerFacts& facts, port::Pee
 
 std::shared_ptr<const Identification> make_peer_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator) {
-  return std::make_shared<AsPeer>(std::move(authenticator));
+  return std::make_shared<PeerIdentification>(std::move(authenticator));
 }
 
 }  // namespace peerq::remote

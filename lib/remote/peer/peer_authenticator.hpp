@@ -24,7 +24,7 @@ struct PeerRules {
   bool insecure = false;
   /// Among founders and with newcomers: ids stand for addresses. The real ones are told after the login, and
   /// compared with the certificates then.
-  bool ids_are_places = false;
+  bool ids_are_provisional = false;
 };
 
 /// Both sides of a login. What is wrong is told as `peer_rejected`, with a detail for this side's log.
@@ -38,7 +38,8 @@ class PeerAuthenticator {
   KnownPeers& known() const noexcept { return *known_; }
 
   /// Who dials, when the other side has greeted. `wanted`: who is to answer; nobody: any peer of the cluster.
-  Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& other, PeerId wanted) const;
+  Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& other,
+                            PeerId expected) const;
   /// Who dials: whether the answer comes from who has greeted. Not ok: it does not.
   Error check(const Handshake& handshake, const port::PeerIdentity& other,
               const port::Welcome& welcome) const;
@@ -51,7 +52,7 @@ class PeerAuthenticator {
 
  private:
   port::PeerFacts facts(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
-  Error check_way(const port::PeerIdentity& other, PeerId claimed) const;
+  Error check_transport(const port::PeerIdentity& other, PeerId claimed) const;
   bool needs_key(const port::PeerIdentity& other) const noexcept;
   std::string sign(const port::PeerFacts& facts, port::PeerSide side) const;
   Error check_signature(const port::PeerFacts& facts, port::PeerSide side, const std::string& proof) const;

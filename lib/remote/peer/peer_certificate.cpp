@@ -12,8 +12,8 @@ namespace {
 
 constexpr std::string_view peer_uri_prefix = "urn:peerq:peer:";
 
-bool goes_by_certificate(const port::PeerIdentity& shown) {
-  return shown.is_private && !shown.same_process && !shown.uid;
+bool uses_certificates(const port::PeerIdentity& identity) {
+  return identity.is_private && !identity.same_process && !identity.uid;
 }
 
 /// `host` of `scheme://host:port`; IPv6 without its brackets.
@@ -26,26 +26,26 @@ std::string_view host_of(std::string_view address) {
 }
 
 bool same_host(std::string_view a, std::string_view b) {
-  const auto small = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
+  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
   return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [&](char x, char y) { return small(x) == small(y); });
+                    [&](char x, char y) { return lower(x) == lower(y); });
 }
 
 /// A name with a wildcard names nobody.
 bool names_host(const port::PeerIdentity& other, std::string_view host) {
-  const auto is_it = [&](const std::string& name) { return !name.empty() && same_host(name, host); };
+  const auto matches = [&](const std::string& name) { return !name.empty() && same_host(name, host); };
   const auto& hosts = other.certificate_hosts;
-  return is_it(other.certificate_name) || std::any_of(hosts.begin(), hosts.end(), is_it);
+  return matches(other.certificate_name) || std::any_of(hosts.begin(), hosts.end(), matches);
 }
 
 }  // namespace
 
 std::string uri_of(PeerId peer) { return fmt::format("{}{}", peer_uri_prefix, peer.value); }
 
-Error check_certified_id(const port::PeerIdentity& shown, std::optional<PeerId> peer) {
-  if (!goes_by_certificate(shown)) return {};
+Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer) {
+  if (!uses_certificates(identity)) return {};
   std::vector<std::string> named;
-  std::copy_if(shown.certificate_uris.begin(), shown.certificate_uris.end(), std::back_inserter(named),
+  std::copy_if(identity.certificate_uris.begin(), identity.certificate_uris.end(), std::back_inserter(named),
                [](const std::string& uri) { return uri.starts_with(peer_uri_prefix); });
   if (named.empty())
     return {errc::peer_rejected, "no certificate with a peer id (URI:urn:peerq:peer:ID) was presented"};
@@ -56,9 +56,9 @@ Error check_certified_id(const port::PeerIdentity& shown, std::optional<PeerId> 
           fmt::format("the certificate names {}, not peer {}", named.front(), peer->value)};
 }
 
-Error check_certified_host(const port::PeerIdentity& shown, std::string_view address) {
-  if (!goes_by_certificate(shown) || names_host(shown, host_of(address))) return {};
-  const std::string owner = shown.certificate_name.empty() ? "" : " for " + shown.certificate_name;
+Error check_certified_host(const port::PeerIdentity& identity, std::string_view address) {
+  if (!uses_certificates(identity) || names_host(identity, host_of(address))) return {};
+  const std::string owner = identity.certificate_name.empty() ? "" : " for " + identity.certificate_name;
   return {errc::peer_rejected,
           fmt::format("the certificate{} does not match the peer's address {}", owner, address)};
 }

@@ -16,9 +16,9 @@ std::string uri_of(PeerId peer);
 
 /// Without `peer` any peer's will do, as of a founder or a newcomer who has yet to tell its id.
 /// **Errors** peer_rejected, with what the certificate says instead.
-Error check_certified_id(const port::PeerIdentity& shown, std::optional<PeerId> peer);
+Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer);
 
 /// **Errors** as above.
-Error check_certified_host(const port::PeerIdentity& shown, std::string_view address);
+Error check_certified_host(const port::PeerIdentity& identity, std::string_view address);
 
 }  // namespace peerq::remote

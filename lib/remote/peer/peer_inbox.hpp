@@ -23,43 +23,43 @@ inline constexpr std::size_t peer_frame_bytes_max = call_bytes_max + 5 * 1024 * 
 
 /// Hands on one thing after the other of each peer. Of its connections the newest counts: what comes on
 /// another one is from before a break. **Thread** any.
-class PeerHearing {
+class PeerInbox {
  public:
-  explicit PeerHearing(std::shared_ptr<port::PeerListener> listener) noexcept
+  explicit PeerInbox(std::shared_ptr<port::PeerListener> listener) noexcept
       : listener_(std::move(listener)) {}
 
   /// The number of a connection on which a peer has logged in: higher than those before.
-  std::uint64_t login() {
+  std::uint64_t next_login() {
     const std::lock_guard lock(mutex_);
     return ++logins_;
   }
 
   /// False: nothing was handed on, as that peer has said something on a newer connection.
-  bool hear(PeerId from, std::uint64_t login, std::vector<port::PeerWord>&& words) {
-    Line& line = line_of(from);
-    const std::lock_guard lock(line.mutex);
-    if (login < line.login) return false;
-    line.login = login;
-    listener_->heard(from, std::move(words));
+  bool deliver(PeerId from, std::uint64_t login, std::vector<port::PeerWord>&& messages) {
+    Sender& sender = sender_of(from);
+    const std::lock_guard lock(sender.mutex);
+    if (login < sender.login) return false;
+    sender.login = login;
+    listener_->heard(from, std::move(messages));
     return true;
   }
 
  private:
-  struct Line {
+  struct Sender {
     /// Held while the listener hears: it gets one thing at a time, in order.
     std::mutex mutex;
     std::uint64_t login = 0;
   };
 
-  Line& line_of(PeerId peer) {
+  Sender& sender_of(PeerId peer) {
     const std::lock_guard lock(mutex_);
-    return lines_[peer];
+    return senders_[peer];
   }
 
   const std::shared_ptr<port::PeerListener> listener_;
   std::mutex mutex_;
   std::uint64_t logins_ = 0;
-  std::map<PeerId, Line> lines_;
+  std::map<PeerId, Sender> senders_;
 };
 
 }  // namespace peerq::remote

@@ -21,7 +21,7 @@
 namespace peerq::remote {
 
 /// What all links of a peer work with.
-struct PeerLinkParts {
+struct PeerLinkConfig {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<Observer> observer;
@@ -36,8 +36,8 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   using Alarm = std::function<void(SteadyTime)>;
 
   /// `transport`: null when there is none for its address.
-  PeerLink(PeerLinkParts parts, port::Server to, std::shared_ptr<port::Transport> transport, Alarm alarm)
-      : parts_(std::move(parts)),
+  PeerLink(PeerLinkConfig config, port::Server to, std::shared_ptr<port::Transport> transport, Alarm alarm)
+      : config_(std::move(config)),
         to_(std::move(to)),
         alarm_(std::move(alarm)),
         transport_(std::move(transport)) {}
@@ -51,9 +51,9 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   std::optional<std::size_t> unsent_bytes() const;
 
   /// Dials, asks for a sign of life, or gives the other side up, as it is due. Returns when to come again.
-  SteadyTime look();
+  SteadyTime poll();
   /// The other side was seen: there is no need to wait with the next try.
-  void try_now();
+  void dial_now();
   /// For good; lets go of the transport.
   void close();
 
@@ -64,14 +64,14 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   void dial(SteadyTime now);
   void check_backlog();
   void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
-  std::shared_ptr<port::Connection> connection_of(std::uint64_t talk) const;
-  void say(std::uint64_t talk, const port::ProtocolMessage& message) const;
-  void heard(std::uint64_t talk);
-  void welcomed(std::uint64_t talk, port::Welcome& welcome);
-  void ended(std::uint64_t talk, const Error& why);
-  void tell(LogLevel level, const std::string& what) const;
+  std::shared_ptr<port::Connection> connection_of(std::uint64_t id) const;
+  void send_on(std::uint64_t id, const port::ProtocolMessage& message) const;
+  void note_activity(std::uint64_t id);
+  void welcomed(std::uint64_t id, port::Welcome& welcome);
+  void ended(std::uint64_t id, const Error& why);
+  void log(LogLevel level, const std::string& what) const;
 
-  const PeerLinkParts parts_;
+  const PeerLinkConfig config_;
   const port::Server to_;
   const Alarm alarm_;
 
@@ -79,7 +79,7 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   std::shared_ptr<port::Transport> transport_;
   Stage stage_ = Stage::waiting;
   /// Which connection counts; what earlier ones say does not.
-  std::uint64_t talk_ = 0;
+  std::uint64_t link_id_ = 0;
   std::shared_ptr<port::Connection> connection_;
   SteadyTime dial_at_;
   SteadyTime dialled_at_;
@@ -95,7 +95,7 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   /// Tries in a row that came to little.
   unsigned failures_ = 0;
   /// What the log says of this link; not again and again.
-  errc told_ = errc::ok;
+  errc logged_error_ = errc::ok;
 };
 
 }  // namespace peerq::remote

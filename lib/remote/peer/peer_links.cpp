@@ -9,29 +9,29 @@
 namespace peerq::remote {
 
 void PeerLinks::connect(const port::Membership& members, const std::vector<port::Server>& coming) {
-  KnownPeers& known = parts_.link.authenticator->known();
-  known.when_met([weak = weak_from_this()](PeerId peer) {
+  KnownPeers& known = config_.link.authenticator->known();
+  known.set_login_callback([weak = weak_from_this()](PeerId peer) {
     const auto self = weak.lock();
-    if (const auto link = self == nullptr ? nullptr : self->find(peer)) link->try_now();
+    if (const auto link = self == nullptr ? nullptr : self->find(peer)) link->dial_now();
   });
-  known.agree(members.servers, members.index);
-  known.hear(parts_.link.authenticator->rules().self, coming);
-  arm(parts_.link.clock->steady());
+  known.set_committed(members.servers, members.index);
+  known.set_reported(config_.link.authenticator->rules().self, coming);
+  arm(config_.link.clock->steady());
 }
 
 Error PeerLinks::check(const std::string& address) const {
   const std::lock_guard lock(mutex_);
-  const auto transport = transport_for(parts_.transports, address);
+  const auto transport = transport_for(config_.transports, address);
   if (transport == nullptr) return {errc::invalid_argument, no_transport_text(address)};
   if (auto usable = transport->check_peer_address(address); !usable) return std::move(usable).error();
-  const PeerRules& rules = parts_.link.authenticator->rules();
+  const PeerRules& rules = config_.link.authenticator->rules();
   if (scheme_of(address) != "tcp" || rules.key != nullptr || rules.insecure) return {};
   return {errc::invalid_argument,
           address + ": peers on tcp:// need the cluster's key; set key_file on every peer first"};
 }
 
 void PeerLinks::expect(const std::vector<std::string>& addresses) {
-  if (parts_.newcomers != nullptr) parts_.newcomers->agree(places_of(addresses));
+  if (config_.joining_peers != nullptr) config_.joining_peers->set_committed(provisional_members(addresses));
 }
 
 void PeerLinks::send(PeerId peer, std::vector<port::PeerWord>&& words) {
@@ -54,24 +54,24 @@ void PeerLinks::arm(SteadyTime at) {
   const std::lock_guard lock(timer_mutex_);
   if (at >= armed_at_) return;
   armed_at_ = at;
-  parts_.executor->arm(at, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->look();
+  config_.executor->arm(at, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->poll();
   });
 }
 
-void PeerLinks::look() {
+void PeerLinks::poll() {
   {
     const std::lock_guard lock(timer_mutex_);
     armed_at_ = SteadyTime::never();
   }
   SteadyTime next = SteadyTime::never();
-  for (const auto& [id, link] : renewed()) next = std::min(next, link->look());
+  for (const auto& [id, link] : update_links()) next = std::min(next, link->poll());
   arm(next);
 }
 
 /// The links to all who are known by now. Who is elsewhere gets a new one.
-PeerLinks::Links PeerLinks::renewed() {
-  const auto peers = parts_.link.authenticator->known().all();
+PeerLinks::Links PeerLinks::update_links() {
+  const auto peers = config_.link.authenticator->known().all();
   Links before;
   Links now;
   {
@@ -79,12 +79,12 @@ PeerLinks::Links PeerLinks::renewed() {
     if (closed_) return now;
     before.swap(links_);
     for (const auto& peer : peers) {
-      if (peer.id == parts_.link.authenticator->rules().self) continue;
+      if (peer.id == config_.link.authenticator->rules().self) continue;
       const auto found = before.find(peer.id);
       if (found != before.end() && found->second->to().address == peer.address) {
         links_.insert(before.extract(found));
       } else {
-        links_.emplace(peer.id, link_to(peer));
+        links_.emplace(peer.id, make_link(peer));
       }
     }
     now = links_;
@@ -94,13 +94,13 @@ PeerLinks::Links PeerLinks::renewed() {
 }
 
 /// Under the lock.
-std::shared_ptr<PeerLink> PeerLinks::link_to(const port::Server& peer) {
-  auto transport = transport_for(parts_.transports, peer.address);
+std::shared_ptr<PeerLink> PeerLinks::make_link(const port::Server& peer) {
+  auto transport = transport_for(config_.transports, peer.address);
   if (transport == nullptr) {
-    parts_.link.observer->log(
+    config_.link.observer->log(
         LogLevel::error, "peer " + std::to_string(peer.id.value) + ": " + no_transport_text(peer.address));
   }
-  return std::make_shared<PeerLink>(parts_.link, peer, std::move(transport),
+  return std::make_shared<PeerLink>(config_.link, peer, std::move(transport),
                                     [weak = weak_from_this()](SteadyTime at) {
                                       if (const auto self = weak.lock()) self->arm(at);
                                     });
@@ -113,7 +113,7 @@ void PeerLinks::close() {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     links.swap(links_);
-    transports.swap(parts_.transports);
+    transports.swap(config_.transports);
   }
   for (const auto& [id, link] : links) link->close();
 }

@@ -14,13 +14,13 @@
 
 namespace peerq::remote {
 
-struct PeerLinksParts {
-  PeerLinkParts link;
+struct PeerLinksConfig {
+  PeerLinkConfig link;
   /// One whose timer nobody else uses (`GuestExecutor`).
   std::shared_ptr<port::Executor> executor;
   std::vector<std::shared_ptr<port::Transport>> transports;
   /// Who was added and may come, by their places (remote/peer/joining.hpp). Null: nobody is told.
-  std::shared_ptr<KnownPeers> newcomers = nullptr;
+  std::shared_ptr<KnownPeers> joining_peers = nullptr;
 };
 
 /// Keeps a connection to each other peer that is known, and says things on it. What they say comes in at the
@@ -28,7 +28,7 @@ struct PeerLinksParts {
 /// **Thread** any.
 class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from_this<PeerLinks> {
  public:
-  explicit PeerLinks(PeerLinksParts parts) noexcept : parts_(std::move(parts)) {}
+  explicit PeerLinks(PeerLinksConfig config) noexcept : config_(std::move(config)) {}
 
   void connect(const port::Membership& members, const std::vector<port::Server>& coming) override;
   Error check(const std::string& address) const override;
@@ -42,12 +42,12 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   using Links = std::map<PeerId, std::shared_ptr<PeerLink>>;
 
   void arm(SteadyTime at);
-  void look();
-  Links renewed();
-  std::shared_ptr<PeerLink> link_to(const port::Server& peer);
+  void poll();
+  Links update_links();
+  std::shared_ptr<PeerLink> make_link(const port::Server& peer);
   std::shared_ptr<PeerLink> find(PeerId peer) const;
 
-  PeerLinksParts parts_;
+  PeerLinksConfig config_;
   mutable std::mutex mutex_;
   bool closed_ = false;
   Links links_;

@@ -5,7 +5,7 @@
 
 namespace peerq::remote {
 
-Router::Router(RouterParts parts) : Service(parts.core->surroundings()), parts_(std::move(parts)) {}
+Router::Router(RouterConfig config) : Service(config.core->surroundings()), config_(std::move(config)) {}
 
 void Router::serve(std::shared_ptr<Server> server) {
   const std::lock_guard lock(mutex_);
@@ -18,79 +18,80 @@ std::shared_ptr<Server> Router::server() const {
 }
 
 /// The next one is asked before the last has answered where that is far.
-std::size_t Router::standing_receives() const noexcept { return parts_.core->serves_queues() ? 1 : 2; }
+std::size_t Router::standing_receives() const noexcept { return config_.core->serves_queues() ? 1 : 2; }
 
 /// A learner remembers a leader that it no longer hears, so the connections count as well.
 bool Router::reaches_leader() const {
-  if (parts_.core->serves_queues()) return true;
-  return parts_.links->unsent_bytes(PeerId(leader_.load())).has_value() && !parts_.others->is_stalled();
+  if (config_.core->serves_queues()) return true;
+  return config_.links->unsent_bytes(PeerId(leader_.load())).has_value() &&
+         !config_.leader_client->is_stalled();
 }
 
 /// What another peer handed out is not damaged here.
 void Router::report_damage(ShardId shard, Error damage) {
-  const bool is_own = shard == interval_shard || shard == memory_shard || parts_.core->serves_queues();
-  node::Service& where = is_own ? static_cast<node::Service&>(*parts_.core) : *parts_.others;
+  const bool is_own = shard == interval_shard || shard == memory_shard || config_.core->serves_queues();
+  node::Service& where = is_own ? static_cast<node::Service&>(*config_.core) : *config_.leader_client;
   where.report_damage(shard, std::move(damage));
 }
 
 /// To who leads, or to the peer on which the request's queue lives.
-std::shared_ptr<Client> Router::way_of(const node::Request& request) {
-  if (request.home == PeerId()) return parts_.others;
+std::shared_ptr<Client> Router::client_for(const node::Request& request) {
+  if (request.home == PeerId()) return config_.leader_client;
   const std::lock_guard lock(mutex_);
-  if (!parts_.make_way) return parts_.others;  // the node ends
-  auto& way = homes_[request.home];
-  if (way == nullptr) way = parts_.make_way(request.home);
-  return way;
+  if (!config_.make_home_client) return config_.leader_client;  // the node ends
+  auto& client = home_clients_[request.home];
+  if (client == nullptr) client = config_.make_home_client(request.home);
+  return client;
 }
 
-std::vector<std::shared_ptr<Client>> Router::ways() const {
-  std::vector<std::shared_ptr<Client>> out{parts_.others};
+std::vector<std::shared_ptr<Client>> Router::clients() const {
+  std::vector<std::shared_ptr<Client>> out{config_.leader_client};
   const std::lock_guard lock(mutex_);
-  for (const auto& [home, way] : homes_) out.push_back(way);
+  for (const auto& [home, client] : home_clients_) out.push_back(client);
   return out;
 }
 
 /// Who has left is not dialled any more.
-void Router::forget_homes() {
-  std::vector<std::shared_ptr<Client>> left;
+void Router::disconnect_removed_homes() {
+  std::vector<std::shared_ptr<Client>> removed;
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [home, way] : homes_) {
-      if (!parts_.known->has(home)) left.push_back(way);
+    for (const auto& [home, client] : home_clients_) {
+      if (!config_.known->has(home)) removed.push_back(client);
     }
   }
-  for (const auto& way : left) way->redirect({});
+  for (const auto& client : removed) client->redirect({});
 }
 
 void Router::take(std::shared_ptr<node::Request> request) {
-  const auto way = way_of(*request);
-  const auto home = request->home == PeerId() ? std::nullopt : parts_.known->find(request->home);
-  if (home) way->redirect({home->address});
-  way->submit(std::move(request));
+  const auto client = client_for(*request);
+  const auto home = request->home == PeerId() ? std::nullopt : config_.known->find(request->home);
+  if (home) client->redirect({home->address});
+  client->submit(std::move(request));
 }
 
 /// The request may be on its way here, or back to the core by now: it is marked, so whoever gets it ends it;
 /// and the core is asked again, in case it got it before the mark.
 void Router::cancel(std::shared_ptr<node::CancelRequest> cancel) {
-  way_of(*cancel->target)->cancel(*cancel);
+  client_for(*cancel->target)->cancel(*cancel);
   auto again = std::make_shared<node::CancelRequest>();
   again->target = cancel->target;
   again->may_ask_again = cancel->may_ask_again;
   again->was_elsewhere = true;
-  parts_.core->submit(std::move(again));
+  config_.core->submit(std::move(again));
 }
 
 /// What was passed on comes back before the word that it did.
 void Router::served_anew(std::shared_ptr<node::LeaderRequest> leader) {
   leader_ = leader->is_here ? 0 : leader->peer.value;
   if (leader->is_here) {
-    for (auto& request : parts_.others->withdraw()) parts_.core->submit(std::move(request));
+    for (auto& request : config_.leader_client->withdraw()) config_.core->submit(std::move(request));
   } else {
-    const auto peer = parts_.known->find(leader->peer);
-    parts_.others->redirect(peer ? std::vector{peer->address} : std::vector<std::string>());
+    const auto peer = config_.known->find(leader->peer);
+    config_.leader_client->redirect(peer ? std::vector{peer->address} : std::vector<std::string>());
   }
-  forget_homes();
-  parts_.core->submit(std::move(leader));
+  disconnect_removed_homes();
+  config_.core->submit(std::move(leader));
 }
 
 Result<void> Router::close(SteadyTime deadline) {
@@ -98,35 +99,35 @@ Result<void> Router::close(SteadyTime deadline) {
   if (server != nullptr) server->retire();
   // What other peers have yet to answer must not take all of the time.
   const SteadyTime now = clock().steady();
-  Result<void> passed_on;
-  for (const auto& way : ways()) {
-    auto closed = way->close(now + (deadline - now) / 2);
-    if (!closed) passed_on = std::move(closed);
+  Result<void> forwarded;
+  for (const auto& client : clients()) {
+    auto closed = client->close(now + (deadline - now) / 2);
+    if (!closed) forwarded = std::move(closed);
   }
-  auto closed = parts_.core->close(deadline);
-  parts_.links->close();
+  auto closed = config_.core->close(deadline);
+  config_.links->close();
   if (server != nullptr) server->close(deadline);
-  return closed ? passed_on : closed;
+  return closed ? forwarded : closed;
 }
 
 void Router::abandon() {
-  parts_.core->abandon();
-  for (const auto& way : ways()) way->abandon();
+  config_.core->abandon();
+  for (const auto& client : clients()) client->abandon();
 }
 
 /// Server and router hold each other until now.
 void Router::shut() {
-  parts_.links->close();
+  config_.links->close();
   std::shared_ptr<Server> server;
   {
     const std::lock_guard lock(mutex_);
     server.swap(server_);
-    parts_.make_way = nullptr;
+    config_.make_home_client = nullptr;
   }
   if (server != nullptr) server->abandon();
-  for (const auto& way : ways()) way->shut();
-  parts_.core->shut();
-  parts_.transports.clear();
+  for (const auto& client : clients()) client->shut();
+  config_.core->shut();
+  config_.transports.clear();
 }
 
 }  // namespace peerq::remote

@@ -23,12 +23,12 @@
 
 namespace peerq::remote {
 
-struct RouterParts {
+struct RouterConfig {
   std::shared_ptr<node::Core> core;
   /// `passes_on`, and begins with no address.
-  std::shared_ptr<Client> others;
+  std::shared_ptr<Client> leader_client;
   /// The same, for what one peer alone has.
-  std::function<std::shared_ptr<Client>(PeerId home)> make_way;
+  std::function<std::shared_ptr<Client>(PeerId home)> make_home_client;
   std::shared_ptr<const KnownPeers> known;
   std::shared_ptr<PeerLinks> links;
   /// They end with this.
@@ -40,29 +40,31 @@ class Router final : public node::Service,
                      public node::Elsewhere,
                      public std::enable_shared_from_this<Router> {
  public:
-  explicit Router(RouterParts parts);
+  explicit Router(RouterConfig config);
 
   /// It lets others in from now on, and ends with this.
   void serve(std::shared_ptr<Server> server);
 
-  void submit(std::shared_ptr<node::Request> request) override { parts_.core->submit(std::move(request)); }
-  void call(const std::shared_ptr<node::Request>& request) override { parts_.core->call(request); }
-  void await_word(std::atomic<std::uint32_t>& word) override { parts_.core->await_word(word); }
-  void cancel(std::shared_ptr<node::Request> target) override { parts_.core->cancel(std::move(target)); }
+  void submit(std::shared_ptr<node::Request> request) override { config_.core->submit(std::move(request)); }
+  void call(const std::shared_ptr<node::Request>& request) override { config_.core->call(request); }
+  void await_word(std::atomic<std::uint32_t>& word) override { config_.core->await_word(word); }
+  void cancel(std::shared_ptr<node::Request> target) override { config_.core->cancel(std::move(target)); }
 
   /// Clients go elsewhere first, and whoever leads lets another one lead.
   Result<void> close(SteadyTime deadline) override;
   void abandon() override;
-  bool quiet(SteadyTime deadline) override { return parts_.core->quiet(deadline); }
+  bool quiet(SteadyTime deadline) override { return config_.core->quiet(deadline); }
   void shut() override;
 
-  std::shared_ptr<const port::Permissions> permissions() const override { return parts_.core->permissions(); }
+  std::shared_ptr<const port::Permissions> permissions() const override {
+    return config_.core->permissions();
+  }
   std::size_t standing_receives() const noexcept override;
-  bool is_outsider() const override { return !parts_.core->serves_queues() && parts_.known->is_outsider(); }
-  bool was_member() const override { return parts_.known->was_member(); }
-  std::optional<port::Server> leader() const override { return parts_.known->find(PeerId(leader_.load())); }
+  bool is_outsider() const override { return !config_.core->serves_queues() && config_.known->is_outsider(); }
+  bool was_member() const override { return config_.known->was_member(); }
+  std::optional<port::Server> leader() const override { return config_.known->find(PeerId(leader_.load())); }
   bool reaches_leader() const override;
-  void confirm_clock() override { parts_.core->confirm_clock(); }
+  void confirm_clock() override { config_.core->confirm_clock(); }
   void report_damage(ShardId shard, Error damage) override;
 
   void take(std::shared_ptr<node::Request> request) override;
@@ -71,17 +73,17 @@ class Router final : public node::Service,
 
  private:
   std::shared_ptr<Server> server() const;
-  std::shared_ptr<Client> way_of(const node::Request& request);
-  std::vector<std::shared_ptr<Client>> ways() const;
-  void forget_homes();
+  std::shared_ptr<Client> client_for(const node::Request& request);
+  std::vector<std::shared_ptr<Client>> clients() const;
+  void disconnect_removed_homes();
 
-  RouterParts parts_;
+  RouterConfig config_;
   /// Who is asked instead of this peer; 0: nobody.
   std::atomic<std::uint64_t> leader_{0};
   mutable std::mutex mutex_;
   std::shared_ptr<Server> server_;
   /// To peers on which queues live, made when one is first asked.
-  std::map<PeerId, std::shared_ptr<Client>> homes_;
+  std::map<PeerId, std::shared_ptr<Client>> home_clients_;
 };
 
 }  // namespace peerq::remote

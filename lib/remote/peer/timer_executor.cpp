@@ -4,42 +4,42 @@
 
 namespace peerq::remote {
 
-void GuestExecutor::start(const std::shared_ptr<node::Service>& node) {
+void TimerExecutor::start(const std::shared_ptr<node::Service>& node) {
   const std::lock_guard lock(mutex_);
   node_ = node;
-  if (task_) ask(at_);
+  if (task_) request_timer(at_);
 }
 
-void GuestExecutor::arm(SteadyTime at, Task task) {
+void TimerExecutor::arm(SteadyTime at, Task task) {
   const std::lock_guard lock(mutex_);
   task_ = std::move(task);
   at_ = at;
-  ask(at);
+  request_timer(at);
 }
 
 /// Under the lock. Not on the caller's stack: whoever hands a request to the node may have to work for it.
-void GuestExecutor::ask(SteadyTime at) {
-  if (at >= asked_at_ || node_.expired()) return;
-  asked_at_ = at;
+void TimerExecutor::request_timer(SteadyTime at) {
+  if (at >= requested_at_ || node_.expired()) return;
+  requested_at_ = at;
   host_->post(port::Lane::core, [weak = weak_from_this(), node = node_, at] {
     auto request = std::make_shared<node::CallAtRequest>();
     request->at = at;
     request->inline_done = true;
     request->on_done = [weak, at](node::Request& ended) {
       const auto self = weak.lock();
-      if (self != nullptr && ended.error.code == errc::ok) self->rang(at);
+      if (self != nullptr && ended.error.code == errc::ok) self->on_timer(at);
     };
     if (const auto timers = node.lock()) timers->submit(std::move(request));
   });
 }
 
-void GuestExecutor::rang(SteadyTime at) {
+void TimerExecutor::on_timer(SteadyTime at) {
   Task task;
   {
     const std::lock_guard lock(mutex_);
-    if (asked_at_ == at) asked_at_ = SteadyTime::never();
+    if (requested_at_ == at) requested_at_ = SteadyTime::never();
     if (!task_) return;
-    if (at_ > at) return ask(at_);
+    if (at_ > at) return request_timer(at_);
     task = std::move(task_);
   }
   task();

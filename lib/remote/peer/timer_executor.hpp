@@ -10,9 +10,9 @@
 namespace peerq::remote {
 
 /// **Thread** any; `arm` also under a lock that its task takes.
-class GuestExecutor final : public port::Executor, public std::enable_shared_from_this<GuestExecutor> {
+class TimerExecutor final : public port::Executor, public std::enable_shared_from_this<TimerExecutor> {
  public:
-  explicit GuestExecutor(std::shared_ptr<port::Executor> host) noexcept : host_(std::move(host)) {}
+  explicit TimerExecutor(std::shared_ptr<port::Executor> host) noexcept : host_(std::move(host)) {}
 
   /// Timers run from now on, by those of the node.
   void start(const std::shared_ptr<node::Service>& node);
@@ -30,8 +30,8 @@ class GuestExecutor final : public port::Executor, public std::enable_shared_fro
   void stop() override {}
 
  private:
-  void ask(SteadyTime at);
-  void rang(SteadyTime at);
+  void request_timer(SteadyTime at);
+  void on_timer(SteadyTime at);
 
   const std::shared_ptr<port::Executor> host_;
   std::mutex mutex_;
@@ -39,7 +39,7 @@ class GuestExecutor final : public port::Executor, public std::enable_shared_fro
   Task task_;
   SteadyTime at_ = SteadyTime::never();
   /// For when the node was asked; later times are found then.
-  SteadyTime asked_at_ = SteadyTime::never();
+  SteadyTime requested_at_ = SteadyTime::never();
 };
 
 }  // namespace peerq::remote

@@ -10,18 +10,18 @@ namespace {
 
 constexpr std::size_t mebibyte = 1024 * 1024;
 
-constexpr std::size_t worked_on_max = 8'192;
-constexpr std::size_t worked_on_bytes_max = 32 * mebibyte;
+constexpr std::size_t active_max = 8'192;
+constexpr std::size_t active_bytes_max = 32 * mebibyte;
 /// Questions among those calls. The answers that the node makes in one step are in memory together, and each
 /// may show a thousand messages.
-constexpr std::size_t questions_max = 32;
+constexpr std::size_t queries_max = 32;
 constexpr std::size_t waiting_max = limits::waiters_max;
 /// Of all receives together; beyond it each asks for little, and gets its first message all the same.
-constexpr std::uint64_t receive_bytes_most = 256 * mebibyte;
-constexpr std::uint64_t receive_bytes_least = 64 * 1024;
+constexpr std::uint64_t receive_bytes_total = 256 * mebibyte;
+constexpr std::uint64_t receive_bytes_floor = 64 * 1024;
 
 /// Whether the node answers it as soon as it looks at it.
-bool is_question(const node::Request& request) {
+bool is_query(const node::Request& request) {
   switch (request.kind) {
     case node::Kind::find_queue:
     case node::Kind::list_queues:
@@ -40,9 +40,9 @@ bool is_question(const node::Request& request) {
 
 }  // namespace
 
-bool OpenCalls::Load::exceeds(std::size_t part) const noexcept {
-  return calls > worked_on_max / part || bytes > worked_on_bytes_max / part ||
-         questions > questions_max / part;
+bool OpenCalls::Load::exceeds(std::size_t divisor) const noexcept {
+  return calls > active_max / divisor || bytes > active_bytes_max / divisor ||
+         queries > queries_max / divisor;
 }
 
 Error OpenCalls::add(Pointer request, bool waits) {
@@ -52,25 +52,25 @@ Error OpenCalls::add(Pointer request, bool waits) {
   }
   const std::uint64_t number = request->call_number;
   const std::size_t bytes = request->source.size();
-  const Open call{.request = std::move(request), .bytes = bytes, .waits = waits};
+  const Call call{.request = std::move(request), .bytes = bytes, .waits = waits};
   if (!calls_.emplace(number, call).second)
     return {errc::frame_invalid, "two pending calls have the same number"};
   if (call.request->kind == node::Kind::receive) {
     auto& receive = static_cast<node::ReceiveRequest&>(*call.request);
-    const std::uint64_t left = receive_bytes_most - std::min(receive_bytes_, receive_bytes_most);
-    receive.max_bytes = std::min(receive.max_bytes, std::max(left, receive_bytes_least));
+    const std::uint64_t left = receive_bytes_total - std::min(receive_bytes_, receive_bytes_total);
+    receive.max_bytes = std::min(receive.max_bytes, std::max(left, receive_bytes_floor));
     receive_bytes_ += receive.max_bytes;
   }
   count(call);
   return {};
 }
 
-void OpenCalls::waits(std::uint64_t number, bool stays) {
+void OpenCalls::mark_waiting(std::uint64_t number, bool outlives_connection) {
   const auto found = calls_.find(number);
   if (found == calls_.end() || found->second.waits) return;
   discount(found->second);
   found->second.waits = true;
-  found->second.stays = stays;
+  found->second.outlives_connection = outlives_connection;
   count(found->second);
 }
 
@@ -82,7 +82,7 @@ OpenCalls::Pointer OpenCalls::find(std::uint64_t number) const {
 OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
   const auto found = calls_.find(number);
   if (found == calls_.end()) return nullptr;
-  const Open call = std::move(found->second);
+  const Call call = std::move(found->second);
   calls_.erase(found);
   discount(call);
   if (call.request->kind == node::Kind::receive)
@@ -90,7 +90,7 @@ OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
   return call.request;
 }
 
-std::vector<OpenCalls::Pointer> OpenCalls::waiting() const {
+std::vector<OpenCalls::Pointer> OpenCalls::to_cancel_on_disconnect() const {
   std::vector<Pointer> out;
   for (const auto& [number, call] : calls_) {
     const bool is_receive = call.request->kind == node::Kind::receive;
@@ -98,29 +98,29 @@ std::vector<OpenCalls::Pointer> OpenCalls::waiting() const {
     // while later sends of this connection went ahead (S61).
     const bool is_repeated =
         call.request->kind == node::Kind::send && call.request->origin.session.value != 0;
-    if (is_receive || is_repeated || (call.waits && !call.stays)) out.push_back(call.request);
+    if (is_receive || is_repeated || (call.waits && !call.outlives_connection)) out.push_back(call.request);
   }
   return out;
 }
 
-void OpenCalls::count(const Open& call) {
+void OpenCalls::count(const Call& call) {
   if (call.waits) {
     ++waiting_;
     return;
   }
   ++load_.calls;
   load_.bytes += call.bytes;
-  if (is_question(*call.request)) ++load_.questions;
+  if (is_query(*call.request)) ++load_.queries;
 }
 
-void OpenCalls::discount(const Open& call) {
+void OpenCalls::discount(const Call& call) {
   if (call.waits) {
     --waiting_;
     return;
   }
   --load_.calls;
   load_.bytes -= call.bytes;
-  if (is_question(*call.request)) --load_.questions;
+  if (is_query(*call.request)) --load_.queries;
 }
 
 }  // namespace peerq::remote

@@ -25,38 +25,38 @@ class OpenCalls {
   /// wait; frame_invalid: there is a call of this number.
   Error add(Pointer request, bool waits);
   /// A call that was worked on waits for others now. `stays`: it is none of `waiting`.
-  void waits(std::uint64_t number, bool stays = false);
+  void mark_waiting(std::uint64_t number, bool outlives_connection = false);
   /// Null when there is none.
   Pointer find(std::uint64_t number) const;
   Pointer remove(std::uint64_t number);
   /// The calls that end with the connection: receives, numbered sends, and whatever else waits for others.
-  std::vector<Pointer> waiting() const;
+  std::vector<Pointer> to_cancel_on_disconnect() const;
 
   /// Nothing more is to be read.
-  bool are_too_many() const noexcept { return load_.exceeds(1); }
+  bool is_overloaded() const noexcept { return load_.exceeds(1); }
   /// After that: it is to be read again.
-  bool are_few() const noexcept { return !load_.exceeds(2); }
+  bool has_drained() const noexcept { return !load_.exceeds(2); }
 
  private:
-  struct Open {
+  struct Call {
     Pointer request;
     std::size_t bytes = 0;
     bool waits = false;
-    bool stays = false;
+    bool outlives_connection = false;
   };
   /// What the node works on.
   struct Load {
     std::size_t calls = 0;
     std::size_t bytes = 0;
-    std::size_t questions = 0;
+    std::size_t queries = 0;
     /// Any of it is above the limit divided by `part`.
-    bool exceeds(std::size_t part) const noexcept;
+    bool exceeds(std::size_t divisor) const noexcept;
   };
 
-  void count(const Open& call);
-  void discount(const Open& call);
+  void count(const Call& call);
+  void discount(const Call& call);
 
-  std::map<std::uint64_t, Open> calls_;
+  std::map<std::uint64_t, Call> calls_;
   Load load_;
   std::size_t waiting_ = 0;
   /// What all receives may bring.

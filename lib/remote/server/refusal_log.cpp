@@ -26,7 +26,7 @@ std::string escaped(std::string_view text) {
 
 }  // namespace
 
-void RefusalLog::note(std::string_view address, std::string_view user, const Error& why) {
+void RefusalLog::record(std::string_view address, std::string_view user, const Error& why) {
   if (!may_write()) return;
   std::string line = address.empty() ? "a client" : "client " + escaped(address);
   if (!user.empty()) line += fmt::format(", user \"{}\"", escaped(user));
@@ -38,24 +38,24 @@ void RefusalLog::note(std::string_view address, std::string_view user, const Err
 bool RefusalLog::may_write() {
   const std::lock_guard lock(mutex_);
   if (written_ == lines_max) {
-    ++left_out_;
+    ++suppressed_;
     return false;
   }
-  if (written_++ == 0) began_ = service_->clock().steady();
+  if (written_++ == 0) interval_start_ = service_->clock().steady();
   return true;
 }
 
-void RefusalLog::look() {
-  std::uint64_t left_out = 0;
+void RefusalLog::poll() {
+  std::uint64_t suppressed = 0;
   {
     const std::lock_guard lock(mutex_);
-    if (written_ == 0 || began_ + lines_interval > service_->clock().steady()) return;
+    if (written_ == 0 || interval_start_ + lines_interval > service_->clock().steady()) return;
     written_ = 0;
-    left_out = std::exchange(left_out_, 0);
+    suppressed = std::exchange(suppressed_, 0);
   }
-  if (left_out != 0)
+  if (suppressed != 0)
     service_->observer().log(LogLevel::warning,
-                             fmt::format("{} more clients were rejected or disconnected", left_out));
+                             fmt::format("{} more clients were rejected or disconnected", suppressed));
 }
 
 }  // namespace peerq::remote

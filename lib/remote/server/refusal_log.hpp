@@ -19,18 +19,18 @@ class RefusalLog {
   explicit RefusalLog(std::shared_ptr<node::Service> service) noexcept : service_(std::move(service)) {}
 
   /// `address`: of the client, if it is known. `user`: who it said to be, if it came so far.
-  void note(std::string_view address, std::string_view user, const Error& why);
+  void record(std::string_view address, std::string_view user, const Error& why);
   /// From time to time: tells how many lines were left out.
-  void look();
+  void poll();
 
  private:
   bool may_write();
 
   const std::shared_ptr<node::Service> service_;
   std::mutex mutex_;
-  SteadyTime began_;
+  SteadyTime interval_start_;
   std::uint32_t written_ = 0;
-  std::uint64_t left_out_ = 0;
+  std::uint64_t suppressed_ = 0;
 };
 
 }  // namespace peerq::remote

@@ -26,8 +26,8 @@ Error check_count(std::size_t count, std::string_view what) {
               std::to_string(limits::batch_max)};
 }
 
-Error out_of_range(const char* field, auto value, int least, auto most) {
-  return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, least, most));
+Error out_of_range(const char* field, auto value, int min, auto max) {
+  return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, min, max));
 }
 
 /// Body and attributes. What else a message needs is little: bytes beyond that count as well, or what it does
@@ -35,10 +35,10 @@ Error out_of_range(const char* field, auto value, int least, auto most) {
 std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& view) {
   constexpr std::size_t rest_max = 512;
   constexpr std::size_t rest_of_attribute_max = 32;
-  const std::size_t shown = port::counted_size(port::MessageParts{
+  const std::size_t visible = port::counted_size(port::MessageParts{
       .body = view.body, .attributes = view.attributes, .reply_to = {}, .correlation_id = {}});
   const std::size_t rest = rest_max + rest_of_attribute_max * view.attributes.size();
-  return static_cast<std::uint32_t>(std::max(shown, message.size() - std::min(message.size(), rest)));
+  return static_cast<std::uint32_t>(std::max(visible, message.size() - std::min(message.size(), rest)));
 }
 
 /// How long somebody waits for the outcome: a client does not say until when, as its calendar is its own.
@@ -100,7 +100,7 @@ class RequestMaker {
     request->queue = command.queue;
     request->erase = command.erase;
     request->bind_to_session = command.bind_to_session;
-    request->attempt_id = owned(as_text(command.attempt_id));
+    request->attempt_id = scoped_attempt_id(as_text(command.attempt_id));
     require(take_bounds(command, *request));
     if (command.attempt_id.size() > limits::attempt_id_size_max)
       require(out_of_range("the length of attempt_id", command.attempt_id.size(), 0,
@@ -110,8 +110,8 @@ class RequestMaker {
 
   /// Of two users who take the same id, neither gets what the other one leased. Who passes a call on has done
   /// this.
-  std::string owned(std::string_view attempt_id) const {
-    const bool is_own = context_.principal == PrincipalId() || context_.is_passed_on || attempt_id.empty();
+  std::string scoped_attempt_id(std::string_view attempt_id) const {
+    const bool is_own = context_.principal == PrincipalId() || context_.is_forwarded || attempt_id.empty();
     if (is_own) return std::string(attempt_id);
     return std::to_string(context_.principal.value) + ' ' + std::string(attempt_id);
   }
@@ -157,7 +157,7 @@ class RequestMaker {
 
   void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
             std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
-    const bool is_sealed = !context_.is_passed_on || context_.principal != PrincipalId();
+    const bool is_sealed = !context_.is_forwarded || context_.principal != PrincipalId();
     items.assign(from.begin(), from.end());
     for (auto& item : items) {
       if (next_proof_ == call_.proofs.size()) return require(errc::invalid_receipt);
@@ -329,7 +329,7 @@ class RequestMaker {
   /// What only a peer says is not a client's to say.
   RequestPointer of(const engine::ChangeMembers& command) {
     const bool is_claim = command.verb == engine::MemberVerb::claim;
-    if (command.verb == engine::MemberVerb::begin || (is_claim && !context_.is_passed_on)) return nullptr;
+    if (command.verb == engine::MemberVerb::begin || (is_claim && !context_.is_forwarded)) return nullptr;
     auto request = std::make_shared<node::MembersRequest>();
     request->verb = command.verb;
     request->peer = command.peer;
@@ -379,7 +379,7 @@ std::shared_ptr<node::QueryRequest> query(Kind kind, const port::Ask& ask) {
   return request;
 }
 
-std::shared_ptr<node::CatalogRequest> about_names(Kind kind, const port::Ask& ask) {
+std::shared_ptr<node::CatalogRequest> catalog_query(Kind kind, const port::Ask& ask) {
   auto request = std::make_shared<node::CatalogRequest>(kind);
   (kind == Kind::find_queue ? request->name : request->prefix) = ask.name;
   request->after = ask.after;
@@ -389,8 +389,8 @@ std::shared_ptr<node::CatalogRequest> about_names(Kind kind, const port::Ask& as
 
 RequestPointer request_of(const port::Ask& ask) {
   switch (ask.question) {
-    case port::Question::find_queue: return about_names(Kind::find_queue, ask);
-    case port::Question::list_queues: return about_names(Kind::list_queues, ask);
+    case port::Question::find_queue: return catalog_query(Kind::find_queue, ask);
+    case port::Question::list_queues: return catalog_query(Kind::list_queues, ask);
     case port::Question::facts: return query(Kind::facts, ask);
     case port::Question::page: return query(Kind::page, ask);
     case port::Question::get: return query(Kind::get, ask);

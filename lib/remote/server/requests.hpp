@@ -21,7 +21,7 @@ struct CallContext {
   const port::ReceiptSealer& sealer;
   PrincipalId principal;
   /// By another peer. Receipts of the application in its process have no seal.
-  bool is_passed_on = false;
+  bool is_forwarded = false;
 };
 
 /// Shares the frame's buffer. **Errors** what the caller is to be answered: invalid_argument, invalid_name,

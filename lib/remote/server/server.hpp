@@ -31,37 +31,37 @@
 namespace peerq::remote {
 
 /// Decides who a client is. **Thread** any.
-class Doorkeeper {
+class ClientAuthenticator {
  public:
   using Answer = UniqueFunction<void(Result<PrincipalId>)>;
-  virtual ~Doorkeeper() = default;
+  virtual ~ClientAuthenticator() = default;
   /// Calls `answer` once, perhaps on another thread and after a while. **Errors** auth_required, auth_failed,
   /// auth_busy, config_insecure.
   virtual void identify(const Handshake& handshake, const port::Login& login,
                         const port::PeerIdentity& client, Answer answer) = 0;
 };
 
-struct ServerParts {
+struct ServerConfig {
   std::shared_ptr<node::Service> service;
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::shared_ptr<const port::ReceiptSealer> sealer;
   std::shared_ptr<port::Entropy> entropy;
-  std::shared_ptr<Doorkeeper> doorkeeper;
+  std::shared_ptr<ClientAuthenticator> authenticator;
   ClusterId cluster;
   PeerId peer;
   /// Who the other peers are, and who hears them. Null: no peers are taken.
   std::shared_ptr<const PeerAuthenticator> peers = nullptr;
   std::shared_ptr<port::PeerListener> peer_listener = nullptr;
   /// Answers founders of the cluster that ask about it. Null: there are none.
-  std::shared_ptr<const Founders> founders = nullptr;
+  std::shared_ptr<const BootstrapPeer> bootstrap = nullptr;
   /// Lets in who was added to the cluster. Null: nobody is.
-  std::shared_ptr<const Joining> joining = nullptr;
+  std::shared_ptr<const JoinConfig> joining = nullptr;
 };
 
 class Server : public std::enable_shared_from_this<Server> {
  public:
-  explicit Server(ServerParts parts) noexcept
-      : parts_(std::move(parts)), refusals_(parts_.service), hearing_(parts_.peer_listener) {}
+  explicit Server(ServerConfig config) noexcept
+      : config_(std::move(config)), refusals_(config_.service), inbox_(config_.peer_listener) {}
 
   /// Where it listens, as clients take it. **Errors** as port::Transport::listen.
   Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address);
@@ -76,34 +76,34 @@ class Server : public std::enable_shared_from_this<Server> {
   std::size_t connections() const;
 
  private:
-  class Visit;
-  using Visits = std::vector<std::shared_ptr<Visit>>;
+  class ServerConnection;
+  using Connections = std::vector<std::shared_ptr<ServerConnection>>;
 
-  std::shared_ptr<port::ConnectionHandler> receive(std::shared_ptr<port::Connection> connection);
-  void watch();
-  void left(const Visit& visit);
-  Visits visits() const;
+  std::shared_ptr<port::ConnectionHandler> accept(std::shared_ptr<port::Connection> connection);
+  void schedule_poll();
+  void remove(const ServerConnection& visit);
+  Connections live_connections() const;
   bool takes_clients() const noexcept { return !is_retired_ && !is_outsider_; }
   /// The peer that this is has left its cluster: clients are told so.
-  bool has_left() const { return is_outsider_ && parts_.service->was_member(); }
-  void send_clients_away() const;
-  void consider_sending_away();
+  bool has_left() const { return is_outsider_ && config_.service->was_member(); }
+  void disconnect_clients() const;
+  void poll_membership();
 
-  const ServerParts parts_;
+  const ServerConfig config_;
   RefusalLog refusals_;
-  PeerHearing hearing_;
+  PeerInbox inbox_;
   mutable std::mutex mutex_;
   bool closed_ = false;
-  bool watching_ = false;
+  bool is_polling_ = false;
   std::atomic<bool> is_retired_{false};
   /// Of the node, when it was last asked.
   std::atomic<bool> is_outsider_{false};
   std::vector<std::unique_ptr<port::Listener>> listeners_;
   /// Held as long as their connections last. In order of arrival, so that a simulation is reproducible.
-  std::list<std::weak_ptr<Visit>> visits_;
-  std::map<const Visit*, std::list<std::weak_ptr<Visit>>::iterator> visit_positions_;
+  std::list<std::weak_ptr<ServerConnection>> connections_;
+  std::map<const ServerConnection*, std::list<std::weak_ptr<ServerConnection>>::iterator> positions_;
   /// Raised whenever one leaves.
-  std::atomic<std::uint32_t> departures_{0};
+  std::atomic<std::uint32_t> removals_{0};
 };
 
 }  // namespace peerq::remote

@@ -37,17 +37,18 @@ std::size_t granted_bytes(const node::Request& receive) {
 
 }  // namespace
 
-Server::Visit::Visit(std::shared_ptr<Server> server, std::shared_ptr<port::Connection> connection)
+Server::ServerConnection::ServerConnection(std::shared_ptr<Server> server,
+                                           std::shared_ptr<port::Connection> connection)
     : server_(std::move(server)),
       connection_(std::move(connection)),
-      decoder_(parts().protocol->make_decoder()),
-      began_(parts().service->clock().steady()),
+      decoder_(config().protocol->make_decoder()),
+      began_(config().service->clock().steady()),
       heard_ns_(began_.ns) {}
 
-void Server::Visit::on_open() { stage_ = Stage::hello; }
+void Server::ServerConnection::on_open() { stage_ = Stage::hello; }
 
-void Server::Visit::on_frame(SharedBytes frame) {
-  heard_ns_.store(parts().service->clock().steady().ns, std::memory_order_relaxed);
+void Server::ServerConnection::on_frame(SharedBytes frame) {
+  heard_ns_.store(config().service->clock().steady().ns, std::memory_order_relaxed);
   // Little is looked into before it is known who sends it.
   const bool known = stage_ == Stage::ready;
   auto decoded = !known              ? decoder_->decode_handshake(std::move(frame))
@@ -61,7 +62,7 @@ void Server::Visit::on_frame(SharedBytes frame) {
 }
 
 /// Both sides speak the highest version that both know.
-void Server::Visit::take(const port::Hello& hello) {
+void Server::ServerConnection::take(const port::Hello& hello) {
   if (stage_ != Stage::hello)
     return refuse(Error(errc::frame_invalid, "received a second hello on one connection"));
   if (hello.version_min > port::protocol_version_max || hello.version_max < port::protocol_version_min) {
@@ -72,20 +73,20 @@ void Server::Visit::take(const port::Hello& hello) {
                                                     std::to_string(port::protocol_version_max)));
   }
   guests_ = guests_of(hello);
-  if (hello.cluster && !is_guest() && *hello.cluster != parts().cluster)
+  if (hello.cluster && !is_guest() && *hello.cluster != config().cluster)
     return turn_stranger_away(*hello.cluster);
   handshake_.hello = hello;
   port::Greeting& greeting = handshake_.greeting;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
   greeting.features = hello.features & port::feature_guarded_calls;
-  greeting.cluster = is_guest() ? guests_->rules().cluster : parts().cluster;
-  greeting.peer = is_guest() ? guests_->rules().self : parts().peer;
-  parts().entropy->fill(greeting.nonce);
+  greeting.cluster = is_guest() ? guests_->rules().cluster : config().cluster;
+  greeting.peer = is_guest() ? guests_->rules().self : config().peer;
+  config().entropy->fill(greeting.nonce);
   stage_ = Stage::login;
   send(greeting);
 }
 
-void Server::Visit::take(const port::Login& login) {
+void Server::ServerConnection::take(const port::Login& login) {
   if (stage_ != Stage::login)
     return refuse(Error(errc::frame_invalid, "received a login before the hello or after another login"));
   if (login.method == port::LoginMethod::peer) return take_peer(login);
@@ -96,12 +97,12 @@ void Server::Visit::take(const port::Login& login) {
     user_ = login.user;
   }
   stage_ = Stage::identifying;
-  parts().doorkeeper->identify(
+  config().authenticator->identify(
       handshake_, login, connection_->peer(),
       [self = shared_from_this()](const Result<PrincipalId>& who) { self->identified(who); });
 }
 
-void Server::Visit::identified(const Result<PrincipalId>& principal) {
+void Server::ServerConnection::identified(const Result<PrincipalId>& principal) {
   if (!principal) return refuse(principal.error());
   principal_ = *principal;
   connection_->allow_frames(call_bytes_max);
@@ -110,30 +111,30 @@ void Server::Visit::identified(const Result<PrincipalId>& principal) {
   if (server_->has_left())
     return refuse(Error(errc::peer_rejected, "this server is no longer a member of the cluster"));
   if (!server_->takes_clients()) return connection_->close();
-  send(port::Welcome{.principal = principal_, .now = parts().service->clock().steady()});
+  send(port::Welcome{.principal = principal_, .now = config().service->clock().steady()});
 }
 
-void Server::Visit::take(const port::Ping& ping) {
+void Server::ServerConnection::take(const port::Ping& ping) {
   if (stage_ != Stage::ready) return refuse(errc::auth_required);
   // One that only follows has nothing else to say, and would never learn that it has left.
   if (peer_ != PeerId() && !is_guest() && !is_member()) return;
-  port::Pong pong{.number = ping.number, .now = parts().service->clock().steady()};
+  port::Pong pong{.number = ping.number, .now = config().service->clock().steady()};
   if (!is_peers()) {
-    pong.has_no_leader = !parts().service->reaches_leader();
-    if (!pong.has_no_leader) pong.leader = parts().service->leader();
+    pong.has_no_leader = !config().service->reaches_leader();
+    if (!pong.has_no_leader) pong.leader = config().service->leader();
   }
   send(pong);
 }
 
-CallContext Server::Visit::context(PrincipalId principal) const {
-  return {.codec = parts().service->codec(),
-          .calendar = parts().service->calendar(),
-          .sealer = *parts().sealer,
+CallContext Server::ServerConnection::context(PrincipalId principal) const {
+  return {.codec = config().service->codec(),
+          .calendar = config().service->calendar(),
+          .sealer = *config().sealer,
           .principal = principal,
-          .is_passed_on = peer_ != PeerId()};
+          .is_forwarded = peer_ != PeerId()};
 }
 
-void Server::Visit::take(const port::Call& call) {
+void Server::ServerConnection::take(const port::Call& call) {
   if (stage_ != Stage::ready) return refuse(errc::auth_required);
   if (is_guest())
     return refuse(Error(errc::frame_invalid, "received a call from a peer that has not joined the cluster"));
@@ -141,7 +142,7 @@ void Server::Visit::take(const port::Call& call) {
   if (is_peers && !is_member()) return;
   if (is_peers && !call.principal)
     return refuse(Error(errc::frame_invalid, "a forwarded call names no user"));
-  auto made = request_of(call, frame_, parts().service->clock().steady(),
+  auto made = request_of(call, frame_, config().service->clock().steady(),
                          context(is_peers ? *call.principal : principal_));
   if (!made) return answer(call.number, std::move(made).error());
   const auto& request = *made;
@@ -161,28 +162,28 @@ void Server::Visit::take(const port::Call& call) {
   }
   if (refused.code == errc::limit_exceeded) return answer(call.number, std::move(refused));
   if (refused.code != errc::ok) return refuse(std::move(refused));
-  parts().service->submit(request);
+  config().service->submit(request);
   hold_back();
 }
 
-void Server::Visit::take(const port::CancelCall& cancel) {
+void Server::ServerConnection::take(const port::CancelCall& cancel) {
   std::shared_ptr<node::Request> target;
   {
     const std::lock_guard lock(mutex_);
     target = calls_.find(cancel.number);
   }
-  if (target != nullptr) give_up(*parts().service, std::move(target), cancel.may_ask_again);
+  if (target != nullptr) give_up(*config().service, std::move(target), cancel.may_ask_again);
 }
 
-void Server::Visit::waits(std::uint64_t call_number, bool is_elsewhere) {
+void Server::ServerConnection::waits(std::uint64_t call_number, bool is_elsewhere) {
   {
     const std::lock_guard lock(mutex_);
-    calls_.waits(call_number, is_elsewhere);
+    calls_.mark_waiting(call_number, is_elsewhere);
   }
   hold_back();
 }
 
-void Server::Visit::finished(node::Request& request) {
+void Server::ServerConnection::finished(node::Request& request) {
   bool ended = false;
   bool is_slow = false;
   const bool is_receive = request.kind == node::Kind::receive;
@@ -205,7 +206,7 @@ void Server::Visit::finished(node::Request& request) {
 
 /// Messages go out one receive after the other, as the client takes them: all that it has asked for may be
 /// more than a connection holds. Whoever finds nobody sending sends for all.
-void Server::Visit::deliver() {
+void Server::ServerConnection::deliver() {
   std::unique_lock lock(mutex_);
   if (delivering_) return;
   while (!deliveries_.empty() && connection_->unsent_bytes() <= answers_unsent_max) {
@@ -220,21 +221,21 @@ void Server::Visit::deliver() {
   }
 }
 
-void Server::Visit::answer(std::uint64_t number, Error error) {
+void Server::ServerConnection::answer(std::uint64_t number, Error error) {
   port::Answer answer;
   answer.number = number;
   answer.error = std::move(error);
   send(answer);
 }
 
-void Server::Visit::send(const port::ProtocolMessage& message) {
+void Server::ServerConnection::send(const port::ProtocolMessage& message) {
   // When the connection has ended, its end tells.
-  (void)connection_->send(parts().protocol->encode(message));
+  (void)connection_->send(config().protocol->encode(message));
 }
 
 /// The client is told why, then the connection ends. Before it is known who it is, it is told no more than
 /// the error's name, but for the versions, which help nobody but who has the wrong one.
-void Server::Visit::refuse(Error error) {
+void Server::ServerConnection::refuse(Error error) {
   const Stage before = stage_.exchange(Stage::refused);
   if (before == Stage::refused) return;
   note(before, error);
@@ -244,57 +245,57 @@ void Server::Visit::refuse(Error error) {
 }
 
 /// Who does not listen is told nothing.
-void Server::Visit::drop(const Error& why) {
+void Server::ServerConnection::drop(const Error& why) {
   const Stage before = stage_.exchange(Stage::refused);
   if (before != Stage::refused) note(before, why);
   connection_->cancel();
 }
 
 /// Where it comes from is known when the connection is open; before, the error says it.
-void Server::Visit::note(Stage stage, const Error& why) {
+void Server::ServerConnection::note(Stage stage, const Error& why) {
   std::string user;
   {
     const std::lock_guard lock(mutex_);
     user = user_;
   }
   const std::string address = stage == Stage::connecting ? "" : connection_->peer().address;
-  server_->refusals_.note(address, user, why);
+  server_->refusals_.record(address, user, why);
 }
 
 /// Nobody takes what this receive was granted: back to the queue, uncounted (S23).
-void Server::Visit::give_back(const node::ReceiveRequest& request) {
+void Server::ServerConnection::give_back(const node::ReceiveRequest& request) {
   if (request.erase || request.error.code != errc::ok || node::is_repeatable(request)) return;
   const auto& grants = request.reply.grants;
   std::vector<port::LeaseProof> proofs;
   for (std::size_t i = 0; i < grants.size(); ++i) proofs.push_back({request.epoch_of(i), request.seal_of(i)});
-  node::Service& service = *parts().service;
+  node::Service& service = *config().service;
   for (auto& release : releases_of(grants, proofs, request.shard, service.clock().steady()))
     service.submit(std::move(release));
 }
 
 /// A client that asks for more than it takes is not heard until it has caught up. All under the lock: whoever
 /// finds room must come after the one who found none, or nobody would resume.
-void Server::Visit::hold_back() {
+void Server::ServerConnection::hold_back() {
   const std::lock_guard lock(mutex_);
   const bool takes_little = connection_->unsent_bytes() > answers_unsent_max;
   if (holding_) {
-    if (takes_little || !calls_.are_few()) return;
+    if (takes_little || !calls_.has_drained()) return;
     holding_ = false;
     connection_->resume_reading();
-  } else if (!ended_ && (takes_little || calls_.are_too_many())) {
+  } else if (!ended_ && (takes_little || calls_.is_overloaded())) {
     holding_ = true;
     connection_->pause_reading();
   }
 }
 
-void Server::Visit::on_writable() {
+void Server::ServerConnection::on_writable() {
   deliver();
   hold_back();
 }
 
 /// A client lives that says something or takes what it is sent. One that is not heard because the node has
 /// much to do for it is not silent; it hears a ping now and then, as its own are not answered.
-void Server::Visit::look(SteadyTime now, std::chrono::nanoseconds login_max) {
+void Server::ServerConnection::look(SteadyTime now, std::chrono::nanoseconds login_max) {
   const SteadyTime heard{heard_ns_.load(std::memory_order_relaxed)};
   const std::uint64_t received = connection_->received_bytes();
   const std::size_t unsent = connection_->unsent_bytes();
@@ -321,13 +322,13 @@ void Server::Visit::look(SteadyTime now, std::chrono::nanoseconds login_max) {
 
 /// Whoever waits for a message, an outcome or room has gone. A client that comes back asks again: it must not
 /// stand in line twice.
-void Server::Visit::on_end(const Error& why) {
+void Server::ServerConnection::on_end(const Error& why) {
   std::vector<std::shared_ptr<node::Request>> waiting;
   std::deque<std::shared_ptr<node::Request>> undelivered;
   {
     const std::lock_guard lock(mutex_);
     ended_ = true;
-    waiting = calls_.waiting();
+    waiting = calls_.to_cancel_on_disconnect();
     undelivered.swap(deliveries_);
     undelivered_bytes_ = 0;
   }
@@ -335,13 +336,13 @@ void Server::Visit::on_end(const Error& why) {
   std::reverse(waiting.begin(), waiting.end());
   for (auto& request : waiting) {
     const bool may_ask_again = node::is_repeatable(*request);
-    give_up(*parts().service, std::move(request), may_ask_again);
+    give_up(*config().service, std::move(request), may_ask_again);
   }
   for (const auto& request : undelivered) give_back(static_cast<const node::ReceiveRequest&>(*request));
   const Stage stage = stage_.exchange(Stage::refused);
   const bool is_usual = why.code == errc::closed || (stage == Stage::ready && why.code == errc::unreachable);
   if (stage != Stage::refused && !is_usual) note(stage, why);
-  server_->left(*this);
+  server_->remove(*this);
 }
 
 }  // namespace peerq::remote

@@ -15,11 +15,11 @@
 
 namespace peerq::remote {
 
-class Server::Visit final : public port::ConnectionHandler,
-                            public node::WaitObserver,
-                            public std::enable_shared_from_this<Visit> {
+class Server::ServerConnection final : public port::ConnectionHandler,
+                                       public node::WaitObserver,
+                                       public std::enable_shared_from_this<ServerConnection> {
  public:
-  Visit(std::shared_ptr<Server> server, std::shared_ptr<port::Connection> connection);
+  ServerConnection(std::shared_ptr<Server> server, std::shared_ptr<port::Connection> connection);
 
   void on_open() override;
   void on_frame(SharedBytes frame) override;
@@ -77,7 +77,7 @@ class Server::Visit final : public port::ConnectionHandler,
   void give_back(const node::ReceiveRequest& request);
   void hold_back();
   CallContext context(PrincipalId principal) const;
-  const ServerParts& parts() const noexcept { return server_->parts_; }
+  const ServerConfig& config() const noexcept { return server_->config_; }
 
   const std::shared_ptr<Server> server_;
   const std::shared_ptr<port::Connection> connection_;

@@ -77,7 +77,7 @@ struct StrangersServer {
   StrangersServer() {
     node.add_user("ann", {.password = "hush, hush"}).value();
     node.add_user("bob", {.keys = {create_login_key(directory / "key").value()}}).value();
-    peer.authenticator->known().agree({peer.server_at(), {PeerId(2), "strangers://two"}});
+    peer.authenticator->known().set_committed({peer.server_at(), {PeerId(2), "strangers://two"}});
   }
 
   ScratchDirectory directory;

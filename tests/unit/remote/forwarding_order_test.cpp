@@ -35,9 +35,9 @@ struct SlowWay {
     peer = std::make_unique<TestPeer>(
         cluster.node(second), TestPeerOptions{.id = id, .address = "inproc://second", .transports = {wire}});
     const std::vector<port::Server> servers{peer->server_at(), {outsider, "inproc://outsider"}};
-    peer->authenticator->known().agree(servers);
+    peer->authenticator->known().set_committed(servers);
     auto known = std::make_shared<remote::KnownPeers>();
-    known->agree(servers);
+    known->set_committed(servers);
     const remote::PeerRules rules{.cluster = TestPeerOptions().cluster, .self = outsider};
     client = std::make_shared<remote::Client>(
         node::Surroundings{.clock = cluster.scheduler().shared_clock(),
@@ -46,13 +46,13 @@ struct SlowWay {
                            .digest = security::make_body_digest(),
                            .calendar = calendar::make_calendar(),
                            .observer = std::make_shared<Observer>()},
-        remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                            .entropy = std::make_shared<testkit::SeededEntropy>(1),
-                            .identification = remote::make_peer_identification(
-                                std::make_shared<remote::PeerAuthenticator>(rules, std::move(known))),
-                            .passes_on = true,
-                            .transports = {wire},
-                            .addresses = {}});
+        remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                             .entropy = std::make_shared<testkit::SeededEntropy>(1),
+                             .identification = remote::make_peer_identification(
+                                 std::make_shared<remote::PeerAuthenticator>(rules, std::move(known))),
+                             .forwards = true,
+                             .transports = {wire},
+                             .addresses = {}});
     client->redirect({"inproc://second"});
   }
   ~SlowWay() { client->shut(); }

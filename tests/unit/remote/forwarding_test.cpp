@@ -34,9 +34,9 @@ struct PassingScene {
     first.links->connect(servers, {});
     third.links->connect(servers, {});
     auto known = std::make_shared<remote::KnownPeers>();
-    known->agree(servers);
+    known->set_committed(servers);
     const remote::PeerRules rules{.cluster = {{std::byte{7}}}, .self = PeerId(2)};
-    const auto executor = std::make_shared<remote::GuestExecutor>(simulation.executor());
+    const auto executor = std::make_shared<remote::TimerExecutor>(simulation.executor());
     executor->start(detail::Access::state(node)->service());
     client = std::make_shared<remote::Client>(
         node::Surroundings{.clock = simulation.clock(),
@@ -45,13 +45,13 @@ struct PassingScene {
                            .digest = security::make_body_digest(),
                            .calendar = calendar::make_calendar(),
                            .observer = simulation.observer()},
-        remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                            .entropy = simulation.entropy(),
-                            .identification = remote::make_peer_identification(
-                                std::make_shared<remote::PeerAuthenticator>(rules, std::move(known))),
-                            .passes_on = true,
-                            .transports = {wire},
-                            .addresses = {}});
+        remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                             .entropy = simulation.entropy(),
+                             .identification = remote::make_peer_identification(
+                                 std::make_shared<remote::PeerAuthenticator>(rules, std::move(known))),
+                             .forwards = true,
+                             .transports = {wire},
+                             .addresses = {}});
     REQUIRE(node.add_user("ann"));
     REQUIRE(node.grant("ann", "hers", Right::manage | Right::send | Right::receive));
     ann = detail::Access::state(node)->service()->permissions()->find("ann")->principal();
@@ -322,7 +322,7 @@ TEST_CASE("a handler is the node's, also when a part with a timer of its own cal
   request->inline_done = true;
   request->on_done = [&](const node::Request&) { is_inside = node::completes_here(*simulation.executor()); };
   node::Done done{request};
-  node::complete(*std::make_shared<remote::GuestExecutor>(simulation.executor()), done);
+  node::complete(*std::make_shared<remote::TimerExecutor>(simulation.executor()), done);
   CHECK(is_inside);
   CHECK_FALSE(node::completes_here(*simulation.executor()));
 }

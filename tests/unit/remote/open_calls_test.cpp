@@ -24,7 +24,7 @@ TEST_CASE("open calls: what waits for others does not stop the reading, and is s
   std::uint64_t number = 0;
   while (number < limits::waiters_max)
     REQUIRE(calls.add(call_of<node::OutcomeRequest>(++number), true).code == errc::ok);
-  CHECK_FALSE(calls.are_too_many());
+  CHECK_FALSE(calls.is_overloaded());
   const Error refused = calls.add(call_of<node::OutcomeRequest>(++number), true);
   CHECK(refused.code == errc::limit_exceeded);
   CHECK(refused.detail == "too many waiting calls on one connection; the limit is 65536");
@@ -36,38 +36,38 @@ TEST_CASE("open calls: what the node works on is bounded in number, and a send t
   OpenCalls calls;
   for (std::uint64_t i = 1; i <= 8'192; ++i)
     CHECK(calls.add(call_of<node::SendRequest>(i), false) == errc::ok);
-  CHECK_FALSE(calls.are_too_many());
+  CHECK_FALSE(calls.is_overloaded());
   CHECK(calls.add(call_of<node::SendRequest>(8'193), false) == errc::ok);
-  CHECK(calls.are_too_many());
-  for (std::uint64_t i = 1; i <= 4'096; ++i) calls.waits(i);
-  CHECK_FALSE(calls.are_few());
-  calls.waits(4'097);
-  calls.waits(4'097);
-  CHECK(calls.are_few());
+  CHECK(calls.is_overloaded());
+  for (std::uint64_t i = 1; i <= 4'096; ++i) calls.mark_waiting(i);
+  CHECK_FALSE(calls.has_drained());
+  calls.mark_waiting(4'097);
+  calls.mark_waiting(4'097);
+  CHECK(calls.has_drained());
   for (std::uint64_t i = 1; i <= 8'193; ++i) CHECK(calls.remove(i) != nullptr);
   CHECK(calls.remove(1) == nullptr);
-  CHECK(calls.are_few());
+  CHECK(calls.has_drained());
 }
 
 TEST_CASE("open calls: what the node works on is bounded in bytes and in questions") {
   OpenCalls calls;
   for (std::uint64_t i = 1; i <= 33; ++i) {
-    CHECK_FALSE(calls.are_too_many());
+    CHECK_FALSE(calls.is_overloaded());
     auto send = call_of<node::SendRequest>(i);
     send->source = SharedBytes::allocate(one_mebibyte).first;
     CHECK(calls.add(std::move(send), false) == errc::ok);
   }
-  CHECK(calls.are_too_many());
+  CHECK(calls.is_overloaded());
   for (std::uint64_t i = 1; i <= 17; ++i) {
-    CHECK_FALSE(calls.are_few());
+    CHECK_FALSE(calls.has_drained());
     calls.remove(i);
   }
-  CHECK(calls.are_few());
+  CHECK(calls.has_drained());
   for (std::uint64_t i = 101; i <= 133; ++i) {
-    CHECK_FALSE(calls.are_too_many());
+    CHECK_FALSE(calls.is_overloaded());
     CHECK(calls.add(call_of<node::UsageRequest>(i), false) == errc::ok);
   }
-  CHECK(calls.are_too_many());
+  CHECK(calls.is_overloaded());
 }
 
 TEST_CASE("open calls: receives share what a connection can take, and each may have something") {

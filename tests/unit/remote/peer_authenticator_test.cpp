@@ -19,9 +19,9 @@ constexpr std::uint32_t uid = 1'000;
 std::shared_ptr<PeerAuthenticator> peer(std::uint64_t id, std::shared_ptr<const port::LoginKey> key = nullptr,
                                         bool insecure = false) {
   auto known = std::make_shared<KnownPeers>();
-  known->agree({{PeerId(1), "tls://one.test:7401", port::ServerRole::voter},
-                {PeerId(2), "tls://Two.test:7401", port::ServerRole::voter},
-                {PeerId(3), "tls://[::1]:7401", port::ServerRole::voter}});
+  known->set_committed({{PeerId(1), "tls://one.test:7401", port::ServerRole::voter},
+                        {PeerId(2), "tls://Two.test:7401", port::ServerRole::voter},
+                        {PeerId(3), "tls://[::1]:7401", port::ServerRole::voter}});
   return std::make_shared<PeerAuthenticator>(PeerRules{.cluster = cluster,
                                                        .self = PeerId(id),
                                                        .uid = uid,
@@ -193,16 +193,16 @@ TEST_CASE("peers: others are believed about who joined, the own log about who le
     return port::Server{PeerId(id), address, port::ServerRole::voter};
   };
   KnownPeers known;
-  known.agree({server(1), server(2, "inproc://two"), server(3)});
-  known.hear(PeerId(2), {server(1), server(2, "inproc://old"), server(3), server(4)});
+  known.set_committed({server(1), server(2, "inproc://two"), server(3)});
+  known.set_reported(PeerId(2), {server(1), server(2, "inproc://old"), server(3), server(4)});
   CHECK(known.has(PeerId(4)));
   CHECK(known.find(PeerId(2))->address == "inproc://two");
   CHECK(known.all().size() == 4);
-  CHECK(known.agreed().servers.size() == 3);
-  known.agree({server(1), server(2)});
+  CHECK(known.committed().servers.size() == 3);
+  known.set_committed({server(1), server(2)});
   CHECK(known.has(PeerId(4)));
   CHECK_FALSE(known.has(PeerId(3)));
-  known.agree({server(1)});
+  known.set_committed({server(1)});
   CHECK_FALSE(known.has(PeerId(2)));
   CHECK_FALSE(known.has(PeerId(4)));
 }
@@ -212,12 +212,12 @@ TEST_CASE("peers: a list that is older than the own log's brings nobody back who
     return port::Server{PeerId(id), "inproc://x", port::ServerRole::voter};
   };
   KnownPeers known;  // of a process that was started after peer 3 had left
-  known.agree({server(1), server(2)}, LogIndex(50));
-  known.hear(PeerId(2), {server(1), server(2), server(3)}, LogIndex(40));
+  known.set_committed({server(1), server(2)}, LogIndex(50));
+  known.set_reported(PeerId(2), {server(1), server(2), server(3)}, LogIndex(40));
   CHECK_FALSE(known.has(PeerId(3)));
-  known.hear(PeerId(2), {server(1), server(2), server(4)}, LogIndex(60));
+  known.set_reported(PeerId(2), {server(1), server(2), server(4)}, LogIndex(60));
   CHECK(known.has(PeerId(4)));
-  known.agree({server(1), server(2)}, LogIndex(70));
+  known.set_committed({server(1), server(2)}, LogIndex(70));
   CHECK_FALSE(known.has(PeerId(4)));
 }
 
@@ -227,13 +227,13 @@ TEST_CASE("peers: a change of members that is taken back locks nobody out") {
   };
   constexpr PeerId self(1);
   KnownPeers known;
-  known.agree({server(1), server(2)});
-  known.hear(self, {server(1), server(2), server(3)});  // in the log, and not committed yet
+  known.set_committed({server(1), server(2)});
+  known.set_reported(self, {server(1), server(2), server(3)});  // in the log, and not committed yet
   CHECK(known.has(PeerId(3)));
-  known.hear(self, {server(1)});  // another leader's log took its place
+  known.set_reported(self, {server(1)});  // another leader's log took its place
   CHECK_FALSE(known.has(PeerId(3)));
   CHECK(known.has(PeerId(2)));
-  known.agree({server(1), server(2), server(3)});
+  known.set_committed({server(1), server(2), server(3)});
   CHECK(known.has(PeerId(3)));
 }
 
@@ -243,13 +243,13 @@ TEST_CASE("peers: what comes on a connection that a newer one replaced is not he
     int count = 0;
   };
   const auto counter = std::make_shared<Counter>();
-  PeerHearing hearing(counter);
-  const std::uint64_t first = hearing.login();
-  const std::uint64_t second = hearing.login();
-  CHECK(hearing.hear(PeerId(2), first, {}));
-  CHECK(hearing.hear(PeerId(2), second, {}));
-  CHECK_FALSE(hearing.hear(PeerId(2), first, {}));
-  CHECK(hearing.hear(PeerId(3), first, {}));
+  PeerInbox inbox(counter);
+  const std::uint64_t first = inbox.next_login();
+  const std::uint64_t second = inbox.next_login();
+  CHECK(inbox.deliver(PeerId(2), first, {}));
+  CHECK(inbox.deliver(PeerId(2), second, {}));
+  CHECK_FALSE(inbox.deliver(PeerId(2), first, {}));
+  CHECK(inbox.deliver(PeerId(3), first, {}));
   CHECK(counter->count == 3);
 }
 

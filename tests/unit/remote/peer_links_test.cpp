@@ -242,17 +242,18 @@ TEST_CASE("peers: one that has left finds out, though nobody tells it") {
 }
 
 TEST_CASE("peers: two that have left find out, though they let each other in") {
-  using Answer = remote::KnownPeers::Answer;
+  using LoginResult = remote::KnownPeers::LoginResult;
   remote::KnownPeers known;
-  known.agree(PeerScene::servers({1, 2, 3}));
-  known.hear(PeerId(1), PeerScene::servers({1, 2, 3, 4, 5}));
-  known.answered(PeerId(2), Answer::lets_in);
-  known.answered(PeerId(3), Answer::refuses);
-  known.answered(PeerId(4), Answer::refuses);
+  known.set_committed(PeerScene::servers({1, 2, 3}));
+  known.set_reported(PeerId(1), PeerScene::servers({1, 2, 3, 4, 5}));
+  known.set_login_result(PeerId(2), LoginResult::accepted);
+  known.set_login_result(PeerId(3), LoginResult::rejected);
+  known.set_login_result(PeerId(4), LoginResult::rejected);
   CHECK_FALSE(known.is_outsider());
-  known.answered(PeerId(5), Answer::refuses);
+  known.set_login_result(PeerId(5), LoginResult::rejected);
   CHECK(known.is_outsider());
-  known.hear(PeerId(2), PeerScene::servers({1, 2, 6, 7}));  // so the others may be those who have left
+  known.set_reported(PeerId(2),
+                     PeerScene::servers({1, 2, 6, 7}));  // so the others may be those who have left
   CHECK_FALSE(known.is_outsider());
 }
 

@@ -22,12 +22,12 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                                   .calendar = calendar::make_calendar(),
                                   .observer = simulation.observer()};
   auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                                                   .entropy = simulation.entropy(),
-                                                   .identification = detail::make_identification({}).value(),
-                                                   .transports = {wire},
-                                                   .addresses = addresses,
-                                                   .max_waiting_bytes = max_waiting_bytes});
+      std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                                                    .entropy = simulation.entropy(),
+                                                    .identification = detail::make_identification({}).value(),
+                                                    .transports = {wire},
+                                                    .addresses = addresses,
+                                                    .max_waiting_bytes = max_waiting_bytes});
   client->connect(SteadyTime::never()).value();
   return detail::Access::client(
       std::make_shared<detail::NodeState>(detail::NodeParts{.core = client,

@@ -130,7 +130,7 @@ struct StagedTransport final : port::Transport, std::enable_shared_from_this<Sta
 };
 
 /// Knows ann.
-struct StagedDoorkeeper final : Doorkeeper {
+struct StagedAuthenticator final : ClientAuthenticator {
   void identify(const Handshake&, const port::Login& login, const port::PeerIdentity&,
                 Answer answer) override {
     if (login.user == "ann") return answer(PrincipalId(7));
@@ -160,13 +160,13 @@ struct StagedServer {
                                                        .observer = sim.observer()});
   std::shared_ptr<const port::ProtocolCodec> protocol = wire::make_protocol_codec();
   std::shared_ptr<Server> server =
-      std::make_shared<Server>(ServerParts{.service = service,
-                                           .protocol = protocol,
-                                           .sealer = security::make_carried_receipts(),
-                                           .entropy = sim.entropy(),
-                                           .doorkeeper = std::make_shared<StagedDoorkeeper>(),
-                                           .cluster = {},
-                                           .peer = {}});
+      std::make_shared<Server>(ServerConfig{.service = service,
+                                            .protocol = protocol,
+                                            .sealer = security::make_carried_receipts(),
+                                            .entropy = sim.entropy(),
+                                            .authenticator = std::make_shared<StagedAuthenticator>(),
+                                            .cluster = {},
+                                            .peer = {}});
   std::shared_ptr<StagedTransport> transport = std::make_shared<StagedTransport>();
   std::string address = server->listen(transport, "staged://here").value();
 

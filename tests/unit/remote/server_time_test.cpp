@@ -13,34 +13,34 @@ TEST_CASE("S65 a client whose machine has just started takes no lease for longer
   const SteadyTime asked = SteadyTime() + 5s;
   const SteadyTime server = SteadyTime() + 72h;  // it has been up for longer
   ServerTime time;
-  time.heard(asked, asked + 1ms, server);
-  CHECK(time.here(server + 30s) == asked + 30s);
+  time.add_sample(asked, asked + 1ms, server);
+  CHECK(time.to_local(server + 30s) == asked + 30s);
 }
 
 TEST_CASE("S65 of the answers of two minutes the one that took the shortest time counts") {
   const SteadyTime asked = SteadyTime() + 72h;
   ServerTime time;
-  time.heard(asked, asked + 2s, SteadyTime() + 2s);
-  CHECK(time.here(SteadyTime() + 2s) == asked);
-  time.heard(asked + 10s, asked + 11s, SteadyTime() + 11s);
-  CHECK(time.here(SteadyTime() + 1s) == asked);
+  time.add_sample(asked, asked + 2s, SteadyTime() + 2s);
+  CHECK(time.to_local(SteadyTime() + 2s) == asked);
+  time.add_sample(asked + 10s, asked + 11s, SteadyTime() + 11s);
+  CHECK(time.to_local(SteadyTime() + 1s) == asked);
   for (int i = 1; i <= 3; ++i)
-    time.heard(asked + i * 2min, asked + i * 2min + 5s, SteadyTime() + i * 2min + 5s);
-  CHECK(time.here(SteadyTime() + 5s) == asked);
+    time.add_sample(asked + i * 2min, asked + i * 2min + 5s, SteadyTime() + i * 2min + 5s);
+  CHECK(time.to_local(SteadyTime() + 5s) == asked);
 }
 
 TEST_CASE("a local deadline is never taken for later than it is by the server's clock") {
   const SteadyTime local = SteadyTime() + 72h;
   const SteadyTime server = SteadyTime() + 5s;
   ServerTime time;
-  time.heard(local, local + 40ms, server + 10ms);
-  CHECK(time.there(local + 1s) == server + 970ms);
-  time.heard(local + 1s, local + 1'002ms, server + 1'001ms);
-  CHECK(time.there(local + 2s) == server + 1'999ms);
+  time.add_sample(local, local + 40ms, server + 10ms);
+  CHECK(time.to_server(local + 1s) == server + 970ms);
+  time.add_sample(local + 1s, local + 1'002ms, server + 1'001ms);
+  CHECK(time.to_server(local + 2s) == server + 1'999ms);
   // A pong that was held up for seconds costs only what the clocks may have drifted meanwhile.
-  time.heard(local + 2s, local + 6'002ms, server + 2'001ms);
-  CHECK(time.there(local + 7s) == server + 6'949ms);
-  CHECK(time.there(SteadyTime()) == SteadyTime());
+  time.add_sample(local + 2s, local + 6'002ms, server + 2'001ms);
+  CHECK(time.to_server(local + 7s) == server + 6'949ms);
+  CHECK(time.to_server(SteadyTime()) == SteadyTime());
 }
 
 }  // namespace
