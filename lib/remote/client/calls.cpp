@@ -1,7 +1,6 @@
 #include "remote/client/calls.hpp"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "node/commands.hpp"
@@ -225,26 +224,6 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   if (request.kind == Kind::transact) name_deleted(static_cast<node::TransactRequest&>(request));
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;
   request.error = Error(errc::frame_invalid, "the server's response does not match the request");
-}
-
-std::vector<std::shared_ptr<node::SettleRequest>> releases_of(std::span<const engine::Grant> grants,
-                                                              std::span<const port::LeaseProof> proofs,
-                                                              ShardId shard, SteadyTime now) {
-  std::map<QueueId, std::shared_ptr<node::SettleRequest>> releases;
-  for (std::size_t i = 0; i < grants.size(); ++i) {
-    auto& release = releases[grants[i].queue];
-    if (release == nullptr) release = std::make_shared<node::SettleRequest>();
-    release->verb = engine::Verb::release;
-    release->queue = grants[i].queue;
-    release->shard = shard;
-    release->deadline = now + limits::timeout_default;
-    release->items.push_back({.lease = grants[i].lease, .reason = {}, .result = {}});
-    release->epochs.push_back(proofs[i].epoch);
-    release->seals.push_back(proofs[i].seal);
-  }
-  std::vector<std::shared_ptr<node::SettleRequest>> out;
-  for (auto& [queue, release] : releases) out.push_back(std::move(release));
-  return out;
 }
 
 }  // namespace peerq::remote

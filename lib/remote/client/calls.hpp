@@ -1,8 +1,6 @@
 #pragma once
 // The client's side of a call: a request as it travels, and the answer put back into it.
 
-#include <memory>
-#include <span>
 #include <vector>
 
 #include "node/request.hpp"
@@ -23,11 +21,5 @@ port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTim
 
 /// Puts the outcome into the request. What the answer lacks is a fault of the server: `frame_invalid`.
 void take_answer(node::Request& request, port::Answer&& answer, const ServerTime& time);
-
-/// At both sides: messages that nobody takes go back to their queues, uncounted (S23). A request for each
-/// queue; `proofs`: of each grant.
-std::vector<std::shared_ptr<node::SettleRequest>> releases_of(std::span<const engine::Grant> grants,
-                                                              std::span<const port::LeaseProof> proofs,
-                                                              ShardId shard, SteadyTime now);
 
 }  // namespace peerq::remote

@@ -1,15 +1,14 @@
-// Calls: how they begin and how they end.
-
 #include "remote/client/client.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
+#include <chrono>
 #include <utility>
+#include <variant>
 
-#include "node/order_gate.hpp"
-#include "node/retries.hpp"
+#include "node/completion.hpp"
 #include "remote/client/calls.hpp"
+#include "remote/frame_limits.hpp"
+#include "remote/transport_for.hpp"
 
 namespace peerq::remote {
 
@@ -18,104 +17,103 @@ namespace {
 using node::Kind;
 using node::Request;
 
-/// A session that cannot be closed in this time ends 10 minutes later by itself.
+/// A session that cannot be closed in this time expires 10 minutes later.
 constexpr auto session_close_time = std::chrono::seconds(1);
-/// Of a peer, before it asks again who did not serve.
-constexpr auto rest_time = std::chrono::milliseconds(20);
-
-/// That is the last word of who serves, with its reason. Who does not serve gives none.
-bool would_cost_majority(const Request& request, const Error& error) {
-  return request.kind == Kind::change_members && error.code == errc::no_quorum && !error.detail.empty();
-}
-
-bool is_lost_delivery(const Request& request) {
-  return request.kind == Kind::receive && static_cast<const node::ReceiveRequest&>(request).erase;
-}
-
-/// Whether it is a receive that its caller has named, by attempt id or session number, and so may repeat here
-/// or at another peer to get the same leases (S21). This client's own attempt ids begin with `own_prefix`.
-bool is_named_by_caller(const Request& request, const std::string& own_prefix) {
-  if (!node::is_repeatable(request)) return false;
-  return request.origin.session.value != 0 ||
-         !static_cast<const node::ReceiveRequest&>(request).attempt_id.starts_with(own_prefix);
-}
-
-/// What a send holds in memory: a small one little more than its request. Who calls and blocks is not
-/// counted: there are no more of these than threads.
-std::uint64_t waiting_bytes_of(const Request& request) {
-  if (request.kind != Kind::send || request.holds_caller) return 0;
-  const auto& send = static_cast<const node::SendRequest&>(request);
-  return sizeof(send) + send.payload_bytes + sizeof(engine::SendItem) * send.items.size();
-}
+/// Calls are held back while the connection has more than this unsent, so that its own limit is never
+/// reached.
+constexpr std::size_t calls_unsent_max = 16 * 1024 * 1024;
+static_assert(calls_unsent_max + CallBatch::calls_max * peer_frame_bytes_max <
+              port::ConnectionLimits().unsent_bytes_max);
+/// An answer can be as large as a receive may ask for.
+constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
 }  // namespace
 
 Client::Client(node::Surroundings surroundings, ClientConfig config)
-    : Service(std::move(surroundings)), config_(std::move(config)) {
-  random_.seed(static_cast<std::minstd_rand::result_type>(config_.entropy->number()));
-  attempt_prefix_ = fmt::format("{:016x}-", config_.entropy->number());
-  if (config_.addresses.empty()) last_error_ = {errc::unreachable, "no server has answered"};
-}
+    : Service(std::move(surroundings)),
+      config_(std::move(config)),
+      timer_([this](SteadyTime at) {
+        executor().arm(at, [weak = weak_from_this()] {
+          if (const auto self = weak.lock()) self->on_timer();
+        });
+      }),
+      random_(static_cast<std::minstd_rand::result_type>(config_.entropy->number())),
+      dispatcher_(config_, clock(), timer_),
+      connections_(config_, clock(), timer_, random_, dispatcher_,
+                   [this](const ClientLink& link, Milliseconds timeout) { return dial(link, timeout); }) {}
 
-void Client::submit(std::shared_ptr<Request> request) {
-  Done done;
+template <class Change>
+void Client::update(Change change) {
+  ClientEffects effects;
   {
     const std::lock_guard lock(mutex_);
-    if (Error refused = admit(request, done); refused.code != errc::ok) {
-      // It may come from here, where its answer was lost.
-      if (request->may_have_happened)
-        refused = {errc::outcome_unknown, refused.text() + "; an earlier attempt may have taken effect"};
-      request->error = std::move(refused);
-      done.push_back(std::move(request));
-    }
+    change(effects);
   }
-  node::complete(executor(), done);
-  send_waiting();
+  perform(effects);
 }
 
-/// Under the lock.
-Error Client::admit(const std::shared_ptr<Request>& request, Done& done) {
-  if (stage_ == Stage::closed) return errc::closed;
+void Client::perform(ClientEffects& effects) {
+  for (const auto& connection : effects.cancel) {
+    if (connection != nullptr) connection->cancel();
+  }
+  if (effects.ends_first_connect) {
+    first_connect_ended_.store(1, std::memory_order_release);
+    executor().wake(first_connect_ended_);
+  }
+  if (effects.made_progress) {
+    progress_.fetch_add(1, std::memory_order_release);
+    executor().wake(progress_);
+  }
+  node::complete(executor(), effects.done);
+  if (effects.flushes) flush();
+}
+
+// Calls.
+
+void Client::submit(std::shared_ptr<Request> request) {
+  update([&](ClientEffects& effects) {
+    effects.flushes = true;
+    Error error = admit(request, effects.done);
+    if (error.code == errc::ok) return;
+    // It may have been withdrawn from this client earlier, after its answer was lost.
+    if (request->may_have_happened)
+      error = {errc::outcome_unknown, error.text() + "; an earlier attempt may have taken effect"};
+    request->error = std::move(error);
+    effects.done.push_back(std::move(request));
+  });
+}
+
+Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {
+  if (is_closed()) return errc::closed;
   if (request->cancelled) return errc::cancelled;
   if (request->kind == Kind::call_at) {
     const SteadyTime at = static_cast<const node::CallAtRequest&>(*request).at;
     if (at <= clock().steady()) return done.push_back(request), Error();
-    timers_.emplace(at, request);
-    arm(at);
+    scheduled_.emplace(at, request);
+    timer_.fire_by(at);
     return {};
   }
-  if (closing_) return errc::closed;
-  if (Error error = check_waiting(*request); error.code != errc::ok) return error;
-  begin(request);
+  if (is_closing_) return errc::closed;
+  if (Error error = dispatcher_.calls().check_capacity(*request); error.code != errc::ok) return error;
+  dispatcher_.add(request);
+  connections_.on_call_added();
   return {};
 }
 
-/// Under the lock. Whether another send may wait for the server.
-Error Client::check_waiting(const Request& request) const {
-  if (waiting_bytes_ < config_.max_waiting_bytes || waiting_bytes_of(request) == 0) return {};
-  return {errc::limit_exceeded, std::to_string(waiting_bytes_) +
-                                    " bytes of messages are waiting for the server, and the limit is " +
-                                    std::to_string(config_.max_waiting_bytes) +
-                                    "; wait for earlier calls to finish"};
-}
-
-/// Under the lock.
-void Client::begin(const std::shared_ptr<Request>& request) {
-  const std::uint64_t number = next_call_++;
-  request->sent_number = number;
-  Open& open = calls_[number];
-  open.request = request;
-  open.sent_before = request->may_have_happened;
-  open.waiting_bytes = waiting_bytes_of(*request);
-  waiting_bytes_ += open.waiting_bytes;
-  enqueue(number, open);
-  watch_server();
-}
-
-/// Under the lock.
-Client::Calls::iterator Client::forget(Calls::iterator call) {
-  waiting_bytes_ -= call->second.waiting_bytes;
-  return calls_.erase(call);
+void Client::add_session_calls(const ClientSession::Requests& requests) {
+  for (const auto& request : requests) {
+    request->inline_done = true;
+    request->on_done = [weak = weak_from_this(), id = request->session](Request& ended) {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      self->update([&](ClientEffects& effects) {
+        effects.flushes = self->dispatcher_.on_session_reply(id, ended.error, effects.done);
+        effects.made_progress = !effects.done.empty();
+      });
+    };
+    dispatcher_.add(request);
+    connections_.on_call_added();
+  }
 }
 
 void Client::call(const std::shared_ptr<Request>& request) {
@@ -131,226 +129,292 @@ void Client::await_word(std::atomic<std::uint32_t>& word) {
   }
 }
 
-/// The server decides what was faster. Without one, what was never sent is as if it had not been asked.
-void Client::cancel(std::shared_ptr<Request> target) { end(target, errc::cancelled); }
-
-void Client::cancel(const node::CancelRequest& cancel) {
-  end(cancel.target, errc::cancelled, cancel.may_ask_again);
+void Client::end_call(Request& request, errc code, bool may_ask_again) {
+  update([&](ClientEffects& effects) {
+    effects.flushes = dispatcher_.cancel(request, code, may_ask_again, effects.done);
+    effects.made_progress = !effects.done.empty();
+  });
 }
 
-void Client::end(const std::shared_ptr<Request>& target, errc code, bool may_ask_again) {
-  Done done;
+void Client::flush() {
   {
     const std::lock_guard lock(mutex_);
-    const std::uint64_t number = target->sent_number;
-    const auto found = calls_.find(number);
-    if (found == calls_.end()) target->cancelled = true;  // it has ended, or comes yet
-    if (found == calls_.end() || found->second.given_up) return;
-    Open& open = found->second;
-    if (!open.sent || stage_ != Stage::ready) {
-      finish(number, error_of(open, code), done);
-    } else if (open.ends_with == errc::ok) {
-      open.ends_with = code;
-      to_cancel_.push_back({number, may_ask_again});
+    if (std::exchange(is_flushing_, true)) return;
+  }
+  std::unique_lock encoding(encode_mutex_);
+  CallBuffers buffers;
+  ClientEffects effects;
+  for (Outgoing next = next_outgoing(effects.done); next.connection != nullptr;
+       next = next_outgoing(effects.done)) {
+    const SteadyTime now = clock().steady();
+    // A failed send can be ignored: the end of the connection requeues the calls.
+    for (const auto& [number, request] : next.batch.calls) {
+      port::Call call = call_of(*request, number, now, next.server_time, buffers);
+      if (config_.forwards) call.principal = request->origin.principal;
+      (void)next.connection->send(config_.protocol->encode(call));
     }
+    for (const port::CancelCall& cancel : next.batch.cancels)
+      (void)next.connection->send(config_.protocol->encode(cancel));
   }
-  if (!done.empty()) tell_progress();
-  node::complete(executor(), done);
-  send_waiting();
+  encoding.unlock();
+  effects.made_progress = !effects.done.empty();
+  if (effects.made_progress) perform(effects);
 }
 
-/// What a call without an answer ends with: `unsent` when it was certainly not made.
-Error Client::error_of(const Open& open, Error unsent) {
-  const bool may_be_made = open.sent || open.sent_before;
-  if (!may_be_made || !node::may_change(*open.request)) return unsent;
-  return {errc::outcome_unknown,
-          std::string(name_of(unsent.code))
-              .append(" before the server answered; the operation may have taken effect")};
+/// Ends this thread's turn at flushing when nothing is left to send.
+Client::Outgoing Client::next_outgoing(node::Done& refused) {
+  const std::lock_guard lock(mutex_);
+  if (connections_.connector().is_ready()) {
+    const ClientLink& link = connections_.connector().link();
+    add_session_calls(dispatcher_.maybe_open_session());
+    // Held calls are flushed by `on_writable`, or when the move to the leader ends.
+    const bool holds_calls = connections_.holds_calls() || link.connection->unsent_bytes() > calls_unsent_max;
+    CallBatch batch = dispatcher_.take_batch(link.features, holds_calls, refused);
+    if (!batch.calls.empty() || !batch.cancels.empty())
+      return {std::move(batch), link.connection, link.server_time};
+  }
+  is_flushing_ = false;
+  return {};
 }
 
-/// Whether a call without an answer is made at the next connection. Its caller still wants it; and messages
-/// that the lost answer brought come again, or are not lost without a word (S69).
-bool Client::may_go_again(const Open& open) {
-  const bool remembered = open.request->origin.session.value != 0;
-  const bool is_harmless = !is_lost_delivery(*open.request) && !open.goes_once;
-  return open.ends_with == errc::ok && (!open.sent || remembered || is_harmless);
-}
-
-/// Under the lock. What went out stays until its answer comes, so that messages in it can be given back.
-void Client::finish(std::uint64_t number, Error error, Done& done) {
-  const auto found = calls_.find(number);
-  Open& open = found->second;
-  open.request->error = std::move(error);
-  done.push_back(open.request);
-  open.given_up = true;
-  const bool answer_comes = open.sent && stage_ == Stage::ready && open.request->kind == Kind::receive;
-  if (!answer_comes) forget(found);
-}
-
-void Client::answered(std::uint64_t link, port::Answer&& answer) {
-  Done done;
-  std::shared_ptr<Request> lost;
-  port::Answer unclaimed;
-  bool closing = false;
+void Client::on_answer(std::uint64_t link, port::Answer& answer) {
+  ClientEffects effects;
+  // If the call was abandoned, this may be the last owner of its request, which must not be destroyed under
+  // the lock.
+  std::shared_ptr<Request> abandoned;
+  std::vector<std::shared_ptr<node::SettleRequest>> releases;
   {
     const std::lock_guard lock(mutex_);
-    const auto found = calls_.find(answer.number);
-    if (link != link_ || found == calls_.end()) return;
-    Open& open = found->second;
-    heard_at_ = clock().steady();
-    health_.reacted();
-    health_.call_answered();
-    if (way_.is_logged_in) arm(heard_at_);
-    if (open.given_up) {
-      lost = std::move(open.request);
-      unclaimed = std::move(answer);
-    } else if (!goes_again(answer.number, open, answer.error)) {
-      take_answer(*open.request, std::move(answer), server_time_);
-      done.push_back(std::move(open.request));
-    }
-    if (lost != nullptr || !done.empty()) forget(found);
-    closing = closing_;
+    const ClientLink& current = connections_.connector().link();
+    PendingCall* const call = dispatcher_.find(answer.number);
+    if (link != current.id || call == nullptr) return;
+    if (call->is_abandoned) abandoned = call->request;
+    connections_.on_answer();
+    releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time, effects.done);
+    effects.made_progress = is_closing_;
   }
-  if (lost != nullptr) give_back(*lost, unclaimed);
-  if (closing) tell_progress();
-  node::complete(executor(), done);
-  send_waiting();
+  for (auto& release : releases) submit(std::move(release));
+  effects.flushes = true;
+  perform(effects);
 }
 
-/// S18: the session of this client has ended. A first try was not made, and goes again in a new one; of a
-/// repeated one nobody knows any more.
-bool Client::goes_again(std::uint64_t number, Open& open, Error& error) {
-  if (open.is_recalled && open.ends_with == errc::ok && error.code == errc::cancelled) {
-    open.is_recalled = open.sent = false;
-    return enqueue(number, open), true;
-  }
-  if (!would_cost_majority(*open.request, error) && rests(number, open, error.code)) return true;
-  if (open.sent_before) error = node::told_of_both_tries(*open.request, std::move(error));
-  const bool was_not_made = error.code == errc::cancelled || error.code == errc::no_quorum;
-  if (was_not_made && open.ends_with != errc::ok) error = open.ends_with;
-  if (!open.numbered || error.code != errc::session_expired) return false;
-  if (open.ends_with != errc::ok) return error = open.ends_with, false;
-  if (open.request->origin.session == session_.id) session_.open = false;
-  open.request->origin = {};
-  open.numbered = false;
-  open.sent = false;
-  enqueue(number, open);
-  return true;
-}
-
-/// Of a peer: whoever was asked does not serve, or no longer. What it did not make goes again, and what it
-/// may have made as after a break.
-bool Client::rests(std::uint64_t number, Open& open, errc code) {
-  if (!config_.forwards) return false;
-  if (code == errc::no_quorum && node::OrderGate::concerns(*open.request)) {
-    renew_at_ = std::min(renew_at_, clock().steady() + rest_time);
-    arm(renew_at_);
-  }
-  if (open.ends_with != errc::ok) return false;
-  const bool may_be_made = code == errc::outcome_unknown || code == errc::node_failed;
-  if (may_be_made ? !may_go_again(open) : code != errc::no_quorum && code != errc::closed) return false;
-  open.sent_before = open.sent_before || may_be_made;
-  open.sent = false;
-  rest_until_[open.request->shard.value] = clock().steady() + rest_time;
-  enqueue(number, open);
-  return true;
-}
-
-/// Releases messages that nobody waits for any more (S23), unless a repetition may hold the same leases.
-void Client::give_back(const Request& request, const port::Answer& answer) {
-  if (is_named_by_caller(request, attempt_prefix_)) return;
-  if (is_lost_delivery(request) || answer.proofs.size() != answer.reply.grants.size()) return;
-  for (auto& release : releases_of(answer.reply.grants, answer.proofs, request.shard, clock().steady()))
-    submit(std::move(release));
-}
-
-/// Under the lock.
-void Client::end_all(errc code, Done& done) {
-  for (auto& [number, open] : calls_) {
-    if (open.given_up) continue;
-    open.request->error = error_of(open, code);
-    done.push_back(std::move(open.request));
-  }
-  calls_.clear();
-  waiting_bytes_ = 0;
-  for (auto& [at, timer] : timers_) {
-    timer->error = errc::closed;
-    done.push_back(std::move(timer));
-  }
-  timers_.clear();
-}
-
-Result<void> Client::close(SteadyTime deadline) {
+void Client::on_timer() {
+  ClientEffects effects;
+  std::shared_ptr<port::Connection> replaced;
+  ConnectionManager::Actions actions;
+  CallDispatcher::Blocked blocked;
+  bool flushes = false;
   {
-    Way way;  // it is not worth the time any more
     const std::lock_guard lock(mutex_);
-    closing_ = true;
-    std::swap(way, way_);
+    if (is_closed()) return;
+    const SteadyTime now = clock().steady();
+    timer_.fired();
+    while (!scheduled_.empty() && scheduled_.begin()->first <= now)
+      effects.done.push_back(std::move(scheduled_.extract(scheduled_.begin()).mapped()));
+    dispatcher_.expire(now, connections_.timeout_error(), effects.done);
+    replaced = connections_.maybe_switch(now, effects.done);
+    flushes = dispatcher_.resume_deferred(now) || replaced != nullptr;
+    actions = connections_.poll(now);
+    // Only forwarded calls have observers. Checking them with each ping is often enough.
+    if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
+    timer_.fire_by(std::min({dispatcher_.next_deadline(), connections_.next_deadline(),
+                             scheduled_.empty() ? SteadyTime::never() : scheduled_.begin()->first}));
   }
-  send_waiting();
-  const bool all = end_calls(deadline);
-  if (all) {
-    close_sessions();
-    await_calls(std::min(deadline, clock().steady() + session_close_time));
+  if (replaced != nullptr) replaced->cancel();
+  if (actions.silent_link != 0)
+    on_end(actions.silent_link, Error(errc::timeout, "the server is not responding"));
+  for (const auto& connection : actions.cancel) connection->cancel();
+  for (const std::uint64_t link : actions.ping)
+    send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns)});
+  effects.made_progress = !effects.done.empty();
+  perform(effects);
+  for (const auto& [wait_observer, number] : blocked) wait_observer->waits(number, true);
+  if (flushes) flush();
+}
+
+// Connections.
+
+Result<void> Client::connect(SteadyTime deadline) {
+  for (const std::string& address : config_.addresses) {
+    if (transport_for(config_.transports, address) == nullptr)
+      return Error(errc::invalid_argument, no_transport_text(address));
   }
+  if (config_.addresses.empty()) return Error(errc::invalid_argument, "no server address was given");
+  {
+    const std::lock_guard lock(mutex_);
+    connections_.connect();
+  }
+  while (first_connect_ended_.load(std::memory_order_acquire) == 0 && clock().steady() < deadline)
+    executor().wait(first_connect_ended_, 0, deadline);
+  const std::lock_guard lock(mutex_);
+  if (connections_.connector().is_ready()) return {};
+  const Error& last = connections_.connector().last_error();
+  return last.code == errc::ok ? Error(errc::timeout, "no server answered in time") : last;
+}
+
+void Client::redirect(std::vector<std::string> addresses) {
+  update([&](ClientEffects& effects) {
+    std::erase_if(addresses,
+                  [this](const auto& one) { return transport_for(config_.transports, one) == nullptr; });
+    if (is_closed() || addresses == connections_.connector().addresses()) return;
+    effects.cancel.push_back(connections_.redirect(std::move(addresses), effects.done));
+    effects.made_progress = true;
+  });
+}
+
+std::vector<std::shared_ptr<Request>> Client::withdraw() {
+  ClientEffects effects;
+  node::Done requests;
   std::shared_ptr<port::Connection> connection;
   {
     const std::lock_guard lock(mutex_);
-    connection = connection_;
+    if (is_closed()) return requests;
+    connection = connections_.redirect({}, effects.done);
+    requests = dispatcher_.withdraw();
   }
-  if (connection != nullptr) connection->close();
-  abandon();
-  return all ? Result<void>() : Result<void>(errc::timeout);
+  if (connection != nullptr) connection->cancel();
+  { const std::lock_guard encoding(encode_mutex_); }
+  effects.made_progress = true;
+  perform(effects);
+  return requests;
 }
 
-/// Who only waits is sent away; what changes something may end. When the server has everything and says
-/// nothing for a quarter of the time, what is left are senders that wait for room.
-bool Client::end_calls(SteadyTime deadline) {
-  send_away(false);
+bool Client::is_stalled() const {
+  const std::lock_guard lock(mutex_);
+  return connections_.is_stalled();
+}
+
+/// Dialling under the lock is safe, because a transport never calls the handler from within `dial`.
+std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
+  DialHandler::Config handler{.link = link.id,
+                              .hello = {.features = port::feature_guarded_calls, .cluster = {}},
+                              .identification = config_.identification,
+                              .clock = surroundings().clock,
+                              .frame_bytes_max = answer_bytes_max};
+  return transport_for(config_.transports, link.address)
+      ->dial(link.address, {.timeout = timeout, .observer = surroundings().observer},
+             std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
+                                           *config_.entropy));
+}
+
+std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) {
+  const std::lock_guard lock(mutex_);
+  const ClientLink* const found = connections_.find(link);
+  return found == nullptr ? nullptr : found->connection;
+}
+
+void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) {
+  if (const auto connection = connection_of(link)) (void)connection->send(config_.protocol->encode(message));
+}
+
+void Client::on_open(std::uint64_t link) {
+  const std::lock_guard lock(mutex_);
+  connections_.on_activity(link);
+}
+
+Error Client::on_greeting(std::uint64_t link, const port::Greeting& greeting) {
+  std::unique_lock lock(mutex_);
+  const auto result = connections_.on_greeting(link, greeting);
+  const std::string address = connections_.connector().link().address;
+  lock.unlock();
+  if (result == ConnectionManager::GreetingResult::unexpected)
+    return {errc::peer_rejected, "a different server than expected answered at this address"};
+  if (result == ConnectionManager::GreetingResult::cluster_changed) {
+    observer().log(LogLevel::warning,
+                   address +
+                       " belongs to a different cluster than the previous server; check the "
+                       "addresses, unless the cluster was restored or recovered");
+  }
+  return {};
+}
+
+void Client::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) {
+  update([&](ClientEffects& effects) { connections_.on_welcome(link, welcome, login_sent_at, effects); });
+}
+
+Error Client::on_message(std::uint64_t link, port::ProtocolMessage& message) {
+  if (auto* answer = std::get_if<port::Answer>(&message)) {
+    on_answer(link, *answer);
+  } else if (const auto* pong = std::get_if<port::Pong>(&message)) {
+    update([&](ClientEffects& effects) { connections_.on_pong(link, *pong, effects); });
+  } else if (std::holds_alternative<port::Ping>(message)) {
+    update([&](ClientEffects&) { connections_.on_activity(link); });
+  } else {
+    return {errc::frame_invalid, "the other side sent a frame that a peerq server never sends"};
+  }
+  return {};
+}
+
+void Client::on_end(std::uint64_t link, const Error& why) {
+  update([&](ClientEffects& effects) { connections_.on_end(link, why, effects); });
+}
+
+// Closing.
+
+Result<void> Client::close(SteadyTime deadline) {
+  update([this](ClientEffects& effects) {
+    is_closing_ = effects.flushes = true;
+    effects.cancel.push_back(connections_.stop_following_leader());
+  });
+  const bool is_drained = drain(deadline);
+  if (is_drained) {
+    // A server holds a limited number of sessions, each for 10 minutes after its last call.
+    update([this](ClientEffects& effects) {
+      effects.flushes = connections_.connector().is_ready();
+      if (effects.flushes) add_session_calls(dispatcher_.close_sessions());
+    });
+    await_calls(std::min(deadline, clock().steady() + session_close_time));
+  }
+  std::unique_lock lock(mutex_);
+  const auto connection = connections_.connector().link().connection;
+  lock.unlock();
+  if (connection != nullptr) connection->close();
+  abandon();
+  return is_drained ? Result<void>() : Result<void>(errc::timeout);
+}
+
+/// Cancels long polls and lets the other calls finish. If the server has received everything and answers
+/// nothing for a quarter of the time, the remaining sends are waiting for capacity, and are cancelled too.
+/// Returns whether all calls finished in time.
+bool Client::drain(SteadyTime deadline) {
+  end_waiting_calls(false);
   const auto patience = (deadline - clock().steady()) / 4;
-  for (bool stalled = false; !stalled;) {
+  for (bool is_stuck = false; !is_stuck;) {
     const std::uint32_t seen = progress_.load(std::memory_order_acquire);
     if (await_calls(std::min(deadline, clock().steady() + patience))) return true;
     if (clock().steady() >= deadline) return false;
-    stalled = seen == progress_.load(std::memory_order_acquire) && has_sent_all();
+    const std::lock_guard lock(mutex_);
+    const Connector& connector = connections_.connector();
+    is_stuck = seen == progress_.load(std::memory_order_acquire) && connector.is_ready() &&
+               connector.link().connection->unsent_bytes() == 0 &&
+               !dispatcher_.calls().any_of([](const PendingCall& call) { return !call.sent; });
   }
-  send_away(true);
+  end_waiting_calls(true);
   return await_calls(deadline);
 }
 
-bool Client::has_sent_all() {
-  const std::lock_guard lock(mutex_);
-  return stage_ == Stage::ready && connection_->unsent_bytes() == 0 &&
-         std::all_of(calls_.begin(), calls_.end(), [](const auto& call) { return call.second.sent; });
-}
-
-void Client::send_away(bool senders) {
-  std::vector<std::shared_ptr<Request>> waiting;
+void Client::end_waiting_calls(bool includes_sends) {
+  std::vector<std::pair<std::shared_ptr<Request>, bool>> waiting;
   {
     const std::lock_guard lock(mutex_);
-    for (const auto& [number, open] : calls_) {
-      const bool waits = is_long_poll(*open.request) || (senders && open.request->kind == Kind::send);
-      if (!open.given_up && waits) waiting.push_back(open.request);
-    }
+    dispatcher_.calls().for_each([&](const PendingCall& call) {
+      const bool waits = call.is_long_poll() || (includes_sends && call.request->kind == Kind::send);
+      if (call.is_abandoned || !waits) return;
+      // The clients of a peer that closes repeat their receives at another one.
+      waiting.emplace_back(call.request,
+                           config_.forwards && dispatcher_.is_repeatable_by_caller(*call.request));
+    });
   }
-  // The clients of a peer that closes repeat their receives at another one.
-  for (const auto& request : waiting)
-    end(request, errc::closed, config_.forwards && is_named_by_caller(*request, attempt_prefix_));
+  for (const auto& [request, may_ask_again] : waiting) end_call(*request, errc::closed, may_ask_again);
 }
 
-/// Calls have ended without an answer: `close` may wait for them.
-void Client::tell_progress() {
-  progress_.fetch_add(1, std::memory_order_release);
-  executor().wake(progress_);
-}
-
-/// Whether every call had its answer by `deadline`.
+/// Returns whether no call was left by `deadline`.
 bool Client::await_calls(SteadyTime deadline) {
   for (;;) {
     const std::uint32_t seen = progress_.load(std::memory_order_acquire);
     {
       const std::lock_guard lock(mutex_);
-      if (calls_.empty() || stage_ == Stage::closed) return true;
+      if (dispatcher_.calls().empty() || is_closed()) return true;
     }
     if (clock().steady() >= deadline) return false;
     executor().wait(progress_, seen, deadline);
@@ -358,24 +422,20 @@ bool Client::await_calls(SteadyTime deadline) {
 }
 
 void Client::abandon() {
-  Done done;
-  Way way;
-  ServerSearch::Connections candidates;
-  std::shared_ptr<port::Connection> connection;
-  {
-    const std::lock_guard lock(mutex_);
-    stage_ = Stage::closed;
-    candidates = search_.stop();
-    link_ = ++links_;
-    connection = std::move(connection_);
-    std::swap(way, way_);
-    end_all(errc::closed, done);
-  }
-  end_first_connect();
-  node::complete(executor(), done);
+  Connections released;  // Releasing the last pointer to a connection cancels it.
+  update([&](ClientEffects& effects) {
+    timer_.stop();
+    released = connections_.close();
+    dispatcher_.fail_all(errc::closed, effects.done);
+    for (const auto& [at, request] : std::exchange(scheduled_, {})) {
+      request->error = errc::closed;
+      effects.done.push_back(request);
+    }
+    effects.ends_first_connect = true;
+  });
 }
 
-/// The transports end here and not with the last pointer to this client, which one of their threads may hold.
+/// The transports are destroyed here and not with the client, whose last owner may be one of their threads.
 void Client::shut() {
   abandon();
   std::vector<std::shared_ptr<port::Transport>> transports;
@@ -383,7 +443,7 @@ void Client::shut() {
   transports.swap(config_.transports);
 }
 
-/// Told by its checksum when it is read here: the server's disk, its memory or the way between is at fault.
+/// The checksum failed on this side, so the fault is in the server's disk or memory, or in the network.
 void Client::report_damage(ShardId, Error damage) {
   observer().log(LogLevel::error, "received a damaged message from the server: " + damage.text());
 }

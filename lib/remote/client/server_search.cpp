@@ -25,7 +25,7 @@ void ServerSearch::start(const std::vector<std::string>& addresses, SteadyTime n
   dial_at_ = now;
 }
 
-ServerSearch::Connections ServerSearch::stop() {
+Connections ServerSearch::stop() {
   Connections out;
   for (Probe& probe : std::exchange(probes_, {})) {
     if (probe.candidate.connection != nullptr) out.push_back(std::move(probe.candidate.connection));
@@ -37,12 +37,12 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
   Actions out;
   Probe* longest_due = nullptr;
   for (Probe& probe : probes_) {
-    if (probe.candidate.link != 0 && probe.due_at <= now) out.cancel.push_back(disconnect(probe, now));
+    if (probe.candidate.id != 0 && probe.due_at <= now) out.cancel.push_back(disconnect(probe, now));
     if (probe.ping_at <= now) {
-      out.ping.push_back(probe.candidate.link);
+      out.ping.push_back(probe.candidate.id);
       probe.ping_at = SteadyTime::never();
     }
-    const bool is_due = probe.candidate.link == 0 && probe.due_at <= now;
+    const bool is_due = probe.candidate.id == 0 && probe.due_at <= now;
     if (is_due && (longest_due == nullptr || probe.due_at < longest_due->due_at)) longest_due = &probe;
   }
   if (longest_due == nullptr || now < dial_at_) return out;
@@ -55,7 +55,7 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
 SteadyTime ServerSearch::next_poll() const noexcept {
   SteadyTime next = SteadyTime::never();
   for (const Probe& probe : probes_) {
-    const SteadyTime due = probe.candidate.link == 0 ? std::max(probe.due_at, dial_at_) : probe.due_at;
+    const SteadyTime due = probe.candidate.id == 0 ? std::max(probe.due_at, dial_at_) : probe.due_at;
     next = std::min({next, due, probe.ping_at});
   }
   return next;
@@ -63,20 +63,13 @@ SteadyTime ServerSearch::next_poll() const noexcept {
 
 ServerSearch::Probe* ServerSearch::probe_of(std::uint64_t link) noexcept {
   const auto found = std::find_if(probes_.begin(), probes_.end(),
-                                  [link](const Probe& probe) { return probe.candidate.link == link; });
+                                  [link](const Probe& probe) { return probe.candidate.id == link; });
   return found == probes_.end() ? nullptr : &*found;
 }
 
-Candidate* ServerSearch::find(std::uint64_t link) noexcept {
+ClientLink* ServerSearch::find(std::uint64_t link) noexcept {
   Probe* const probe = probe_of(link);
   return probe == nullptr ? nullptr : &probe->candidate;
-}
-
-std::shared_ptr<port::Connection> ServerSearch::connection_of(std::uint64_t link) const noexcept {
-  for (const Probe& probe : probes_) {
-    if (probe.candidate.link == link) return probe.candidate.connection;
-  }
-  return nullptr;
 }
 
 void ServerSearch::greeted(std::uint64_t link, SteadyTime now) noexcept {

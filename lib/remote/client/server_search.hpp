@@ -5,41 +5,22 @@
 // the search only briefly and a reachable one usually costs a single login. This class keeps the schedule;
 // the client dials and talks.
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
 
-#include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
-#include "peerq/port/transport.hpp"
-#include "remote/client/server_time.hpp"
+#include "remote/client/client_link.hpp"
 
 namespace peerq::remote {
 
-/// A connection that carries no calls yet.
-struct Candidate {
-  std::string address;
-  /// The client's number for the connection; 0 while there is none.
-  std::uint64_t link = 0;
-  std::shared_ptr<port::Connection> connection = nullptr;
-  /// From the server's greeting and welcome.
-  ClusterId cluster = {};
-  std::uint64_t features = 0;
-  PrincipalId principal = {};
-  ServerTime server_time = {};
-  bool is_logged_in = false;
-};
-
-/// **Thread** one.
+/// **Thread** one at a time.
 class ServerSearch {
  public:
-  using Connections = std::vector<std::shared_ptr<port::Connection>>;
-
-  /// What the client has to do now. The candidates are valid until `stop`.
+  /// What the client has to do now. `dial` is valid until `stop`; `ping` holds link ids.
   struct Actions {
-    Candidate* dial = nullptr;
+    ClientLink* dial = nullptr;
     std::vector<std::uint64_t> ping;
     Connections cancel;
   };
@@ -53,11 +34,10 @@ class ServerSearch {
   Actions poll(SteadyTime now);
   SteadyTime next_poll() const noexcept;
 
-  /// Null if the connection is not one of the search.
-  Candidate* find(std::uint64_t link) noexcept;
-  std::shared_ptr<port::Connection> connection_of(std::uint64_t link) const noexcept;
+  /// Returns null if the link does not belong to the search.
+  ClientLink* find(std::uint64_t link) noexcept;
 
-  // Events of a connection that `find` knows.
+  // Events of a link that `find` knows.
   void greeted(std::uint64_t link, SteadyTime now) noexcept;
   void logged_in(std::uint64_t link, SteadyTime now) noexcept;
   /// The server has answered a ping, but has no leader.
@@ -67,7 +47,7 @@ class ServerSearch {
 
  private:
   struct Probe {
-    Candidate candidate;
+    ClientLink candidate;
     /// Without a connection: the earliest next dial. With one: when it is given up for its silence.
     SteadyTime due_at;
     SteadyTime ping_at = SteadyTime::never();

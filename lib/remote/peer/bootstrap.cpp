@@ -8,7 +8,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 
+#include "remote/dial_handler.hpp"
+#include "remote/frame_limits.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_certificate.hpp"
 #include "remote/transport_for.hpp"
@@ -23,111 +26,102 @@ constexpr auto round_pause = std::chrono::milliseconds(100);
 /// Twice the longest pause between two calls of a peer that finds nobody listening (peer_link.cpp).
 constexpr auto sole_member_pause = std::chrono::seconds(2);
 
-/// What the others said in one round.
-struct RoundResults {
-  RoundResults(std::size_t asked, std::size_t founders)
-      : open(asked), results(founders, Error(errc::timeout, "no response")) {}
-
-  std::mutex mutex;
-  std::size_t open;
-  std::vector<Result<port::Founding>> results;
-  /// Raised when nobody is left to answer.
-  std::atomic<std::uint32_t> complete{0};
-};
-
-/// One connection to another founder, from its dial to its answer.
-class StatusQuery final : public port::ConnectionHandler {
+/// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
+class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
  public:
-  StatusQuery(const BootstrapConfig& config, PeerId to, std::shared_ptr<RoundResults> round_results,
-              std::size_t place)
-      : config_(without_transports(config)),
-        to_(to),
-        round_(std::move(round_results)),
-        place_(place),
-        decoder_(config.protocol->make_decoder()) {
-    handshake_.hello.cluster = config.self->rules().cluster;
-    config.entropy->fill(handshake_.hello.nonce);
+  /// Keeps no transport: a transport's thread may be the last owner of this object, and must not destroy one.
+  QueryRound(BootstrapConfig config, std::size_t peers) : config_(std::move(config)), queries_(peers) {
+    config_.transports.clear();
   }
 
-  static std::shared_ptr<port::Connection> query_all(const std::shared_ptr<StatusQuery>& question,
-                                                     port::Transport& transport, const std::string& address) {
-    const std::lock_guard lock(question->mutex_);
-    question->connection_ = transport.dial(address, {.timeout = query_timeout}, question);
-    return question->connection_;
+  /// Blocks until all have answered or the time is up. Returns a result for each of `peers`. This peer itself
+  /// is not queried, and its result is an error.
+  std::vector<Result<port::Founding>> run(const std::vector<port::Server>& peers,
+                                          const std::vector<std::shared_ptr<port::Transport>>& transports) {
+    std::unique_lock lock(mutex_);
+    for (std::size_t i = 0; i < peers.size(); ++i) {
+      if (peers[i].id == config_.self->rules().self) continue;
+      ++unanswered_;
+      queries_[i].connection = dial(i, peers[i], *transport_for(transports, peers[i].address));
+    }
+    if (unanswered_ == 0) is_complete_ = 1;
+    lock.unlock();
+    const SteadyTime until = config_.clock->steady() + query_timeout;
+    while (is_complete_.load(std::memory_order_acquire) == 0 && config_.clock->steady() < until)
+      config_.executor->wait(is_complete_, 0, until);
+    for (const Query& query : queries_) {
+      if (query.connection != nullptr) query.connection->cancel();
+    }
+    std::vector<Result<port::Founding>> results;
+    lock.lock();
+    for (const Query& query : queries_)
+      results.push_back(query.result.value_or(Error(errc::timeout, "no response")));
+    return results;
   }
-
-  void on_open() override { say(handshake_.hello); }
-  void on_frame(SharedBytes frame) override {
-    auto decoded = decoder_->decode_from_peer(std::move(frame));
-    Error error = decoded ? std::visit([this](auto& message) { return take(message); }, *decoded->message)
-                          : std::move(decoded).error();
-    if (error.code != errc::ok) answer(std::move(error));
-  }
-  void on_end(const Error& why) override { answer(why); }
 
  private:
-  /// A transport's thread may be the last to hold this, and no transport can end there.
-  static BootstrapConfig without_transports(BootstrapConfig config) {
-    config.transports.clear();
-    return config;
+  struct Query {
+    std::shared_ptr<port::Connection> connection;
+    /// Used only by the connection's callbacks.
+    bool is_logged_in = false;
+    /// The answer or the first error.
+    std::optional<Result<port::Founding>> result;
+  };
+
+  std::shared_ptr<port::Connection> dial(std::uint64_t link, const port::Server& peer,
+                                         port::Transport& transport) {
+    DialHandler::Config handler{
+        .link = link,
+        .hello = {.cluster = config_.self->rules().cluster},
+        .identification = make_peer_identification(config_.self->authenticator(), peer.id),
+        .clock = config_.clock,
+        .frame_bytes_max = bootstrap_bytes_max,
+        .accepts_peer_frames = true};
+    return transport.dial(peer.address, {.timeout = query_timeout},
+                          std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
+                                                        *config_.protocol, *config_.entropy));
   }
-  std::shared_ptr<port::Connection> connection() {
+  std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override {
     const std::lock_guard lock(mutex_);
-    return connection_;
+    return queries_[link].connection;
   }
-  void say(const port::ProtocolMessage& message) {
-    (void)connection()->send(config_.protocol->encode(message));
+  void send_on(std::uint64_t link, const port::ProtocolMessage& message) override {
+    (void)connection_of(link)->send(config_.protocol->encode(message));
   }
-
-  Error take(port::Greeting& greeting) {
-    if (Error error = check_version(greeting); error.code != errc::ok) return error;
-    handshake_.greeting = greeting;
-    auto login = config_.self->authenticator().login(handshake_, connection()->peer(), to_);
-    if (!login) return std::move(login).error();
-    connection()->allow_frames(bootstrap_bytes_max);
-    say(std::move(*login));
-    return {};
+  void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
+    queries_[link].is_logged_in = true;
+    send_on(link, port::Founding{.peer = config_.self->status().peer});
   }
-  Error take(port::Welcome& welcome) {
-    Error error = config_.self->authenticator().check(handshake_, connection()->peer(), welcome);
-    is_welcome_ = error.code == errc::ok;
-    if (is_welcome_) say(port::Founding{.peer = config_.self->status().peer});
-    return error;
-  }
-  Error take(port::Founding& founding) {
-    if (!is_welcome_) return {errc::frame_invalid, "received a response before the login was accepted"};
-    if (Error error = check_certified_id(connection()->peer(), founding.peer); error.code != errc::ok)
+  Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
+    auto* const status = std::get_if<port::Founding>(&message);
+    if (status == nullptr) return {errc::frame_invalid, "received a frame of an unexpected type"};
+    if (!queries_[link].is_logged_in)
+      return {errc::frame_invalid, "received a response before the login was accepted"};
+    const auto connection = connection_of(link);
+    if (Error error = check_certified_id(connection->peer(), status->peer); error.code != errc::ok)
       return error;
-    answer(std::move(founding));
-    connection()->close();
+    finish(link, std::move(*status));
+    connection->close();
     return {};
   }
-  Error take(port::Refusal& refusal) { return std::move(refusal.error); }
-  template <class Other>
-  Error take(Other&) {
-    return {errc::frame_invalid, "received a frame of an unexpected type"};
+  void on_end(std::uint64_t link, const Error& why) override { finish(link, why); }
+
+  void finish(std::uint64_t link, Result<port::Founding> result) {
+    const std::lock_guard lock(mutex_);
+    if (queries_[link].result.has_value()) return;
+    queries_[link].result.emplace(std::move(result));
+    if (--unanswered_ != 0) return;
+    is_complete_.store(1, std::memory_order_release);
+    config_.executor->wake(is_complete_);
   }
 
-  /// The first counts.
-  void answer(Result<port::Founding> results) {
-    if (std::exchange(has_answered_, true)) return;
-    const std::lock_guard lock(round_->mutex);
-    round_->results[place_] = std::move(results);
-    if (--round_->open != 0) return;
-    round_->complete.store(1, std::memory_order_release);
-    config_.executor->wake(round_->complete);
-  }
-
-  const BootstrapConfig config_;
-  const PeerId to_;
-  const std::shared_ptr<RoundResults> round_;
-  const std::size_t place_;
-  const std::unique_ptr<port::FrameDecoder> decoder_;
-  Handshake handshake_;
-  bool is_welcome_ = false;
-  bool has_answered_ = false;
+  BootstrapConfig config_;
+  /// Guards `unanswered_`, the results, and the connections until all are dialled.
   std::mutex mutex_;
-  std::shared_ptr<port::Connection> connection_;
+  std::vector<Query> queries_;
+  std::size_t unanswered_ = 0;
+  /// Set to 1 when every query has a result.
+  std::atomic<std::uint32_t> is_complete_{0};
 };
 
 constexpr std::string_view rejected_at_bootstrap =
@@ -154,7 +148,7 @@ class ClusterDiscovery {
       : config_(config),
         self_(config.self->status().peer),
         place_(config.self->rules().self),
-        listed_(config.self->authenticator().known().committed().servers) {}
+        listed_(config.self->authenticator()->known().committed().servers) {}
 
   /// Nothing: it is not known yet, see `missing`.
   std::optional<Result<port::Founding>> bootstrap_round() {
@@ -203,27 +197,8 @@ class ClusterDiscovery {
     return *std::find_if(founders.begin(), founders.end(), is_own);
   }
 
-  /// All at once; of this one itself nothing is heard.
   std::vector<Result<port::Founding>> query_all() const {
-    const auto is_other = [this](const port::Server& member) { return member.id != place_; };
-    const auto others = std::count_if(listed_.begin(), listed_.end(), is_other);
-    const auto round_results =
-        std::make_shared<RoundResults>(static_cast<std::size_t>(others), listed_.size());
-    std::vector<std::shared_ptr<port::Connection>> connections;
-    for (std::size_t i = 0; i < listed_.size(); ++i) {
-      if (listed_[i].id == place_) continue;
-      const std::string& address = listed_[i].address;
-      const auto question = std::make_shared<StatusQuery>(config_, listed_[i].id, round_results, i);
-      connections.push_back(
-          StatusQuery::query_all(question, *transport_for(config_.transports, address), address));
-    }
-    const SteadyTime until = config_.clock->steady() + query_timeout;
-    while (round_results->complete.load(std::memory_order_acquire) == 0 && !connections.empty() &&
-           config_.clock->steady() < until)
-      config_.executor->wait(round_results->complete, 0, until);
-    for (const auto& connection : connections) connection->cancel();
-    const std::lock_guard lock(round_results->mutex);
-    return round_results->results;
+    return std::make_shared<QueryRound>(config_, listed_.size())->run(listed_, config_.transports);
   }
 
   Result<port::Founding> adopt(const port::Server& from, const port::Founding& theirs) {

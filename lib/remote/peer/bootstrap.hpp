@@ -7,7 +7,6 @@
 // take it over from whoever has it. Its directory is the decision: nobody is told before that is durable.
 
 #include <atomic>
-#include <cstddef>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -21,9 +20,6 @@
 
 namespace peerq::remote {
 
-/// The largest frame of a founder that has logged in.
-inline constexpr std::size_t bootstrap_bytes_max = 1024 * 1024;
-
 /// What one founder says to the others. **Thread** any.
 class BootstrapPeer {
  public:
@@ -32,7 +28,7 @@ class BootstrapPeer {
       : authenticator_(std::move(authenticator)), status_(std::move(status)) {}
 
   const PeerRules& rules() const noexcept { return authenticator_->rules(); }
-  const PeerAuthenticator& authenticator() const noexcept { return *authenticator_; }
+  const std::shared_ptr<const PeerAuthenticator>& authenticator() const noexcept { return authenticator_; }
   const port::Founding& status() const noexcept { return status_; }
   bool is_alone() const { return authenticator_->known().committed().servers.size() == 1; }
 

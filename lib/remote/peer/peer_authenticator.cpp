@@ -15,11 +15,11 @@ std::string peer_name(PeerId peer) { return "peer " + std::to_string(peer.value)
 
 class PeerIdentification final : public Identification {
  public:
-  explicit PeerIdentification(std::shared_ptr<const PeerAuthenticator> authenticator) noexcept
-      : authenticator_(std::move(authenticator)) {}
+  PeerIdentification(std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected) noexcept
+      : authenticator_(std::move(authenticator)), expected_(expected) {}
 
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
-    return authenticator_->login(handshake, server, {});
+    return authenticator_->login(handshake, server, expected_);
   }
   Error check(const Handshake& handshake, const port::PeerIdentity& server,
               const port::Welcome& welcome) const override {
@@ -28,6 +28,7 @@ class PeerIdentification final : public Identification {
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
+  const PeerId expected_;
 };
 
 }  // namespace
@@ -120,8 +121,8 @@ Error PeerAuthenticator::check_signature(const port::PeerFacts& facts, port::Pee
 }
 
 std::shared_ptr<const Identification> make_peer_identification(
-    std::shared_ptr<const PeerAuthenticator> authenticator) {
-  return std::make_shared<PeerIdentification>(std::move(authenticator));
+    std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected) {
+  return std::make_shared<PeerIdentification>(std::move(authenticator), expected);
 }
 
 }  // namespace peerq::remote

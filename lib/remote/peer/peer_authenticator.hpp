@@ -61,8 +61,8 @@ class PeerAuthenticator {
   const std::shared_ptr<KnownPeers> known_;
 };
 
-/// For a client that passes on the calls of others: it may meet any peer of the cluster.
+/// Logs in as a peer. `expected` is as for `PeerAuthenticator::login`.
 std::shared_ptr<const Identification> make_peer_identification(
-    std::shared_ptr<const PeerAuthenticator> authenticator);
+    std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected = {});
 
 }  // namespace peerq::remote

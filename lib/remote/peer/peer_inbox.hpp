@@ -1,7 +1,6 @@
 #pragma once
 // What other peers say, on its way to who listens.
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -9,17 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/base/limits.hpp"
 #include "peerq/port/peer_network.hpp"
 
 namespace peerq::remote {
-
-/// The largest frame of a client that has said who it is: the most that one call may send, each message with
-/// all the attributes and ids that it can have.
-inline constexpr std::size_t call_bytes_max = limits::entry_size_max + 3 * 1024 * 1024;
-/// The largest frame of a peer: such a call passed on, or the entry that it became behind some others. A peer
-/// that is turned away for its size would come with the same again.
-inline constexpr std::size_t peer_frame_bytes_max = call_bytes_max + 5 * 1024 * 1024;
 
 /// Hands on one thing after the other of each peer. Of its connections the newest counts: what comes on
 /// another one is from before a break. **Thread** any.

@@ -4,8 +4,9 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
-#include "remote/peer/peer_inbox.hpp"
+#include "remote/frame_limits.hpp"
 
 namespace peerq::remote {
 
@@ -54,75 +55,6 @@ bool is_unreachable(errc code) {
 }
 
 }  // namespace
-
-/// One connection from its dial on.
-class PeerLink::Talk final : public port::ConnectionHandler {
- public:
-  Talk(std::weak_ptr<PeerLink> link, std::uint64_t number, const PeerLinkConfig& config, PeerId to)
-      : link_(std::move(link)),
-        number_(number),
-        to_(to),
-        authenticator_(config.authenticator),
-        decoder_(config.protocol->make_decoder()),
-        clock_(config.clock) {
-    handshake_.hello.cluster = authenticator_->rules().cluster;
-    config.entropy->fill(handshake_.hello.nonce);
-  }
-
-  void on_open() override {
-    if (const auto link = link_.lock()) link->send_on(number_, handshake_.hello);
-  }
-  void on_frame(SharedBytes frame) override {
-    const auto link = link_.lock();
-    const auto connection = link == nullptr ? nullptr : link->connection_of(number_);
-    if (connection == nullptr) return;
-    link->note_activity(number_);
-    auto decoded = decoder_->decode(std::move(frame));
-    const auto take = [&](auto& message) { return this->take(*link, *connection, message); };
-    Error error = decoded ? std::visit(take, *decoded->message) : std::move(decoded).error();
-    decoder_->release();
-    if (error.code != errc::ok) link->ended(number_, error);
-  }
-  void on_end(const Error& why) override {
-    if (const auto link = link_.lock()) link->ended(number_, why);
-  }
-
- private:
-  // Not ok: the connection is given up for it.
-  Error take(PeerLink& link, port::Connection& connection, port::Greeting& greeting) {
-    if (Error error = check_version(greeting); error.code != errc::ok) return error;
-    handshake_.greeting = greeting;
-    auto login = authenticator_->login(handshake_, connection.peer(), to_);
-    if (!login) return std::move(login).error();
-    connection.allow_frames(welcome_bytes_max);
-    link.send_on(number_, std::move(*login));
-    return {};
-  }
-  Error take(PeerLink& link, port::Connection& connection, port::Welcome& welcome) {
-    Error error = authenticator_->check(handshake_, connection.peer(), welcome);
-    if (error.code == errc::ok) link.welcomed(number_, welcome);
-    return error;
-  }
-  Error take(PeerLink&, port::Connection&, port::Refusal& refusal) { return std::move(refusal.error); }
-  Error take(PeerLink& link, port::Connection&, port::Ping& ping) {
-    link.send_on(number_, port::Pong{.number = ping.number, .now = clock_->steady()});
-    return {};
-  }
-  /// It was heard, which is all.
-  Error take(PeerLink&, port::Connection&, port::Pong&) { return {}; }
-  template <class Other>
-  Error take(PeerLink&, port::Connection&, Other&) {
-    return {errc::frame_invalid, "received a frame of an unexpected type"};
-  }
-
-  const std::weak_ptr<PeerLink> link_;
-  const std::uint64_t number_;
-  const PeerId to_;
-  const std::shared_ptr<const PeerAuthenticator> authenticator_;
-  const std::unique_ptr<port::FrameDecoder> decoder_;
-  const std::shared_ptr<port::Clock> clock_;
-  Handshake handshake_;
-};
 
 void PeerLink::send(std::vector<port::PeerWord>&& words) const {
   std::shared_ptr<port::Connection> connection;
@@ -184,7 +116,7 @@ SteadyTime PeerLink::poll() {
   }
   if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});
   if (silent == 0) return next;
-  ended(silent, Error(errc::timeout, "the peer is not responding"));
+  on_end(silent, Error(errc::timeout, "the peer is not responding"));
   return SteadyTime::never();  // the alarm is set
 }
 
@@ -206,16 +138,22 @@ void PeerLink::dial(SteadyTime now) {
   dialled_at_ = now;
   backlog_from_.reset();
   silent_at_ = now + timeout + peer_silence_max;
-  auto id = std::make_shared<Talk>(weak_from_this(), ++link_id_, config_, to_.id);
-  connection_ = transport_->dial(to_.address, {.timeout = timeout}, std::move(id));
+  DialHandler::Config handler{.link = ++link_id_,
+                              .hello = {.cluster = config_.authenticator->rules().cluster},
+                              .identification = make_peer_identification(config_.authenticator, to_.id),
+                              .clock = config_.clock,
+                              .frame_bytes_max = welcome_bytes_max};
+  connection_ = transport_->dial(to_.address, {.timeout = timeout},
+                                 std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
+                                                               *config_.protocol, *config_.entropy));
 }
 
-std::shared_ptr<port::Connection> PeerLink::connection_of(std::uint64_t id) const {
+std::shared_ptr<port::Connection> PeerLink::connection_of(std::uint64_t id) {
   const std::lock_guard lock(mutex_);
   return id == link_id_ ? connection_ : nullptr;
 }
 
-void PeerLink::send_on(std::uint64_t id, const port::ProtocolMessage& message) const {
+void PeerLink::send_on(std::uint64_t id, const port::ProtocolMessage& message) {
   if (const auto connection = connection_of(id)) transmit(*connection, message);
 }
 
@@ -224,7 +162,19 @@ void PeerLink::note_activity(std::uint64_t id) {
   if (id == link_id_) silent_at_ = config_.clock->steady() + peer_silence_max;
 }
 
-void PeerLink::welcomed(std::uint64_t id, port::Welcome& welcome) {
+Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting&) {
+  note_activity(id);
+  return {};
+}
+
+Error PeerLink::on_message(std::uint64_t id, port::ProtocolMessage& message) {
+  note_activity(id);
+  if (std::holds_alternative<port::Ping>(message) || std::holds_alternative<port::Pong>(message)) return {};
+  return {errc::frame_invalid, "received a frame of an unexpected type"};
+}
+
+void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) {
+  note_activity(id);
   bool was_down = false;
   {
     const std::lock_guard lock(mutex_);
@@ -242,7 +192,7 @@ void PeerLink::welcomed(std::uint64_t id, port::Welcome& welcome) {
 }
 
 /// Chance in the pause keeps peers that lost each other from meeting in the same moment again and again.
-void PeerLink::ended(std::uint64_t id, const Error& why) {
+void PeerLink::on_end(std::uint64_t id, const Error& why) {
   std::shared_ptr<port::Connection> connection;
   bool is_new = false;
   {

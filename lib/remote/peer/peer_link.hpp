@@ -16,6 +16,7 @@
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"
+#include "remote/dial_handler.hpp"
 #include "remote/peer/peer_authenticator.hpp"
 
 namespace peerq::remote {
@@ -30,7 +31,7 @@ struct PeerLinkConfig {
 };
 
 /// **Thread** any.
-class PeerLink : public std::enable_shared_from_this<PeerLink> {
+class PeerLink final : public DialListener, public std::enable_shared_from_this<PeerLink> {
  public:
   /// Asks for `look` at this time, from any thread; called under a lock of the link.
   using Alarm = std::function<void(SteadyTime)>;
@@ -58,17 +59,19 @@ class PeerLink : public std::enable_shared_from_this<PeerLink> {
   void close();
 
  private:
-  class Talk;
   enum class Stage : std::uint8_t { waiting, connecting, ready, closed };
+
+  std::shared_ptr<port::Connection> connection_of(std::uint64_t id) override;
+  void send_on(std::uint64_t id, const port::ProtocolMessage& message) override;
+  Error on_greeting(std::uint64_t id, const port::Greeting& greeting) override;
+  void on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime login_sent_at) override;
+  Error on_message(std::uint64_t id, port::ProtocolMessage& message) override;
+  void on_end(std::uint64_t id, const Error& why) override;
 
   void dial(SteadyTime now);
   void check_backlog();
   void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
-  std::shared_ptr<port::Connection> connection_of(std::uint64_t id) const;
-  void send_on(std::uint64_t id, const port::ProtocolMessage& message) const;
   void note_activity(std::uint64_t id);
-  void welcomed(std::uint64_t id, port::Welcome& welcome);
-  void ended(std::uint64_t id, const Error& why);
   void log(LogLevel level, const std::string& what) const;
 
   const PeerLinkConfig config_;

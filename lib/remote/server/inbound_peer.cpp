@@ -1,131 +1,134 @@
-// Another peer's connection: it says who it is, then it tells things, or passes on the calls of others. Or a
-// founder's, who asks how the cluster begins.
+#include "remote/server/inbound_peer.hpp"
 
+#include <chrono>
 #include <string>
-#include <utility>
+#include <variant>
 
+#include "remote/frame_limits.hpp"
 #include "remote/peer/peer_certificate.hpp"
-#include "remote/server/server_connection.hpp"
 
 namespace peerq::remote {
 
 namespace {
 
-/// Who asks waits for 2 s.
+/// The joining peer waits 2 s for its answer.
 constexpr auto admission_max = std::chrono::milliseconds(1'500);
 /// Well below any heartbeat interval that is of use on a network.
 constexpr auto partial_report_interval = std::chrono::milliseconds(10);
 
 }  // namespace
 
-/// Null: no peers are taken.
-const PeerAuthenticator* Server::ServerConnection::peers() const noexcept {
-  if (is_guest()) return guests_;
-  return config().peer_listener == nullptr ? nullptr : config().peers.get();
-}
-
-/// Founders and newcomers each have an id of a cluster under which they ask; null: it is neither.
-const PeerAuthenticator* Server::ServerConnection::guests_of(const port::Hello& hello) const noexcept {
-  const auto* const bootstrap = config().bootstrap ? &config().bootstrap->authenticator() : nullptr;
-  const auto* const newcomers = config().joining ? config().joining->authenticator.get() : nullptr;
-  for (const PeerAuthenticator* const one : {bootstrap, newcomers}) {
-    if (one != nullptr && hello.cluster == one->rules().cluster) return one;
+bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
+  // Bootstrapping and joining peers each ask for a special cluster id.
+  const auto* const bootstrap = config().bootstrap ? config().bootstrap->authenticator().get() : nullptr;
+  const auto* const joining = config().joining ? config().joining->authenticator.get() : nullptr;
+  for (const PeerAuthenticator* const one : {bootstrap, joining}) {
+    if (!is_provisional() && one != nullptr && hello.cluster == one->rules().cluster) provisional_ = one;
   }
-  return nullptr;
-}
-
-/// One that is about to begin a cluster alone only hangs up: who is refused calls ever more seldom, and would
-/// not be heard at its next start.
-void Server::ServerConnection::turn_stranger_away(ClusterId wanted) {
-  const bool is_forming = config().peers == nullptr && config().bootstrap;
-  if (!is_forming) return refuse(Error(errc::peer_rejected, "this server belongs to another cluster"));
-  if (!config().bootstrap->is_alone()) {
-    return refuse(Error(errc::peer_rejected,
-                        "this peer has not joined a cluster yet, which is normal during bootstrap; if "
-                        "it persists, check that all members have the same list of peers"));
-  }
-  if (wanted != joining_cluster()) config().bootstrap->note_contacted();
-  connection_->close();
-}
-
-void Server::ServerConnection::take_peer(const port::Login& login) {
-  const PeerAuthenticator* const peers = this->peers();
-  if (peers == nullptr)
-    return refuse(Error(errc::peer_rejected, "this server does not accept connections from peers"));
-  const auto peer = peers->identify(handshake_, connection_->peer(), login);
-  if (!peer) return refuse(peer.error());
-  peer_ = *peer;
-  is_peers_ = true;
-  if (!is_guest()) peer_login_ = server_->inbox_.next_login();
-  way_ = std::make_shared<node::PassingWay>();
-  connection_->allow_frames(is_guest() ? bootstrap_bytes_max : peer_frame_bytes_max);
-  port::Welcome welcome = peers->welcome(handshake_, connection_->peer(), peer_);
-  welcome.now = config().service->clock().steady();
-  Stage expected = Stage::login;
-  if (!stage_.compare_exchange_strong(expected, Stage::ready)) return;
-  send(welcome);
-  if (!is_guest()) peers->known().notify_login(peer_);
-}
-
-/// False: it was refused, since it has left.
-bool Server::ServerConnection::is_member() {
-  if (config().peers->known().has(peer_)) return true;
-  refuse(Error(errc::peer_rejected,
-               "peer " + std::to_string(peer_.value) + " is no longer a member of this cluster"));
+  greeting.cluster = is_provisional() ? provisional_->rules().cluster : config().cluster;
+  greeting.peer = is_provisional() ? provisional_->rules().self : config().peer;
+  if (!hello.cluster || *hello.cluster == greeting.cluster) return true;
+  reject_other_cluster(*hello.cluster);
   return false;
 }
 
-void Server::ServerConnection::take(port::PeerWords& said) {
-  if (is_guest())
-    return refuse(
-        Error(errc::frame_invalid, "received peer messages from a peer that has not joined the cluster"));
-  if (!is_member()) return;
-  for (port::PeerWord& word : said.words) {
-    if (auto* message = std::get_if<port::PeerMessage>(&word.what)) message->peer = peer_;
+/// A peer that is about to form a cluster alone closes without a refusal. A refused peer redials ever more
+/// rarely, and this one would then not notice it at its next start.
+void InboundPeer::reject_other_cluster(ClusterId wanted) {
+  const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
+  if (!is_bootstrapping)
+    return channel_->refuse({errc::peer_rejected, "this server belongs to another cluster"});
+  if (!config().bootstrap->is_alone()) {
+    return channel_->refuse({errc::peer_rejected,
+                             "this peer has not joined a cluster yet, which is normal during bootstrap; if "
+                             "it persists, check that all members have the same list of peers"});
+  }
+  if (wanted != joining_cluster()) config().bootstrap->note_contacted();
+  channel_->connection().close();
+}
+
+void InboundPeer::on_login(const Handshake& handshake, const port::Login& login) {
+  const PeerAuthenticator* const members = config().peer_listener == nullptr ? nullptr : config().peers.get();
+  const PeerAuthenticator* const authenticator = is_provisional() ? provisional_ : members;
+  if (authenticator == nullptr)
+    return channel_->refuse({errc::peer_rejected, "this server does not accept connections from peers"});
+  port::Connection& connection = channel_->connection();
+  const auto peer = authenticator->identify(handshake, connection.peer(), login);
+  if (!peer) return channel_->refuse(peer.error());
+  id_ = *peer;
+  is_logged_in_ = true;
+  if (!is_provisional()) login_ = channel_->context().inbox.next_login();
+  connection.allow_frames(is_provisional() ? bootstrap_bytes_max : peer_frame_bytes_max);
+  port::Welcome welcome = authenticator->welcome(handshake, connection.peer(), id_);
+  welcome.now = channel_->now();
+  if (!channel_->become_ready(ServerChannel::Stage::login)) return;
+  channel_->send(welcome);
+  if (!is_provisional()) authenticator->known().notify_login(id_);
+}
+
+bool InboundPeer::check_membership() {
+  if (config().peers->known().has(id_)) return true;
+  channel_->refuse(
+      {errc::peer_rejected, "peer " + std::to_string(id_.value) + " is no longer a member of this cluster"});
+  return false;
+}
+
+void InboundPeer::on_messages(port::PeerWords& messages) {
+  if (is_provisional()) {
+    return channel_->refuse(
+        {errc::frame_invalid, "received peer messages from a peer that has not joined the cluster"});
+  }
+  if (!check_membership()) return;
+  for (port::PeerWord& message : messages.words) {
+    if (auto* raft = std::get_if<port::PeerMessage>(&message.what)) raft->peer = id_;
   }
   if (report_partial_at_ == SteadyTime::never()) report_partial_at_ = {};
-  if (!server_->inbox_.deliver(peer_, peer_login_, std::move(said.words))) connection_->cancel();
+  if (!channel_->context().inbox.deliver(id_, login_, std::move(messages.words)))
+    channel_->connection().cancel();
 }
 
-void Server::ServerConnection::on_partial_frame() {
+void InboundPeer::on_partial_frame() {
   if (report_partial_at_ == SteadyTime::never()) return;
-  const SteadyTime now = config().service->clock().steady();
+  const SteadyTime now = channel_->now();
   if (now < report_partial_at_) return;
   report_partial_at_ = now + partial_report_interval;
-  if (!server_->inbox_.deliver(peer_, peer_login_, {})) connection_->cancel();
+  if (!channel_->context().inbox.deliver(id_, login_, {})) channel_->connection().cancel();
 }
 
-void Server::ServerConnection::take(const port::Founding& asked) {
-  if (!is_guest())
-    return refuse(Error(errc::frame_invalid,
-                        "received a bootstrap request from neither an initial member nor a joining peer"));
-  if (const Error error = check_certified_id(connection_->peer(), asked.peer); error.code != errc::ok)
-    return refuse(error);
-  if (config().joining != nullptr && guests_ == config().joining->authenticator.get())
-    return admit(asked.peer);
-  send(config().bootstrap->answer());
+void InboundPeer::on_cluster_query(const port::Founding& query) {
+  if (!is_provisional()) {
+    return channel_->refuse(
+        {errc::frame_invalid,
+         "received a bootstrap request from neither an initial member nor a joining peer"});
+  }
+  if (Error error = check_certified_id(channel_->connection().peer(), query.peer); error.code != errc::ok)
+    return channel_->refuse(std::move(error));
+  if (config().joining != nullptr && provisional_ == config().joining->authenticator.get())
+    return admit(query.peer);
+  channel_->send(config().bootstrap->status());
 }
 
-/// A newcomer says under which id it comes. The catalog decides: nobody comes in the place of another.
-void Server::ServerConnection::admit(PeerId newcomer) {
-  const auto place = guests_->known().find(peer_);
-  if (!place)
-    return refuse(Error(errc::peer_rejected, "the cluster no longer expects a new peer at that address"));
+/// The joining peer has stated its real id. The catalog decides whether it may claim the address, so that no
+/// peer can take the place of another.
+void InboundPeer::admit(PeerId joining) {
+  const auto expected = provisional_->known().find(id_);
+  if (!expected)
+    return channel_->refuse(
+        {errc::peer_rejected, "the cluster no longer expects a new peer at that address"});
   auto request = std::make_shared<node::MembersRequest>();
   request->verb = engine::MemberVerb::claim;
-  request->peer = newcomer;
-  request->address = place->address;
-  request->deadline = config().service->clock().steady() + admission_max;
+  request->peer = joining;
+  request->address = expected->address;
+  request->deadline = channel_->now() + admission_max;
   request->inline_done = true;
-  request->on_done = [self = shared_from_this()](node::Request& ended) { self->admitted(ended.error); };
-  config().service->submit(std::move(request));
-}
-
-void Server::ServerConnection::admitted(const Error& error) {
-  if (error.code != errc::ok) return refuse(error);
-  send(port::Founding{.peer = config().peer,
-                      .identity = config().joining->identity,
-                      .members = config().peers->known().committed().servers});
+  request->on_done = [channel = channel_](node::Request& ended) {
+    if (ended.error.code != errc::ok) return channel->refuse(ended.error);
+    const ServerConfig& server = channel->config();
+    channel->send(port::Founding{.peer = server.peer,
+                                 .identity = server.joining->identity,
+                                 .members = server.peers->known().committed().servers});
+  };
+  channel_->service().submit(std::move(request));
 }
 
 }  // namespace peerq::remote

@@ -1,7 +1,7 @@
 #include "remote/server/server.hpp"
 
 #include <algorithm>
-#include <utility>
+#include <chrono>
 
 #include "remote/server/server_connection.hpp"
 
@@ -9,27 +9,26 @@ namespace peerq::remote {
 
 namespace {
 
-/// How often connections are looked at.
 constexpr auto poll_interval = std::chrono::seconds(1);
-/// From a client's first byte until it has said who it is, when nobody else comes.
+/// From the accept until the login arrives, when no other connection is logging in.
 constexpr auto login_time = std::chrono::seconds(5);
-/// A thousand clients that come back at once wait for the server, not it for them. Ending those whose turn
-/// has not come would only make them knock again, and let nobody in.
+/// Added for each other connection that is logging in. When a thousand clients return at once, it is the
+/// server that is slow. Dropping those that are still waiting would only make them redial, and admit none.
 constexpr auto login_time_per_pending = std::chrono::milliseconds(20);
 constexpr auto login_time_max = std::chrono::seconds(30);
-/// More than transports take to close a connection whose other side does nothing.
+/// Longer than a transport takes to close a connection whose remote side does not react.
 constexpr auto closing_time = std::chrono::seconds(6);
 
 }  // namespace
 
 Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& transport,
                                    const std::string& address) {
-  auto accept = [weak = weak_from_this()](std::shared_ptr<port::Connection> connection) {
+  auto acceptor = [weak = weak_from_this()](std::shared_ptr<port::Connection> connection) {
     const auto self = weak.lock();
     return self == nullptr ? nullptr : self->accept(std::move(connection));
   };
   auto listener =
-      transport->listen(address, {.observer = config_.service->surroundings().observer}, std::move(accept));
+      transport->listen(address, {.observer = service().surroundings().observer}, std::move(acceptor));
   if (!listener) return std::move(listener).error();
   std::string at = (*listener)->address();
   {
@@ -43,54 +42,67 @@ Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& trans
 }
 
 std::shared_ptr<port::ConnectionHandler> Server::accept(std::shared_ptr<port::Connection> connection) {
-  auto visit = std::make_shared<ServerConnection>(shared_from_this(), std::move(connection));
+  const auto self = shared_from_this();
+  auto handler = std::make_shared<ServerConnection>(
+      std::shared_ptr<ServerContext>(self, &context_), std::move(connection),
+      [self](const ServerConnection& ended) { self->remove(ended); });
   const std::lock_guard lock(mutex_);
   if (closed_) return nullptr;
-  positions_.emplace(visit.get(), connections_.emplace(connections_.end(), visit));
-  return visit;
+  positions_.emplace(handler.get(), connections_.emplace(connections_.end(), handler));
+  return handler;
 }
 
-/// Looks at all connections from time to time: one timer for all of them.
-void Server::schedule_poll() {
-  auto request = std::make_shared<node::CallAtRequest>();
-  request->at = config_.service->clock().steady() + poll_interval;
-  request->on_done = [weak = weak_from_this()](node::Request& ended) {
-    const auto self = weak.lock();
-    if (self == nullptr || ended.error.code != errc::ok) return;
-    {
-      const std::lock_guard lock(self->mutex_);
-      if (self->closed_) return;
-    }
-    const auto live_connections = self->live_connections();
-    const auto at_the_door = std::count_if(live_connections.begin(), live_connections.end(),
-                                           [](const auto& visit) { return visit->is_at_the_door(); });
-    const auto login_max = std::min<std::chrono::nanoseconds>(
-        login_time + (at_the_door - 1) * login_time_per_pending, login_time_max);
-    const SteadyTime now = self->config_.service->clock().steady();
-    for (const auto& visit : live_connections) visit->look(now, login_max);
-    self->refusals_.poll();
-    self->poll_membership();
-    self->schedule_poll();
-  };
-  config_.service->submit(std::move(request));
+void Server::remove(const ServerConnection& connection) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto position = positions_.extract(&connection)) connections_.erase(position.mapped());
+  }
+  removals_.fetch_add(1, std::memory_order_release);
+  service().executor().wake(removals_);
 }
 
-Server::Connections Server::live_connections() const {
-  Connections out;
+std::vector<std::shared_ptr<ServerConnection>> Server::live_connections() const {
+  std::vector<std::shared_ptr<ServerConnection>> out;
   const std::lock_guard lock(mutex_);
   for (const auto& weak : connections_) {
-    if (auto visit = weak.lock()) out.push_back(std::move(visit));
+    if (auto connection = weak.lock()) out.push_back(std::move(connection));
   }
   return out;
 }
 
-void Server::remove(const ServerConnection& visit) {
+/// One timer serves all connections.
+void Server::schedule_poll() {
+  auto request = std::make_shared<node::CallAtRequest>();
+  request->at = service().clock().steady() + poll_interval;
+  request->on_done = [weak = weak_from_this()](node::Request& ended) {
+    const auto self = weak.lock();
+    if (self != nullptr && ended.error.code == errc::ok) self->poll();
+  };
+  service().submit(std::move(request));
+}
+
+void Server::poll() {
   {
     const std::lock_guard lock(mutex_);
-    if (const auto position = positions_.extract(&visit)) connections_.erase(position.mapped());
+    if (closed_) return;
   }
-  removals_.fetch_add(1, std::memory_order_release);
-  config_.service->executor().wake(removals_);
+  const auto all = live_connections();
+  const auto pending =
+      std::count_if(all.begin(), all.end(), [](const auto& one) { return one->awaits_login(); });
+  const auto login_max =
+      std::min<std::chrono::nanoseconds>(login_time + (pending - 1) * login_time_per_pending, login_time_max);
+  const SteadyTime now = service().clock().steady();
+  for (const auto& one : all) one->poll(now, login_max);
+  context_.refusals.poll();
+  // A peer outside its cluster cannot forward calls, so its clients would wait in vain.
+  const bool is_outsider = service().is_outsider();
+  if (!context_.is_outsider.exchange(is_outsider) && is_outsider) {
+    service().observer().log(
+        LogLevel::warning,
+        "the other peers no longer count this peer as a member of the cluster; disconnecting its clients");
+    disconnect_clients();
+  }
+  schedule_poll();
 }
 
 void Server::close(SteadyTime deadline) {
@@ -99,39 +111,29 @@ void Server::close(SteadyTime deadline) {
     const std::lock_guard lock(mutex_);
     listeners.swap(listeners_);
   }
-  // Who comes meanwhile is let in, and sees his connection end: a refusal would end all calls of that client.
+  // A client that arrives meanwhile is accepted and then closed. A refusal would fail all of its calls.
   listeners.clear();
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
   }
-  for (const auto& visit : live_connections()) visit->close();
-  const SteadyTime until = std::min(deadline, config_.service->clock().steady() + closing_time);
+  for (const auto& one : live_connections()) one->connection().close();
+  const SteadyTime until = std::min(deadline, service().clock().steady() + closing_time);
   for (;;) {
     const std::uint32_t seen = removals_.load(std::memory_order_acquire);
-    if (connections() == 0 || config_.service->clock().steady() >= until) return;
-    config_.service->executor().wait(removals_, seen, until);
+    if (connections() == 0 || service().clock().steady() >= until) return;
+    service().executor().wait(removals_, seen, until);
   }
 }
 
 void Server::retire() {
-  is_retired_ = true;
-  disconnect_clients();
-}
-
-/// Clients of a peer that has left its cluster would wait in vain for what it passes on.
-void Server::poll_membership() {
-  const bool is_outsider = config_.service->is_outsider();
-  if (is_outsider_.exchange(is_outsider) == is_outsider || !is_outsider) return;
-  config_.service->observer().log(
-      LogLevel::warning,
-      "the other peers no longer count this peer as a member of the cluster; disconnecting its clients");
+  context_.is_retired = true;
   disconnect_clients();
 }
 
 void Server::disconnect_clients() const {
-  for (const auto& visit : live_connections()) {
-    if (!visit->is_peers()) visit->close();
+  for (const auto& one : live_connections()) {
+    if (!one->is_peer()) one->connection().close();
   }
 }
 
@@ -143,7 +145,7 @@ void Server::abandon() {
     listeners.swap(listeners_);
   }
   listeners.clear();
-  for (const auto& visit : live_connections()) visit->cancel();
+  for (const auto& one : live_connections()) one->connection().cancel();
 }
 
 std::size_t Server::connections() const {

@@ -1,125 +1,72 @@
 #pragma once
-// One client's connection, or another peer's, from its first word to its last answer.
+// One accepted connection of a client or peer.
 
-#include <atomic>
 #include <chrono>
-#include <deque>
+#include <functional>
 #include <memory>
-#include <mutex>
-#include <string>
 
-#include "node/order_gate.hpp"
-#include "remote/server/open_calls.hpp"
-#include "remote/server/requests.hpp"
-#include "remote/server/server.hpp"
+#include "remote/server/call_handler.hpp"
+#include "remote/server/idle_monitor.hpp"
+#include "remote/server/inbound_peer.hpp"
+#include "remote/server/server_channel.hpp"
 
 namespace peerq::remote {
 
-class Server::ServerConnection final : public port::ConnectionHandler,
-                                       public node::WaitObserver,
-                                       public std::enable_shared_from_this<ServerConnection> {
+/// Decodes frames, performs the handshake and answers pings. It passes calls to a `CallHandler`, and whatever
+/// concerns peers to an `InboundPeer`.
+class ServerConnection final : public port::ConnectionHandler,
+                               public std::enable_shared_from_this<ServerConnection> {
  public:
-  ServerConnection(std::shared_ptr<Server> server, std::shared_ptr<port::Connection> connection);
+  /// Called once, after the connection has ended.
+  using OnEnd = std::function<void(const ServerConnection&)>;
 
-  void on_open() override;
+  ServerConnection(std::shared_ptr<ServerContext> context, std::shared_ptr<port::Connection> connection,
+                   OnEnd on_end);
+
+  void on_open() override { channel_->set_stage(Stage::hello); }
   void on_frame(SharedBytes frame) override;
-  void on_partial_frame() override;
-  void on_writable() override;
+  void on_partial_frame() override { peer_.on_partial_frame(); }
+  void on_writable() override { calls_->on_writable(); }
   void on_end(const Error& why) override;
-  void waits(std::uint64_t call_number, bool is_elsewhere) override;
 
-  /// Ends the connection of a client that does not say in `login_max` who it is, or says nothing.
-  /// **Thread** any.
-  void look(SteadyTime now, std::chrono::nanoseconds login_max);
-  /// Whether it has yet to say who it is. **Thread** any.
-  bool is_at_the_door() const noexcept { return is_at_the_door(stage_); }
-  void close() { connection_->close(); }
-  void cancel() { connection_->cancel(); }
-  /// Whether another peer has logged in, or is about to.
-  bool is_peers() const noexcept { return is_peers_; }
+  // These may be called from any thread.
+
+  /// Drops the connection if it has sent no login within `login_max` or is silent, and pings if necessary.
+  /// Calls must not overlap.
+  void poll(SteadyTime now, std::chrono::nanoseconds login_max);
+  bool awaits_login() const noexcept { return channel_->stage() < Stage::authenticating; }
+  bool is_peer() const noexcept { return peer_.is_logged_in(); }
+  port::Connection& connection() const noexcept { return channel_->connection(); }
 
  private:
-  enum class Stage : std::uint8_t { connecting, hello, login, identifying, ready, refused };
-  static bool is_at_the_door(Stage stage) noexcept { return stage < Stage::identifying; }
+  using Stage = ServerChannel::Stage;
 
-  void take(const port::Hello& hello);
-  void take(const port::Login& login);
-  void take(const port::Ping& ping);
-  /// It was heard, which is all.
-  void take(const port::Pong&) {}
-  void take(const port::Call& call);
-  void take(const port::CancelCall& cancel);
-  // visit_peer.cpp
-  void turn_stranger_away(ClusterId wanted);
-  void take_peer(const port::Login& login);
-  bool is_member();
-  void take(port::PeerWords& said);
-  void take(const port::Founding& asked);
-  void admit(PeerId newcomer);
-  void admitted(const Error& error);
-  const PeerAuthenticator* peers() const noexcept;
-  const PeerAuthenticator* guests_of(const port::Hello& hello) const noexcept;
-  bool is_guest() const noexcept { return guests_ != nullptr; }
-  /// What only a server says, or only at another time.
+  void handle(const port::Hello& hello);
+  void handle(const port::Login& login);
+  void handle(const port::Ping& ping);
+  /// Its arrival is all that matters.
+  void handle(const port::Pong&) {}
+  void handle(const port::CancelCall& cancel) { calls_->on_cancel(cancel); }
+  void handle(port::PeerWords& messages) { peer_.on_messages(messages); }
+  void handle(const port::Founding& query) { peer_.on_cluster_query(query); }
+  /// Frames that only a server sends.
   template <class Other>
-  void take(const Other&) {
-    refuse(Error(errc::frame_invalid, "received a frame of an unexpected type"));
+  void handle(const Other&) {
+    channel_->refuse({errc::frame_invalid, "received a frame of an unexpected type"});
   }
+  void handle_call(const port::Call& call, const SharedBytes& frame);
+  void on_authenticated(const Result<PrincipalId>& principal);
 
-  void identified(const Result<PrincipalId>& principal);
-  void finished(node::Request& request);
-  void deliver();
-  void answer(std::uint64_t number, Error error);
-  void send(const port::ProtocolMessage& message);
-  void refuse(Error error);
-  void drop(const Error& why);
-  void note(Stage stage, const Error& why);
-  void give_back(const node::ReceiveRequest& request);
-  void hold_back();
-  CallContext context(PrincipalId principal) const;
-  const ServerConfig& config() const noexcept { return server_->config_; }
-
-  const std::shared_ptr<Server> server_;
-  const std::shared_ptr<port::Connection> connection_;
+  const OnEnd on_end_;
+  const std::shared_ptr<ServerChannel> channel_;
+  const std::shared_ptr<CallHandler> calls_;
   const std::unique_ptr<port::FrameDecoder> decoder_;
-  const SteadyTime began_;
-  std::atomic<std::int64_t> heard_ns_;
-  std::atomic<Stage> stage_{Stage::connecting};
-  /// Touched by the connection's calls alone until `stage_` is ready, constant afterwards.
+  const SteadyTime accepted_at_;
+  InboundPeer peer_;
+  IdleMonitor idle_;
+  /// Written before the stage becomes ready, and constant afterwards.
   Handshake handshake_;
   PrincipalId principal_;
-  /// Nobody: a client.
-  PeerId peer_;
-  /// Of a founder or a newcomer that asks about the cluster: who knows them; `peer_` is its place among them.
-  const PeerAuthenticator* guests_ = nullptr;
-  std::atomic<bool> is_peers_{false};
-  std::uint64_t peer_login_ = 0;
-  /// When a partial frame may next be reported. Never until the connection has carried Raft messages: one
-  /// that forwards calls does not name the leader.
-  SteadyTime report_partial_at_ = SteadyTime::never();
-  /// Of the sends that the peer passes on.
-  std::shared_ptr<node::PassingWay> way_;
-
-  /// Touched by `look` alone: signs of life other than frames, and when there was one.
-  std::uint64_t received_bytes_ = 0;
-  std::size_t unsent_bytes_ = 0;
-  SteadyTime alive_;
-  SteadyTime pinged_;
-
-  /// Guards what follows; never held while calling anything but the connection, which calls nobody back.
-  std::mutex mutex_;
-  bool ended_ = false;
-  bool holding_ = false;
-  OpenCalls calls_;
-  /// Receives that have ended, while the client has yet to take what was sent before.
-  std::deque<std::shared_ptr<node::Request>> deliveries_;
-  std::size_t undelivered_bytes_ = 0;
-  bool delivering_ = false;
-  /// Who said to log in; for the log.
-  std::string user_;
-
-  /// Touched by the connection's calls alone: the one that is being taken.
-  SharedBytes frame_;
 };
 
 }  // namespace peerq::remote

@@ -13,6 +13,7 @@
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "remote/client/client.hpp"
+#include "remote/frame_limits.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
 #include "support/sim/made_send.hpp"

@@ -1,0 +1,291 @@
+#include "remote/client/call_dispatcher.hpp"
+
+#include <fmt/format.h>
+
+#include <chrono>
+
+#include "node/retries.hpp"
+#include "remote/client/calls.hpp"
+#include "remote/releases.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+using node::Kind;
+using node::Request;
+
+/// How long an unsent forwarded receive may outlast its wait time. It is long enough for an election.
+constexpr auto election_patience = std::chrono::seconds(5);
+/// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
+constexpr auto blocked_after = std::chrono::seconds(3);
+
+/// Whether a repeat would apply the change again. Deleting a message is idempotent (S34). The catalog has no
+/// sessions: its changes have ids and a guard instead (`node::CatalogGuard`).
+bool needs_sequence(const Request& request) {
+  if (request.origin.session.value != 0) return false;
+  switch (request.kind) {
+    case Kind::send:
+    case Kind::kick:
+    case Kind::purge:
+    case Kind::cancel_messages:
+    case Kind::change_group:
+    case Kind::transact:
+    case Kind::start_redrive:
+    case Kind::stop_redrive:
+    case Kind::put_schedule:
+    case Kind::remove_schedule: return true;
+    case Kind::settle: {
+      const auto& settle = static_cast<const node::SettleRequest&>(request);
+      return settle.verb != engine::Verb::erase || !settle.results.empty();
+    }
+    default: return false;
+  }
+}
+
+/// An attempt id lets a resent receive find its messages, or its former position among the waiters (S21).
+bool needs_attempt_id(const Request& request) {
+  if (request.kind != Kind::receive) return false;
+  const auto& receive = static_cast<const node::ReceiveRequest&>(request);
+  const bool is_never_resent = receive.erase && receive.origin.session.value == 0;
+  return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
+}
+
+/// The leader's final refusal of a membership change carries a reason. Other peers answer without one.
+bool would_cost_majority(const Request& request, const Error& error) {
+  return request.kind == Kind::change_members && error.code == errc::no_quorum && !error.detail.empty();
+}
+
+/// The outcome of a conditional change at a server that would ignore the condition.
+Error unguarded(bool was_sent_before) {
+  if (!was_sent_before) return {errc::not_supported, "the server is too old for conditional changes"};
+  return {errc::outcome_unknown, "the answer was lost, and the server is too old to repeat the call safely"};
+}
+
+}  // namespace
+
+CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer)
+    : config_(config),
+      clock_(clock),
+      timer_(timer),
+      attempt_prefix_(fmt::format("{:016x}-", config.entropy->number())),
+      calls_(config.max_waiting_bytes) {}
+
+/// Inserts by call number, so that a resent call precedes the younger ones that are waiting (S61).
+void CallDispatcher::enqueue(PendingCall& call) {
+  Request& request = *call.request;
+  if (needs_attempt_id(request))
+    static_cast<node::ReceiveRequest&>(request).attempt_id = attempt_prefix_ + std::to_string(call.number);
+  const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
+  // A peer's session belongs to the node's owner, and cannot carry the calls of other users.
+  const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
+  call.is_unrepeatable = lacks_sequence && !has_session;
+  auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
+  queue.insert(std::lower_bound(queue.begin(), queue.end(), call.number), call.number);
+  next_expiry_ = std::min(next_expiry_, expires_at(call));
+  timer_.fire_by(next_expiry_);
+}
+
+bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, node::Done& done) {
+  PendingCall* const call = calls_.find(request.sent_number);
+  if (call == nullptr) request.cancelled = true;  // It has finished, or has yet to be submitted.
+  if (call == nullptr || call->is_abandoned) return false;
+  if (!call->sent) {
+    calls_.fail_unanswered(*call, code, done);
+  } else if (call->cancel_code == errc::ok) {
+    call->cancel_code = code;
+    cancels_.push_back({call->number, may_ask_again});
+  }
+  return true;
+}
+
+CallBatch CallDispatcher::take_batch(std::uint64_t features, bool holds_calls, node::Done& done) {
+  CallBatch batch;
+  const std::size_t limit = holds_calls ? 0 : CallBatch::calls_max;
+  while (!sendable_.empty() && batch.calls.size() < limit) take_front(sendable_, features, batch, done);
+  while (!unsequenced_.empty() && batch.calls.size() < limit && session_.can_assign(calls_))
+    take_front(unsequenced_, features, batch, done);
+  batch.cancels.swap(cancels_);
+  return batch;
+}
+
+void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, std::uint64_t features, CallBatch& batch,
+                                node::Done& done) {
+  PendingCall* const call = calls_.find(queue.front());
+  queue.pop_front();
+  if (call == nullptr || call->is_abandoned) return;
+  if (config_.forwards && backoff_.defer(*call, clock_.steady()))
+    return timer_.fire_by(backoff_.next_deadline());
+  Request& request = *call->request;
+  if (call->sent_before && node::can_undo_later_change(request)) request.guard.repeated = true;
+  // An older server ignores `repeated` and applies the change, as it does for its own clients. Failing
+  // instead would fail calls at each change of leader during an upgrade.
+  if (request.guard.expected_version != 0 && (features & port::feature_guarded_calls) == 0)
+    return calls_.fail(*call, unguarded(call->sent_before), done);
+  if (node::has_change_id(request) && request.origin.sequence == 0) {
+    request.origin.sequence = config_.entropy->number() | 1U;
+    // A peer or client that sent it before gave it no id, so that attempt would not be recognised.
+    if (!request.guard.repeated) request.guard.first_sent_at = clock_.steady();
+  }
+  if (&queue == &unsequenced_) session_.assign(*call);
+  call->sent = true;
+  batch.calls.emplace_back(call->number, call->request);
+}
+
+std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(PendingCall& call,
+                                                                            port::Answer&& answer,
+                                                                            const ServerTime& time,
+                                                                            node::Done& done) {
+  std::vector<std::shared_ptr<node::SettleRequest>> releases;
+  if (call.is_abandoned) {
+    // If the caller can repeat the receive, the repeat may already hold the same leases.
+    const auto& grants = answer.reply.grants;
+    if (!is_repeatable_by_caller(*call.request) && !call.is_deleting_receive() &&
+        answer.proofs.size() == grants.size())
+      releases = releases_of(grants, answer.proofs, call.request->shard, clock_.steady());
+  } else if (should_resend(call, answer.error)) {
+    enqueue(call);
+    return releases;
+  } else {
+    take_answer(*call.request, std::move(answer), time);
+    done.push_back(std::move(call.request));
+  }
+  calls_.erase(call);
+  return releases;
+}
+
+/// Either prepares the call for another attempt, or turns `error` into what the caller is to see.
+bool CallDispatcher::should_resend(PendingCall& call, Error& error) {
+  if (error.code == errc::ok) return false;
+  const bool is_cancelled = call.cancel_code != errc::ok;
+  if (call.is_recalled && !is_cancelled && error.code == errc::cancelled) {
+    call.is_recalled = call.sent = false;
+    return true;
+  }
+  if (config_.forwards && !would_cost_majority(*call.request, error)) {
+    const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
+    timer_.fire_by(backoff_.next_deadline());
+    if (retries) return true;
+  }
+  if (call.sent_before) error = node::told_of_both_tries(*call.request, std::move(error));
+  // A first attempt that finds the session expired had no effect, and is resent in a new one. For a repeat,
+  // the error has become `outcome_unknown` above (S18).
+  const bool needs_new_session = call.has_sequence && error.code == errc::session_expired;
+  const bool had_no_effect =
+      needs_new_session || error.code == errc::cancelled || error.code == errc::no_quorum;
+  if (is_cancelled && had_no_effect) error = call.cancel_code;
+  if (is_cancelled || !needs_new_session) return false;
+  session_.on_expired(call.request->origin.session);
+  call.request->origin = {};
+  call.has_sequence = call.sent = false;
+  return true;
+}
+
+void CallDispatcher::recall_long_polls() {
+  calls_.for_each([this](PendingCall& call) {
+    if (!call.is_long_poll() || !call.sent || call.is_abandoned || call.cancel_code != errc::ok) return;
+    call.is_recalled = true;
+    const bool may_ask_again = node::is_repeatable(*call.request) || call.request->origin.session.value != 0;
+    cancels_.push_back({call.number, may_ask_again});
+  });
+}
+
+bool CallDispatcher::is_repeatable_by_caller(const Request& request) const {
+  if (!node::is_repeatable(request)) return false;
+  return request.origin.session.value != 0 ||
+         !static_cast<const node::ReceiveRequest&>(request).attempt_id.starts_with(attempt_prefix_);
+}
+
+void CallDispatcher::requeue_all(node::Done& done) {
+  sendable_.clear();
+  unsequenced_.clear();
+  cancels_.clear();
+  backoff_.on_disconnect();
+  const errc no_server = config_.forwards ? errc::no_quorum : errc::unreachable;
+  calls_.for_each([&](PendingCall& call) {
+    if (call.is_abandoned) return calls_.erase(call);
+    const bool may_resend = call.may_resend();
+    call.sent_before = call.sent_before || call.sent;
+    call.sent = false;
+    if (may_resend) return enqueue(call);
+    calls_.fail_unanswered(call, call.cancel_code != errc::ok ? call.cancel_code : no_server, done);
+  });
+}
+
+node::Done CallDispatcher::withdraw() {
+  node::Done requests;
+  calls_.fail_all(errc::closed, requests);
+  for (const auto& request : requests)
+    request->may_have_happened = std::exchange(request->error, {}).code == errc::outcome_unknown;
+  sendable_.clear();
+  unsequenced_.clear();
+  session_.forget();
+  return requests;
+}
+
+ClientSession::Requests CallDispatcher::maybe_open_session() {
+  if (unsequenced_.empty() || session_.can_assign(calls_) || session_.is_opening()) return {};
+  return session_.open(SessionId(config_.entropy->number() | 1U), calls_, clock_.steady());
+}
+
+/// Calls that need a session are never sent without one, so they fail if the server refuses to open it. If
+/// the server did not answer, they wait for the next attempt or for their own deadline.
+bool CallDispatcher::on_session_reply(SessionId id, const Error& error, node::Done& done) {
+  const auto result = session_.on_reply(id, error);
+  if (!result) return false;
+  const errc code = result->code;
+  const bool is_unanswered =
+      code == errc::timeout || code == errc::unreachable || code == errc::outcome_unknown;
+  if (code == errc::ok || is_unanswered) return true;
+  for (const std::uint64_t number : std::exchange(unsequenced_, {})) {
+    PendingCall* const call = calls_.find(number);
+    if (call != nullptr && !call->is_abandoned) calls_.fail(*call, *result, done);
+  }
+  return true;
+}
+
+void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done) {
+  if (next_expiry_ > now) return;
+  next_expiry_ = SteadyTime::never();
+  calls_.for_each([&](PendingCall& call) {
+    if (call.is_abandoned) return;
+    if (const SteadyTime at = expires_at(call); at > now) {
+      next_expiry_ = std::min(next_expiry_, at);
+    } else if (config_.forwards) {
+      calls_.fail_unanswered(
+          call, call.sent ? Error(errc::timeout) : Error(errc::no_quorum, config_.no_quorum_detail), done);
+    } else {
+      calls_.fail_unanswered(call, error, done);
+    }
+  });
+}
+
+/// A forwarded long poll that finds no leader reports that soon after its wait time has ended (S48).
+SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
+  const Request& request = *call.request;
+  if (!config_.forwards || call.sent || request.kind != Kind::receive) return request.deadline;
+  const SteadyTime wait_until = static_cast<const node::ReceiveRequest&>(request).wait_until;
+  if (wait_until == SteadyTime()) return request.deadline;
+  return std::min(request.deadline, wait_until + election_patience);
+}
+
+bool CallDispatcher::resume_deferred(SteadyTime now) {
+  const std::vector<std::uint64_t> numbers = backoff_.take_deferred(now);
+  for (const std::uint64_t number : numbers) {
+    if (PendingCall* const call = calls_.find(number)) enqueue(*call);
+  }
+  return !numbers.empty();
+}
+
+CallDispatcher::Blocked CallDispatcher::take_blocked(SteadyTime now) {
+  Blocked out;
+  calls_.for_each([&](PendingCall& call) {
+    if (!call.sent || call.is_abandoned || call.request->wait_observer == nullptr) return;
+    call.slow_since = std::min(call.slow_since, now);
+    if (now - call.slow_since < blocked_after) return;
+    out.emplace_back(std::exchange(call.request->wait_observer, nullptr), call.request->call_number);
+  });
+  return out;
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,115 @@
+#pragma once
+// Decides which of a client's calls are sent, resent or failed. It does no I/O.
+//
+// When a connection ends, the pending calls are resent in their original order. A change carries a sequence
+// number of the client's session, so that the server applies it once (S18). A receive carries an attempt id,
+// so that it gets the same messages (S21). A call that can have neither, and may have taken effect, fails
+// with `outcome_unknown`.
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "peerq/port/clock.hpp"
+#include "remote/client/call_table.hpp"
+#include "remote/client/client_config.hpp"
+#include "remote/client/client_session.hpp"
+#include "remote/client/client_timer.hpp"
+#include "remote/client/forward_backoff.hpp"
+#include "remote/client/server_time.hpp"
+
+namespace peerq::remote {
+
+/// What is to be written to the connection next.
+struct CallBatch {
+  /// So few that the largest calls together cannot overflow the connection's send buffer.
+  static constexpr std::size_t calls_max = 4;
+
+  /// Each request with its call number.
+  std::vector<std::pair<std::uint64_t, std::shared_ptr<node::Request>>> calls;
+  /// Each refers to a call that was sent earlier or is in `calls`.
+  std::vector<port::CancelCall> cancels;
+};
+
+/// Methods append finished requests to `done`, for the owner to complete.
+/// **Ownership** the constructor's arguments outlive it. **Thread** one at a time.
+class CallDispatcher {
+ public:
+  /// Observers, each with the number under which it knows its request.
+  using Blocked = std::vector<std::pair<std::shared_ptr<node::WaitObserver>, std::uint64_t>>;
+
+  CallDispatcher(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer);
+
+  const CallTable& calls() const noexcept { return calls_; }
+  PendingCall* find(std::uint64_t number) noexcept { return calls_.find(number); }
+  void add(std::shared_ptr<node::Request> request) { enqueue(calls_.add(std::move(request))); }
+  /// Fails an unsent call with `code`. For a call in flight it queues a cancellation, and the server decides
+  /// the outcome. Returns false if the request is not pending.
+  bool cancel(node::Request& request, errc code, bool may_ask_again, node::Done& done);
+
+  /// Marks the next calls as sent, and returns them with all cancellations. Requires a connection that is
+  /// logged in; `features` are its server's. With `holds_calls`, returns only cancellations.
+  CallBatch take_batch(std::uint64_t features, bool holds_calls, node::Done& done);
+  /// Finishes or requeues the call. If it was abandoned, returns the requests that release the messages in
+  /// the answer (S23).
+  std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
+                                                              const ServerTime& time, node::Done& done);
+  /// Asks the server to cancel the long polls in flight, which are then requeued. Messages that are granted
+  /// meanwhile stay leased if the resent call can find them by its sequence number or attempt id.
+  void recall_long_polls();
+  /// Whether the caller gave this receive an attempt id or a sequence number. It may then repeat the receive,
+  /// here or at another peer, to get the same leases (S21).
+  bool is_repeatable_by_caller(const node::Request& request) const;
+
+  /// The connection has ended: queues all calls for the next one, and fails those that cannot be resent.
+  void requeue_all(node::Done& done);
+  void fail_all(const Error& error, node::Done& done) { calls_.fail_all(error, done); }
+  /// Removes all requests without finishing them, after `requeue_all`. They keep their sequence numbers.
+  node::Done withdraw();
+
+  /// Returns the requests that open a new session if calls are waiting for one. The owner must `add` them,
+  /// and report each result to `on_session_reply`.
+  ClientSession::Requests maybe_open_session();
+  ClientSession::Requests close_sessions() { return session_.close(calls_, clock_.steady()); }
+  /// Returns whether the attempt to open the session has ended.
+  bool on_session_reply(SessionId id, const Error& error, node::Done& done);
+
+  /// Fails the calls whose deadline has passed. `error` is reported unless the client forwards.
+  void expire(SteadyTime now, const Error& error, node::Done& done);
+  /// Requeues the calls whose backoff has ended, and returns whether there were any.
+  bool resume_deferred(SteadyTime now);
+  ForwardBackoff& backoff() noexcept { return backoff_; }
+  /// Servers do not report that a send waits for capacity in its queue, so a slow one is assumed to. Returns
+  /// the observer of each such send, once. When notified it reads further calls, which may free the capacity.
+  Blocked take_blocked(SteadyTime now);
+  SteadyTime next_deadline() const noexcept { return std::min(next_expiry_, backoff_.next_deadline()); }
+
+ private:
+  void enqueue(PendingCall& call);
+  void take_front(std::deque<std::uint64_t>& queue, std::uint64_t features, CallBatch& batch,
+                  node::Done& done);
+  bool should_resend(PendingCall& call, Error& error);
+  SteadyTime expires_at(const PendingCall& call) const;
+
+  const ClientConfig& config_;
+  const port::Clock& clock_;
+  ClientTimer& timer_;
+  /// The prefix of the attempt ids that this client generates.
+  const std::string attempt_prefix_;
+  CallTable calls_;
+  ClientSession session_;
+  ForwardBackoff backoff_;
+  /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
+  /// a sequence number first. Both may contain calls that have finished meanwhile.
+  std::deque<std::uint64_t> sendable_;
+  std::deque<std::uint64_t> unsequenced_;
+  std::vector<port::CancelCall> cancels_;
+  /// No call expires before this time.
+  SteadyTime next_expiry_ = SteadyTime::never();
+};
+
+}  // namespace peerq::remote

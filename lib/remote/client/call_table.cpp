@@ -1,0 +1,82 @@
+#include "remote/client/call_table.hpp"
+
+#include <string>
+#include <utility>
+
+#include "node/retries.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+/// The memory that a send holds. Blocking sends are not counted, because the number of threads bounds them.
+std::uint64_t memory_of(const node::Request& request) {
+  if (request.kind != node::Kind::send || request.holds_caller) return 0;
+  const auto& send = static_cast<const node::SendRequest&>(request);
+  return sizeof(send) + send.payload_bytes + sizeof(engine::SendItem) * send.items.size();
+}
+
+}  // namespace
+
+bool PendingCall::is_deleting_receive() const noexcept {
+  return request->kind == node::Kind::receive && static_cast<const node::ReceiveRequest&>(*request).erase;
+}
+
+bool PendingCall::may_resend() const noexcept {
+  const bool is_deduplicated = request->origin.session.value != 0;
+  const bool is_harmless = !is_deleting_receive() && !is_unrepeatable;
+  return cancel_code == errc::ok && (!sent || is_deduplicated || is_harmless);
+}
+
+Error CallTable::check_capacity(const node::Request& request) const {
+  if (bytes_ < bytes_max_ || memory_of(request) == 0) return {};
+  return {errc::limit_exceeded, std::to_string(bytes_) +
+                                    " bytes of messages are waiting for the server, and the limit is " +
+                                    std::to_string(bytes_max_) + "; wait for earlier calls to finish"};
+}
+
+PendingCall& CallTable::add(std::shared_ptr<node::Request> request) {
+  PendingCall& call = calls_[next_number_];
+  call.number = request->sent_number = next_number_++;
+  call.sent_before = request->may_have_happened;
+  call.bytes = memory_of(*request);
+  call.request = std::move(request);
+  bytes_ += call.bytes;
+  return call;
+}
+
+PendingCall* CallTable::find(std::uint64_t number) noexcept {
+  const auto found = calls_.find(number);
+  return found == calls_.end() ? nullptr : &found->second;
+}
+
+void CallTable::erase(const PendingCall& call) {
+  bytes_ -= call.bytes;
+  calls_.erase(calls_.find(call.number));
+}
+
+void CallTable::fail(PendingCall& call, Error error, node::Done& done) {
+  call.request->error = std::move(error);
+  done.push_back(call.request);
+  call.is_abandoned = true;
+  if (!call.sent || call.request->kind != node::Kind::receive) erase(call);
+}
+
+void CallTable::fail_unanswered(PendingCall& call, Error error, node::Done& done) {
+  if ((call.sent || call.sent_before) && node::may_change(*call.request)) {
+    error = {errc::outcome_unknown,
+             std::string(name_of(error.code))
+                 .append(" before the server answered; the operation may have taken effect")};
+  }
+  fail(call, std::move(error), done);
+}
+
+void CallTable::fail_all(const Error& error, node::Done& done) {
+  for_each([&](PendingCall& call) {
+    if (!call.is_abandoned) fail_unanswered(call, error, done);
+  });
+  calls_.clear();
+  bytes_ = 0;
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,32 @@
+#pragma once
+// One of a client's connections, with what its handshake has established.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/port/transport.hpp"
+#include "remote/client/server_time.hpp"
+
+namespace peerq::remote {
+
+using Connections = std::vector<std::shared_ptr<port::Connection>>;
+
+struct ClientLink {
+  std::string address;
+  /// Unique among the client's connections; 0 while there is no connection.
+  std::uint64_t id = 0;
+  std::shared_ptr<port::Connection> connection = nullptr;
+  /// From the server's greeting.
+  ClusterId cluster = {};
+  std::uint64_t features = 0;
+  /// From the server's welcome.
+  PrincipalId principal = {};
+  ServerTime server_time = {};
+  /// Of a link that carries no calls yet: it has logged in as the client's user, and could take over.
+  bool is_logged_in = false;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,79 @@
+#include "remote/client/client_session.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace peerq::remote {
+
+namespace {
+
+/// How far numbering may run ahead of the oldest pending call, which must stay in the server's window.
+constexpr std::uint64_t sequence_lead_max = limits::session_window - 24;
+
+/// Each shard keeps its own sessions. All are told, so that each can tell "expired" from "never opened".
+constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
+
+void add_session_requests(SessionId id, node::SessionRequest::Verb verb, SteadyTime now,
+                          ClientSession::Requests& out) {
+  for (const ShardId shard : session_shards) {
+    node::SessionRequest& request = *out.emplace_back(std::make_shared<node::SessionRequest>());
+    request.verb = verb;
+    request.session = id;
+    request.shard = shard;
+    request.deadline = now + limits::timeout_default;
+  }
+}
+
+const PendingCall* oldest_call_of(SessionId id, const CallTable& calls) {
+  return calls.find_if(
+      [id](const PendingCall& call) { return call.has_sequence && call.request->origin.session == id; });
+}
+
+}  // namespace
+
+bool ClientSession::can_assign(const CallTable& calls) {
+  if (!current_.is_open) return false;
+  if (current_.next < current_.end) return true;
+  const PendingCall* const oldest = oldest_call_of(current_.id, calls);
+  current_.end = (oldest == nullptr ? current_.next : oldest->request->origin.sequence) + sequence_lead_max;
+  return current_.next < current_.end;
+}
+
+void ClientSession::assign(PendingCall& call) noexcept {
+  call.has_sequence = true;
+  call.request->in_order = call.request->kind == node::Kind::send;
+  call.request->origin.session = current_.id;
+  call.request->origin.sequence = current_.next++;
+}
+
+ClientSession::Requests ClientSession::open(SessionId id, const CallTable& calls, SteadyTime now) {
+  Requests out = close(calls, now);
+  current_ = {.id = id, .replies_awaited = session_shards.size()};
+  add_session_requests(id, node::SessionRequest::Verb::open, now, out);
+  return out;
+}
+
+ClientSession::Requests ClientSession::close(const CallTable& calls, SteadyTime now) {
+  if (current_.id.value != 0) retired_.push_back(std::exchange(current_, {}).id);
+  const auto unused = std::partition(retired_.begin(), retired_.end(),
+                                     [&](SessionId id) { return oldest_call_of(id, calls) != nullptr; });
+  Requests out;
+  for (auto id = unused; id != retired_.end(); ++id)
+    add_session_requests(*id, node::SessionRequest::Verb::close, now, out);
+  retired_.erase(unused, retired_.end());
+  return out;
+}
+
+std::optional<Error> ClientSession::on_reply(SessionId id, const Error& error) {
+  if (id != current_.id) return std::nullopt;
+  // A stopped shard reports its error to every call anyway, and the other shards work without it.
+  const bool is_stopped = error.code == errc::corrupt || error.code == errc::version_mismatch;
+  if (error.code != errc::ok && !is_stopped && current_.error.code == errc::ok) current_.error = error;
+  if (--current_.replies_awaited != 0) return std::nullopt;
+  current_.is_open = current_.error.code == errc::ok;
+  current_.end = current_.next + sequence_lead_max;
+  return current_.error;
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,298 @@
+#include "remote/client/connection_manager.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace peerq::remote {
+
+namespace {
+
+using ConnectorStage = Connector::Stage;
+
+constexpr Milliseconds idle_ping_interval{3'000};
+/// Consumers always have a long poll open, and there may be thousands of them.
+constexpr Milliseconds long_poll_ping_interval{1'000};
+constexpr Milliseconds busy_ping_interval{250};
+
+/// A server that is silent for this long is considered dead. That leaves the next server time to answer a
+/// call with the default timeout, and exceeds the 10 s after which a server pings during a slow frame.
+constexpr std::chrono::seconds server_silence_max{15};
+/// The same before the login, times `Connector::patience`. A dial, and a login at an idle server, may each
+/// take 5 s.
+constexpr std::chrono::seconds login_silence_max{6};
+
+bool needs_leader(const PendingCall& call) {
+  if (call.is_abandoned) return false;
+  const node::Request& request = *call.request;
+  const bool is_replicated = request.shard == catalog_shard || request.shard == data_shard;
+  return is_replicated && !request.stale_ok && request.kind != node::Kind::cluster;
+}
+
+/// The number of a ping is the time at which it was sent.
+void add_time_sample(ClientLink& link, const port::Pong& pong, SteadyTime now) {
+  link.server_time.add_sample({static_cast<std::int64_t>(pong.number)}, now, pong.now);
+}
+
+}  // namespace
+
+ConnectionManager::ConnectionManager(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer,
+                                     std::minstd_rand& random, CallDispatcher& dispatcher,
+                                     Connector::Dial dial)
+    : forwards_(config.forwards),
+      clock_(clock),
+      timer_(timer),
+      random_(random),
+      dispatcher_(dispatcher),
+      connector_(config.addresses, config.forwards, std::move(dial), random),
+      locator_(random),
+      follows_leader_(!config.forwards) {}
+
+ClientLink* ConnectionManager::find(std::uint64_t id) noexcept {
+  if (id == connector_.link().id) return &connector_.link();
+  return id == locator_.link().id ? &locator_.link() : search_.find(id);
+}
+
+Error ConnectionManager::timeout_error() const {
+  if (connector_.is_ready()) return {errc::timeout, "the server did not answer in time"};
+  const Error& last = connector_.last_error();
+  if (last.code == errc::ok) return {errc::unreachable, "no server answered in time"};
+  return last.code == errc::unreachable ? last : Error(errc::unreachable, last.text());
+}
+
+void ConnectionManager::connect() {
+  health_.dialled(clock_.steady());
+  connector_.dial_next();
+  timer_.fire_by(std::min(silent_at(), search_at()));
+}
+
+std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::string> addresses,
+                                                              node::Done& done) {
+  auto previous = connector_.reset(std::move(addresses));
+  dispatcher_.backoff().unpause();
+  dispatcher_.requeue_all(done);
+  if (!connector_.addresses().empty()) connect();
+  return previous;
+}
+
+std::shared_ptr<port::Connection> ConnectionManager::stop_following_leader() noexcept {
+  follows_leader_ = false;
+  return locator_.cancel();
+}
+
+Connections ConnectionManager::close() {
+  Connections all = search_.stop();
+  all.insert(all.begin(), connector_.close());
+  all.push_back(locator_.cancel());
+  return all;
+}
+
+void ConnectionManager::on_call_added() {
+  if (!forwards_ && !connector_.has_other_address()) return;
+  timer_.fire_by(connector_.is_ready() ? health_.pinged_at() + busy_ping_interval : search_at());
+}
+
+void ConnectionManager::on_activity(std::uint64_t id) {
+  if (id == connector_.link().id) health_.received(clock_.steady(), connector_.is_ready());
+}
+
+ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t id,
+                                                                 const port::Greeting& greeting) {
+  ClientLink* const link = find(id);
+  if (link == nullptr) return GreetingResult::accepted;
+  link->features = greeting.features;
+  const ClusterId known = connector_.link().cluster;
+  const bool is_other_cluster = known != ClusterId() && greeting.cluster != known;
+  if (link == &connector_.link()) {
+    if (greeting.cluster == ClusterId()) return GreetingResult::accepted;  // The peer is still bootstrapping.
+    link->cluster = greeting.cluster;
+    return is_other_cluster ? GreetingResult::cluster_changed : GreetingResult::accepted;
+  }
+  link->cluster = greeting.cluster;
+  const bool is_probe = link != &locator_.link();
+  if (is_probe) search_.greeted(id, clock_.steady());
+  const bool is_expected =
+      is_probe ? !is_other_cluster : greeting.cluster == known && greeting.peer == locator_.leader();
+  return is_expected ? GreetingResult::accepted : GreetingResult::unexpected;
+}
+
+void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcome, SteadyTime login_sent_at,
+                                   ClientEffects& effects) {
+  ClientLink* const link = find(id);
+  const bool is_current = link == &connector_.link();
+  if (link == nullptr || (is_current && connector_.is_ready())) return;
+  const SteadyTime now = clock_.steady();
+  link->principal = welcome.principal;
+  link->server_time = {};  // The previous connection may have led to another server.
+  link->server_time.add_sample(login_sent_at, now, welcome.now);
+  if (is_current) {
+    become_ready(now);
+    effects.ends_first_connect = effects.flushes = true;
+    return;
+  }
+  // A server at which this client is another user would grant other rights, and is not used.
+  const bool is_same_user = !has_logged_in_ || welcome.principal == principal();
+  if (link == &locator_.link()) {
+    locator_.logged_in(is_same_user, now);
+    if (is_same_user) dispatcher_.recall_long_polls();
+    effects.flushes = true;
+  } else if (is_same_user) {
+    search_.logged_in(id, now);
+  } else {
+    return end_probe(id, true, effects);
+  }
+  timer_.fire_by(now);
+}
+
+/// The current link has logged in.
+void ConnectionManager::become_ready(SteadyTime now) {
+  connector_.logged_in();
+  health_.connected(now);
+  is_first_connect_ = false;
+  has_logged_in_ = true;
+  principal_.store(connector_.link().principal.value, std::memory_order_relaxed);
+  timer_.fire_by(search_.is_running() ? now : ping_at());
+}
+
+/// Makes `next` the current link, and requeues the pending calls for it. Returns the previous connection.
+std::shared_ptr<port::Connection> ConnectionManager::move_to(ClientLink next, SteadyTime now,
+                                                             node::Done& done) {
+  auto previous = connector_.replace(std::move(next));
+  become_ready(now);
+  dispatcher_.requeue_all(done);
+  return previous;
+}
+
+void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, ClientEffects& effects) {
+  const SteadyTime now = clock_.steady();
+  if (ClientLink* const probe = search_.find(id)) return on_probe_pong(*probe, pong, now, effects);
+  ClientLink& link = connector_.link();
+  if (id != link.id) return;
+  health_.received(now, true);
+  health_.reported(!pong.has_no_leader, now);
+  add_time_sample(link, pong, now);
+  if (follows_leader_ && connector_.is_ready() &&
+      locator_.on_pong(pong, dispatcher_.calls(), connector_.addresses(), link.address, now)) {
+    connector_.dial(locator_.link());
+    timer_.fire_by(locator_.deadline());
+  }
+  timer_.fire_by(search_at());
+}
+
+void ConnectionManager::on_probe_pong(ClientLink& probe, const port::Pong& pong, SteadyTime now,
+                                      ClientEffects& effects) {
+  if (!probe.is_logged_in) return;
+  if (pong.has_no_leader || now < search_at()) {
+    search_.declined(probe.id, now);
+    return timer_.fire_by(search_.next_poll());
+  }
+  add_time_sample(probe, pong, now);
+  auto previous = move_to(std::move(probe), now, effects.done);
+  health_.moved();
+  effects.cancel = search_.stop();
+  effects.cancel.push_back(std::move(previous));
+  effects.cancel.push_back(locator_.cancel());
+  effects.ends_first_connect = effects.made_progress = effects.flushes = true;
+}
+
+void ConnectionManager::on_answer() {
+  const SteadyTime now = clock_.steady();
+  health_.received(now, true);
+  health_.call_answered();
+  if (locator_.holds_calls()) timer_.fire_by(now);  // This may have been the last call in flight.
+}
+
+void ConnectionManager::on_end(std::uint64_t id, const Error& why, ClientEffects& effects) {
+  if (id == locator_.link().id) {
+    effects.cancel.push_back(locator_.fail());
+    effects.flushes = true;
+    return;
+  }
+  if (search_.find(id) != nullptr) return end_probe(id, is_refusal(why.code), effects);
+  if (id != connector_.link().id) return;
+  const bool was_ready = connector_.is_ready();
+  effects.cancel = {connector_.lost(why, clock_.steady()), locator_.cancel()};
+  if (was_ready) dispatcher_.requeue_all(effects.done);
+  if (connector_.is_refused() && !forwards_) dispatcher_.fail_all(connector_.last_error(), effects.done);
+  timer_.fire_by(connector_.dial_at());
+  if (connector_.has_tried_all()) is_first_connect_ = false;
+  effects.ends_first_connect = connector_.has_tried_all();
+  effects.made_progress = true;
+}
+
+void ConnectionManager::end_probe(std::uint64_t id, bool was_refused, ClientEffects& effects) {
+  effects.cancel.push_back(search_.ended(id, was_refused, clock_.steady()));
+  timer_.fire_by(search_.next_poll());
+}
+
+std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now, node::Done& done) {
+  if (dispatcher_.backoff().reconnect_at() <= now) return redirect(connector_.addresses(), done);
+  auto leader = locator_.poll(dispatcher_.calls(), now);
+  if (!leader) return nullptr;
+  return leader->is_logged_in ? move_to(std::move(*leader), now, done) : std::move(leader->connection);
+}
+
+ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
+  if (connector_.stage() == ConnectorStage::waiting && connector_.dial_at() <= now) connect();
+  const ClientLink& link = connector_.link();
+  if (link.connection != nullptr)
+    health_.sample(link.connection->received_bytes(), link.connection->unsent_bytes(), now,
+                   connector_.is_ready());
+  Actions actions = poll_search(now);
+  if (silent_at() <= now) actions.silent_link = link.id;
+  if (ping_at() <= now) {
+    health_.pinged(now);
+    actions.ping.push_back(link.id);
+  }
+  return actions;
+}
+
+/// Starts, continues or stops the search.
+ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
+  if (now < search_at()) return {.cancel = search_.stop(), .ping = {}};
+  if (!search_.is_running()) {
+    // Clients that lose the same server begin at different addresses. Without a connection, a fresh dial to
+    // the current address may also succeed sooner than the one that is in progress.
+    std::vector<std::string> others = connector_.addresses();
+    std::erase(others, connector_.link().address);
+    std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
+    if (!connector_.is_ready()) others.push_back(connector_.link().address);
+    search_.start(others, now);
+  }
+  ServerSearch::Actions actions = search_.poll(now);
+  if (actions.dial != nullptr) connector_.dial(*actions.dial);
+  return {.cancel = std::move(actions.cancel), .ping = std::move(actions.ping)};
+}
+
+SteadyTime ConnectionManager::next_deadline() const {
+  const bool is_waiting = connector_.stage() == ConnectorStage::waiting;
+  return std::min({locator_.deadline(), ping_at(), search_.is_running() ? search_.next_poll() : search_at(),
+                   is_waiting ? connector_.dial_at() : silent_at()});
+}
+
+/// From when on the client searches for another server; never if it has no reason to.
+SteadyTime ConnectionManager::search_at() const {
+  const CallTable& calls = dispatcher_.calls();
+  if (!connector_.has_other_address() || (calls.empty() && !is_first_connect_)) return SteadyTime::never();
+  if (health_.stalls_at(true) == SteadyTime::never()) return SteadyTime::never();
+  return health_.stalls_at(calls.any_of(needs_leader));
+}
+
+/// Frequent pings detect a stall early. That helps a client with another address, and a forwarding peer,
+/// which tells its own clients when the leader is stalled.
+SteadyTime ConnectionManager::ping_at() const {
+  if (!connector_.is_ready()) return SteadyTime::never();
+  const CallTable& calls = dispatcher_.calls();
+  if (calls.empty() || !(forwards_ || connector_.has_other_address()))
+    return health_.pinged_at() + idle_ping_interval;
+  const bool is_busy = calls.any_of([](const PendingCall& call) { return !call.is_long_poll(); });
+  return health_.pinged_at() + (is_busy ? busy_ping_interval : long_poll_ping_interval);
+}
+
+/// When the current link is given up unless something arrives.
+SteadyTime ConnectionManager::silent_at() const {
+  return health_.received_at() +
+         (connector_.is_ready() ? server_silence_max : login_silence_max * connector_.patience());
+}
+
+}  // namespace peerq::remote

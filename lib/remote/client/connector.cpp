@@ -1,0 +1,121 @@
+#include "remote/client/connector.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace peerq::remote {
+
+namespace {
+
+constexpr auto dial_timeout = std::chrono::seconds(5);
+/// The bounds of the pause after a round in which every address failed. It doubles with each round.
+constexpr auto pause_min = std::chrono::milliseconds(50);
+constexpr auto pause_max = std::chrono::seconds(5);
+/// The bound while nothing listens: such a dial costs the server nothing, and its return is noticed soon.
+constexpr auto unreachable_pause_max = std::chrono::seconds(1);
+/// The bound for a forwarding peer, which knows that there is a leader at the address.
+constexpr auto peer_pause_max = std::chrono::milliseconds(250);
+/// A peer that is rejected more often than this may have been removed, and slows down to keep logs short.
+constexpr std::uint32_t peer_refusals_max = 60;
+
+/// Adds the address to the error, unless the transport has done so.
+Error with_address(const std::string& address, Error why) {
+  if (why.detail.find(address) != std::string::npos) return why;
+  return {why.code, address + ": " + (why.detail.empty() ? std::string(text_of(why.code)) : why.detail)};
+}
+
+}  // namespace
+
+bool is_refusal(errc code) noexcept {
+  return code == errc::auth_failed || code == errc::auth_required || code == errc::permission_denied ||
+         code == errc::config_insecure || code == errc::version_mismatch || code == errc::peer_rejected ||
+         code == errc::invalid_argument;
+}
+
+Connector::Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random)
+    : addresses_(std::move(addresses)), forwards_(forwards), dial_(std::move(dial)), random_(random) {
+  if (addresses_.empty()) last_error_ = {errc::unreachable, "no server has answered"};
+}
+
+bool Connector::has_other_address() const {
+  return std::any_of(addresses_.begin(), addresses_.end(),
+                     [this](const std::string& address) { return address != link_.address; });
+}
+
+bool Connector::is_refused() const noexcept {
+  // A peer that was removed from its cluster rejects clients, which says nothing about the other peers.
+  const bool applies_to_all = last_error_.code != errc::peer_rejected || addresses_.size() == 1;
+  return has_tried_all() && is_refusal(last_error_.code) && applies_to_all;
+}
+
+int Connector::patience() const noexcept {
+  if (addresses_.empty()) return 1;
+  return 1 << std::min<std::size_t>(failures_ / addresses_.size(), addresses_.size() == 1 ? 3 : 1);
+}
+
+void Connector::dial_next() {
+  stage_ = Stage::connecting;
+  link_.address = addresses_[next_address_];
+  dial(link_);
+}
+
+void Connector::dial(ClientLink& link) {
+  link.id = ++last_id_;
+  link.connection = dial_(link, dial_timeout * patience());
+}
+
+void Connector::logged_in() noexcept {
+  stage_ = Stage::ready;
+  failures_ = 0;
+}
+
+std::shared_ptr<port::Connection> Connector::replace(ClientLink next) {
+  return std::exchange(link_, std::move(next)).connection;
+}
+
+std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
+  const bool was_ready = is_ready();
+  if (why.code == errc::closed && why.detail.empty()) why.detail = "the server closed the connection";
+  // A peer whose cluster has not formed yet closes every connection before the login.
+  if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
+  last_error_ = with_address(link_.address, std::move(why));
+  if (!was_ready) ++failures_;
+  // A broken connection may be restored at once, but redialling a silent host would cost a whole timeout. If
+  // the client had moved to another server, it returns to the address that it came from.
+  const bool skips_address = !was_ready || last_error_.code == errc::timeout;
+  if (skips_address && link_.address == addresses_[next_address_])
+    next_address_ = (next_address_ + 1) % addresses_.size();
+  dial_at_ = now + redial_pause(was_ready);
+  return disconnect(Stage::waiting);
+}
+
+/// The next dial starts at once while an address is untried, and then after a growing pause. The pause is
+/// random, so that the clients of a restarted server do not all return together.
+std::chrono::nanoseconds Connector::redial_pause(bool was_ready) {
+  std::chrono::nanoseconds longest =
+      last_error_.code == errc::unreachable ? unreachable_pause_max : pause_max;
+  const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;
+  if (forwards_ && !is_unwanted) longest = peer_pause_max;
+  const auto rounds = std::min<std::size_t>(failures_ / addresses_.size(), 8);
+  std::chrono::nanoseconds pause = was_ready ? pause_min : Milliseconds(0);
+  if (has_tried_all()) pause = std::min<std::chrono::nanoseconds>(pause_min * (1U << rounds), longest);
+  return pause * (random_() % 1024) / 1024;
+}
+
+std::shared_ptr<port::Connection> Connector::reset(std::vector<std::string> addresses) {
+  addresses_ = std::move(addresses);
+  next_address_ = 0;
+  failures_ = 0;
+  dial_at_ = SteadyTime::never();
+  last_error_ = {forwards_ ? errc::no_quorum : errc::unreachable, "no server has answered"};
+  return disconnect(Stage::waiting);
+}
+
+std::shared_ptr<port::Connection> Connector::disconnect(Stage stage) noexcept {
+  stage_ = stage;
+  link_.id = 0;
+  return std::move(link_.connection);
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,87 @@
+#pragma once
+// The connection that carries a client's calls, and which address to dial when it ends.
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "remote/client/client_link.hpp"
+
+namespace peerq::remote {
+
+/// Methods that give up a connection return it, or null, for the caller to cancel.
+/// **Ownership** `random` outlives it. **Thread** one at a time.
+class Connector {
+ public:
+  /// Starts a connection to `link.address`, whose events are to carry `link.id`.
+  using Dial = std::function<std::shared_ptr<port::Connection>(const ClientLink& link, Milliseconds timeout)>;
+
+  enum class Stage : std::uint8_t {
+    waiting,     ///< No connection until `dial_at`.
+    connecting,  ///< Dialling or logging in.
+    ready,       ///< Logged in.
+    closed
+  };
+
+  /// `forwards`: see `ClientConfig`.
+  Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random);
+
+  Stage stage() const noexcept { return stage_; }
+  bool is_ready() const noexcept { return stage_ == Stage::ready; }
+  /// The current link. Its address and cluster outlast the connection.
+  ClientLink& link() noexcept { return link_; }
+  const ClientLink& link() const noexcept { return link_; }
+  const std::vector<std::string>& addresses() const noexcept { return addresses_; }
+  bool has_other_address() const;
+  /// In the waiting stage: when to dial next.
+  SteadyTime dial_at() const noexcept { return dial_at_; }
+  /// Why the last connection or attempt ended; ok if none has.
+  const Error& last_error() const noexcept { return last_error_; }
+  /// Whether as many attempts in a row have failed as there are addresses.
+  bool has_tried_all() const noexcept { return failures_ >= addresses_.size(); }
+  /// Whether all addresses have failed, the last with a refusal that other servers would repeat.
+  bool is_refused() const noexcept;
+  /// The factor for dial and login timeouts. It grows with each failed round, because the server may have a
+  /// thousand clients to log in. With several addresses it stays small, because another may be back already.
+  int patience() const noexcept;
+
+  /// Dials the next address as the current link. Requires an address.
+  void dial_next();
+  /// Dials `link.address` as an additional link, which the caller keeps.
+  void dial(ClientLink& link);
+  void logged_in() noexcept;
+  /// Makes `next` the current link.
+  std::shared_ptr<port::Connection> replace(ClientLink next);
+  /// Records why the current link has ended, and schedules the next dial.
+  std::shared_ptr<port::Connection> lost(Error why, SteadyTime now);
+  /// Starts over with these addresses, without scheduling a dial.
+  std::shared_ptr<port::Connection> reset(std::vector<std::string> addresses);
+  std::shared_ptr<port::Connection> close() noexcept { return disconnect(Stage::closed); }
+
+ private:
+  std::chrono::nanoseconds redial_pause(bool was_ready);
+  std::shared_ptr<port::Connection> disconnect(Stage stage) noexcept;
+
+  std::vector<std::string> addresses_;
+  const bool forwards_;
+  const Dial dial_;
+  std::minstd_rand& random_;
+  Stage stage_ = Stage::waiting;
+  ClientLink link_;
+  std::uint64_t last_id_ = 0;
+  /// The index of the address that `dial_next` uses.
+  std::size_t next_address_ = 0;
+  /// Attempts in a row that ended before the login.
+  std::uint32_t failures_ = 0;
+  Error last_error_;
+  SteadyTime dial_at_ = SteadyTime::never();
+};
+
+/// Whether a connection ended for a reason that a retry or another address is unlikely to fix.
+bool is_refusal(errc code) noexcept;
+
+}  // namespace peerq::remote

@@ -1,0 +1,46 @@
+#include "remote/client/forward_backoff.hpp"
+
+#include <utility>
+
+#include "node/order_gate.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+constexpr Milliseconds forward_retry_pause{20};
+
+}  // namespace
+
+bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) {
+  if (code == errc::no_quorum && node::OrderGate::concerns(*call.request))
+    reconnect_at_ = std::min(reconnect_at_, now + forward_retry_pause);
+  if (call.cancel_code != errc::ok) return false;
+  const bool may_have_happened = code == errc::outcome_unknown || code == errc::node_failed;
+  if (may_have_happened ? !call.may_resend() : code != errc::no_quorum && code != errc::closed) return false;
+  call.sent_before = call.sent_before || may_have_happened;
+  call.sent = false;
+  paused_until_[call.request->shard.value] = now + forward_retry_pause;
+  return true;
+}
+
+bool ForwardBackoff::defer(const PendingCall& call, SteadyTime now) {
+  const SteadyTime until = paused_until_[call.request->shard.value];
+  if (until == SteadyTime() || until <= now) return false;
+  deferred_.push_back(call.number);
+  resume_at_ = std::min(resume_at_, until);
+  return true;
+}
+
+std::vector<std::uint64_t> ForwardBackoff::take_deferred(SteadyTime now) {
+  if (resume_at_ > now) return {};
+  resume_at_ = SteadyTime::never();
+  return std::exchange(deferred_, {});
+}
+
+void ForwardBackoff::on_disconnect() noexcept {
+  deferred_.clear();
+  resume_at_ = reconnect_at_ = SteadyTime::never();
+}
+
+}  // namespace peerq::remote

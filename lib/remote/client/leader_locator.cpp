@@ -1,0 +1,96 @@
+#include "remote/client/leader_locator.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "remote/transport_for.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+/// From the dial until the leader has accepted the login.
+constexpr auto leader_login_max = std::chrono::seconds(10);
+/// How long new calls are held while those in flight are answered.
+constexpr auto drain_max = std::chrono::seconds(1);
+/// The pause between moves is up to twice this. Leaders may change often, and one that was unreachable will
+/// not be reachable a moment later.
+constexpr std::chrono::nanoseconds move_pause_min = std::chrono::seconds(30);
+
+}  // namespace
+
+bool LeaderLocator::on_pong(const port::Pong& pong, const CallTable& calls,
+                            const std::vector<std::string>& addresses, const std::string& current,
+                            SteadyTime now) {
+  const PeerId leader = pong.leader ? pong.leader->id : PeerId();
+  const bool is_confirmed = std::exchange(last_named_, leader) == leader && leader != PeerId();
+  const std::uint64_t first_recent = std::exchange(first_call_after_pong_, calls.next_number());
+  if (!is_confirmed || link_.id != 0 || now < paused_until_) return false;
+  const auto is_slow = [first_recent](const PendingCall& call) {
+    return call.number < first_recent && call.sent && !call.is_long_poll();
+  };
+  if (calls.any_of(is_slow)) return false;
+  link_.address = choose_address(pong.leader->address, addresses, current);
+  if (link_.address.empty()) {
+    pause(now);
+    return false;
+  }
+  leader_ = leader;
+  deadline_ = now + leader_login_max;
+  return true;
+}
+
+/// `advertised` is the address that peers use. If it is not among the configured ones, the leader may still
+/// be at one of those, so they are tried first. A scheme that was not configured is never used: it may be
+/// less secure, or be local to another machine. Returns an empty string if nothing is left to try.
+std::string LeaderLocator::choose_address(const std::string& advertised,
+                                          const std::vector<std::string>& addresses,
+                                          const std::string& current) const {
+  const auto is_untried = [&](const std::string& one) {
+    return one != current && !failed_addresses_.contains(one);
+  };
+  if (std::find(addresses.begin(), addresses.end(), advertised) == addresses.end()) {
+    const auto next = std::find_if(addresses.begin(), addresses.end(), is_untried);
+    if (next != addresses.end()) return *next;
+  }
+  const auto has_scheme = [&](const std::string& one) { return scheme_of(one) == scheme_of(advertised); };
+  const bool is_usable =
+      is_untried(advertised) && std::any_of(addresses.begin(), addresses.end(), has_scheme);
+  return is_usable ? advertised : std::string();
+}
+
+void LeaderLocator::logged_in(bool is_same_user, SteadyTime now) noexcept {
+  link_.is_logged_in = is_same_user;
+  deadline_ = is_same_user ? now + drain_max : now;
+}
+
+std::optional<ClientLink> LeaderLocator::poll(const CallTable& calls, SteadyTime now) {
+  if (link_.id == 0) return std::nullopt;
+  const bool moves = link_.is_logged_in && !calls.any_of([](const PendingCall& call) { return call.sent; });
+  if (!moves && deadline_ > now) return std::nullopt;
+  if (link_.is_logged_in) {
+    pause(now);
+  } else {
+    failed_addresses_.insert(link_.address);
+  }
+  link_.is_logged_in = moves;
+  return take_link();
+}
+
+std::shared_ptr<port::Connection> LeaderLocator::fail() {
+  failed_addresses_.insert(link_.address);
+  return cancel();
+}
+
+ClientLink LeaderLocator::take_link() noexcept {
+  deadline_ = SteadyTime::never();
+  return std::exchange(link_, {});
+}
+
+void LeaderLocator::pause(SteadyTime now) {
+  failed_addresses_.clear();
+  paused_until_ = now + move_pause_min + move_pause_min * (random_() % 1024) / 1024;
+}
+
+}  // namespace peerq::remote

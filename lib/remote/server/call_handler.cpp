@@ -1,0 +1,190 @@
+#include "remote/server/call_handler.hpp"
+
+#include <algorithm>
+#include <vector>
+
+#include "node/order_gate.hpp"
+#include "remote/releases.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+/// With more than this unsent, no calls are read and no messages are sent.
+constexpr std::size_t answers_unsent_max = 16 * 1024 * 1024;
+/// The limit for messages that wait for the client. It is twice what the client may request at once
+/// (`OpenCalls`), because each of many receives gets its first message, however large.
+constexpr std::size_t delivery_bytes_max = 512 * 1024 * 1024;
+
+std::size_t granted_bytes(const node::Request& receive) {
+  if (receive.error.code != errc::ok) return 0;  // Its answer carries no messages.
+  std::size_t bytes = 0;
+  for (const auto& grant : receive.reply.grants) bytes += grant.payload.bytes.size();
+  return bytes;
+}
+
+}  // namespace
+
+CallContext CallHandler::context(PrincipalId principal, bool is_forwarded) const {
+  return {.codec = channel_->service().codec(),
+          .calendar = channel_->service().calendar(),
+          .sealer = *channel_->config().sealer,
+          .principal = principal,
+          .is_forwarded = is_forwarded};
+}
+
+void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
+                          bool is_forwarded) {
+  auto made = request_of(call, frame, channel_->now(), context(principal, is_forwarded));
+  if (!made) return send_error(call.number, std::move(made).error());
+  const auto& request = *made;
+  request->call_number = call.number;
+  request->is_forwarded = is_forwarded;
+  if (is_forwarded && node::OrderGate::concerns(*request)) {
+    if (forwarded_sends_ == nullptr) forwarded_sends_ = std::make_shared<node::PassingWay>();
+    request->way = forwarded_sends_;
+  }
+  request->inline_done = true;
+  request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
+  if (request->kind == node::Kind::send) request->wait_observer = shared_from_this();
+  const bool is_long_poll =
+      (request->kind == node::Kind::receive && call.wait_ms > 0) || request->kind == node::Kind::outcome;
+  if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.
+  Error refused;
+  {
+    const std::lock_guard lock(mutex_);
+    refused = calls_.add(request, is_long_poll);
+  }
+  if (refused.code == errc::limit_exceeded) return send_error(call.number, std::move(refused));
+  if (refused.code != errc::ok) return channel_->refuse(std::move(refused));
+  channel_->service().submit(request);
+  update_flow_control();
+}
+
+void CallHandler::on_cancel(const port::CancelCall& cancel) {
+  std::unique_lock lock(mutex_);
+  auto target = calls_.find(cancel.number);
+  lock.unlock();
+  if (target != nullptr) this->cancel(std::move(target), cancel.may_ask_again);
+}
+
+void CallHandler::cancel(std::shared_ptr<node::Request> target, bool may_ask_again) const {
+  auto request = std::make_shared<node::CancelRequest>();
+  request->target = std::move(target);
+  request->may_ask_again = may_ask_again;
+  channel_->service().submit(std::move(request));
+}
+
+void CallHandler::waits(std::uint64_t call_number, bool is_elsewhere) {
+  {
+    const std::lock_guard lock(mutex_);
+    calls_.mark_waiting(call_number, is_elsewhere);
+  }
+  update_flow_control();
+}
+
+void CallHandler::on_finished(node::Request& request) {
+  bool has_ended = false;
+  bool is_slow = false;
+  const bool is_receive = request.kind == node::Kind::receive;
+  {
+    const std::lock_guard lock(mutex_);
+    auto call = calls_.remove(request.call_number);
+    has_ended = has_ended_;
+    if (is_receive && !has_ended) {
+      delivery_bytes_ += granted_bytes(*call);
+      is_slow = delivery_bytes_ > delivery_bytes_max;
+      deliveries_.push_back(std::move(call));
+    }
+  }
+  if (is_slow)
+    return channel_->drop({errc::slow_consumer, "the client is not reading the messages that it requested"});
+  if (is_receive && has_ended) return release(request);
+  if (is_receive) send_deliveries();
+  if (!is_receive && !has_ended) send_answer(request);
+  update_flow_control();
+}
+
+/// Sends one answer at a time, as fast as the client reads, because it may have requested more messages than
+/// the connection can buffer.
+void CallHandler::send_deliveries() {
+  std::unique_lock lock(mutex_);
+  if (is_delivering_) return;
+  while (!deliveries_.empty() && channel_->connection().unsent_bytes() <= answers_unsent_max) {
+    const auto request = std::move(deliveries_.front());
+    deliveries_.pop_front();
+    delivery_bytes_ -= granted_bytes(*request);
+    is_delivering_ = true;
+    lock.unlock();
+    send_answer(*request);
+    lock.lock();
+    is_delivering_ = false;
+  }
+}
+
+void CallHandler::send_answer(node::Request& request) const {
+  channel_->send(
+      answer_of(request, request.call_number, context(request.origin.principal, request.is_forwarded)));
+}
+
+void CallHandler::send_error(std::uint64_t number, Error error) const {
+  port::Answer answer;
+  answer.number = number;
+  answer.error = std::move(error);
+  channel_->send(answer);
+}
+
+/// Returns the messages of a receive that cannot be answered, unless its client may repeat it (S23).
+void CallHandler::release(const node::Request& receive) const {
+  const auto& request = static_cast<const node::ReceiveRequest&>(receive);
+  if (request.erase || request.error.code != errc::ok || node::is_repeatable(request)) return;
+  const auto& grants = request.reply.grants;
+  std::vector<port::LeaseProof> proofs;
+  for (std::size_t i = 0; i < grants.size(); ++i) proofs.push_back({request.epoch_of(i), request.seal_of(i)});
+  for (auto& settle : releases_of(grants, proofs, request.shard, channel_->now()))
+    channel_->service().submit(std::move(settle));
+}
+
+/// Pauses reading while the client has too many open calls or unread answers. The check and the action share
+/// the lock; otherwise a resume could overtake the pause that it is meant to end.
+void CallHandler::update_flow_control() {
+  const std::lock_guard lock(mutex_);
+  port::Connection& connection = channel_->connection();
+  const bool is_backlogged = connection.unsent_bytes() > answers_unsent_max;
+  if (is_paused_) {
+    if (is_backlogged || !calls_.has_drained()) return;
+    is_paused_ = false;
+    connection.resume_reading();
+  } else if (!has_ended_ && (is_backlogged || calls_.is_overloaded())) {
+    is_paused_ = true;
+    connection.pause_reading();
+  }
+}
+
+bool CallHandler::is_throttled(std::size_t unsent_bytes) {
+  const std::lock_guard lock(mutex_);
+  return is_paused_ && unsent_bytes <= answers_unsent_max;
+}
+
+void CallHandler::on_writable() {
+  send_deliveries();
+  update_flow_control();
+}
+
+void CallHandler::on_end() {
+  std::vector<std::shared_ptr<node::Request>> waiting;
+  std::deque<std::shared_ptr<node::Request>> undelivered;
+  {
+    const std::lock_guard lock(mutex_);
+    has_ended_ = true;
+    waiting = calls_.to_cancel_on_disconnect();
+    undelivered.swap(deliveries_);
+    delivery_bytes_ = 0;
+  }
+  // The youngest is cancelled first, so that a send that waits behind others cannot overtake them now (S61).
+  std::reverse(waiting.begin(), waiting.end());
+  for (const auto& request : waiting) cancel(request, node::is_repeatable(*request));
+  for (const auto& request : undelivered) release(*request);
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,63 @@
+#pragma once
+// Executes the calls of one connection, sends their answers, and applies flow control.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "node/request.hpp"
+#include "remote/server/open_calls.hpp"
+#include "remote/server/requests.hpp"
+#include "remote/server/server_channel.hpp"
+
+namespace peerq::remote {
+
+/// The thread that finishes a request sends its answer. **Ownership** each unfinished request keeps the
+/// handler alive. **Thread** the `on_` methods run in the connection's callbacks; the others on any thread.
+class CallHandler final : public node::WaitObserver, public std::enable_shared_from_this<CallHandler> {
+ public:
+  explicit CallHandler(std::shared_ptr<ServerChannel> channel) noexcept : channel_(std::move(channel)) {}
+
+  /// Submits a call for `principal`. The call's views point into `frame`. `is_forwarded`: a peer sent it.
+  void on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal, bool is_forwarded);
+  void on_cancel(const port::CancelCall& cancel);
+  void on_writable();
+  /// Cancels the calls that only wait, so that a client that reconnects and repeats them does not wait twice,
+  /// and releases the messages that were not sent.
+  void on_end();
+
+  void waits(std::uint64_t call_number, bool is_elsewhere) override;
+  /// Whether reading is paused because the node has much work for this client, and not because the client
+  /// leaves too many bytes unread.
+  bool is_throttled(std::size_t unsent_bytes);
+
+ private:
+  void on_finished(node::Request& request);
+  void send_deliveries();
+  void send_answer(node::Request& request) const;
+  void send_error(std::uint64_t number, Error error) const;
+  void cancel(std::shared_ptr<node::Request> target, bool may_ask_again) const;
+  void release(const node::Request& receive) const;
+  void update_flow_control();
+  CallContext context(PrincipalId principal, bool is_forwarded) const;
+
+  const std::shared_ptr<ServerChannel> channel_;
+  /// Shared by all forwarded sends of this connection, which keeps them in order. Created with the first.
+  std::shared_ptr<node::PassingWay> forwarded_sends_;
+
+  /// Guards the fields below. While it is held, only the connection is called, which never calls back.
+  std::mutex mutex_;
+  bool has_ended_ = false;
+  bool is_paused_ = false;
+  OpenCalls calls_;
+  /// Finished receives whose answers wait until the client has read earlier ones, and their payload bytes.
+  std::deque<std::shared_ptr<node::Request>> deliveries_;
+  std::size_t delivery_bytes_ = 0;
+  /// A thread is in the loop of `send_deliveries`, and will send whatever is queued meanwhile.
+  bool is_delivering_ = false;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,60 @@
+#pragma once
+// The sending side of an accepted connection, and how far its handshake has come.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include "remote/server/server_context.hpp"
+
+namespace peerq::remote {
+
+/// Shared by the components of a `ServerConnection` and by their asynchronous completions, so it may outlive
+/// the connection's end. Sending then does nothing. **Thread** any.
+class ServerChannel {
+ public:
+  /// The stages in their order. `hello` and `login` name the frame that is expected next.
+  enum class Stage : std::uint8_t { connecting, hello, login, authenticating, ready, ended };
+
+  ServerChannel(std::shared_ptr<ServerContext> context, std::shared_ptr<port::Connection> connection) noexcept
+      : context_(std::move(context)), connection_(std::move(connection)) {}
+
+  ServerContext& context() const noexcept { return *context_; }
+  const ServerConfig& config() const noexcept { return context_->config; }
+  node::Service& service() const noexcept { return *context_->config.service; }
+  SteadyTime now() const noexcept { return service().clock().steady(); }
+  port::Connection& connection() const noexcept { return *connection_; }
+
+  Stage stage() const noexcept { return stage_; }
+  void set_stage(Stage stage) noexcept { stage_ = stage; }
+  /// Returns false if the stage is no longer `from`, because the connection has ended meanwhile.
+  bool become_ready(Stage from) noexcept { return stage_.compare_exchange_strong(from, Stage::ready); }
+  /// Records the user name that the client has claimed, for the log.
+  void set_user(const std::string& user);
+
+  /// A failure is reported by the end of the connection.
+  void send(const port::ProtocolMessage& message) const {
+    (void)connection_->send(config().protocol->encode(message));
+  }
+  /// Logs the error, sends it to the client, and closes the connection. Before the login the client gets only
+  /// the error's code, except for a version mismatch, whose detail is harmless.
+  void refuse(Error error);
+  /// Logs the error and cancels the connection, for a client that would not read a refusal.
+  void drop(const Error& why);
+  /// Logs the reason for the connection's end if it is unusual and nothing was logged before.
+  void on_end(const Error& why);
+
+ private:
+  void log(Stage stage, const Error& why);
+
+  const std::shared_ptr<ServerContext> context_;
+  const std::shared_ptr<port::Connection> connection_;
+  std::atomic<Stage> stage_{Stage::connecting};
+  std::mutex user_mutex_;
+  std::string user_;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,67 @@
+#pragma once
+// The configuration of a server, and the state that its connections share.
+
+#include <atomic>
+#include <memory>
+#include <utility>
+
+#include "node/service.hpp"
+#include "peerq/port/entropy.hpp"
+#include "peerq/port/protocol.hpp"
+#include "peerq/port/receipt.hpp"
+#include "remote/login.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/peer/peer_authenticator.hpp"
+#include "remote/peer/peer_inbox.hpp"
+#include "remote/server/refusal_log.hpp"
+
+namespace peerq::remote {
+
+/// Decides which user a client is. **Thread** any.
+class ClientAuthenticator {
+ public:
+  using Answer = UniqueFunction<void(Result<PrincipalId>)>;
+  virtual ~ClientAuthenticator() = default;
+  /// Calls `answer` once, possibly later and on another thread. **Errors** auth_required, auth_failed,
+  /// auth_busy, config_insecure.
+  virtual void identify(const Handshake& handshake, const port::Login& login,
+                        const port::PeerIdentity& client, Answer answer) = 0;
+};
+
+struct ServerConfig {
+  std::shared_ptr<node::Service> service;
+  std::shared_ptr<const port::ProtocolCodec> protocol;
+  std::shared_ptr<const port::ReceiptSealer> sealer;
+  std::shared_ptr<port::Entropy> entropy;
+  std::shared_ptr<ClientAuthenticator> authenticator;
+  ClusterId cluster;
+  PeerId peer;
+  /// Authenticates other members, and receives their messages. If null, members cannot log in.
+  std::shared_ptr<const PeerAuthenticator> peers = nullptr;
+  std::shared_ptr<port::PeerListener> peer_listener = nullptr;
+  /// Answers the bootstrap queries of the initial members. If null, they cannot log in.
+  std::shared_ptr<const BootstrapPeer> bootstrap = nullptr;
+  /// Admits peers that were added to the cluster. If null, none can join.
+  std::shared_ptr<const JoinConfig> joining = nullptr;
+};
+
+/// **Thread** any.
+struct ServerContext {
+  explicit ServerContext(ServerConfig own) noexcept
+      : config(std::move(own)), refusals(config.service), inbox(config.peer_listener) {}
+
+  bool accepts_clients() const noexcept { return !is_retired && !is_outsider; }
+  /// Whether this peer was a member and has been removed. Clients are told so.
+  bool was_removed() const { return is_outsider && config.service->was_member(); }
+
+  const ServerConfig config;
+  RefusalLog refusals;
+  PeerInbox inbox;
+  /// Set by `Server::retire`.
+  std::atomic<bool> is_retired{false};
+  /// `Service::is_outsider` as of the server's last poll.
+  std::atomic<bool> is_outsider{false};
+};
+
+}  // namespace peerq::remote
