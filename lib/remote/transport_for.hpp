@@ -1,5 +1,5 @@
 #pragma once
-// Which transport goes to an address.
+// Selects the transport for an address.
 
 #include <algorithm>
 #include <memory>
@@ -11,10 +11,10 @@
 
 namespace peerq::remote {
 
-/// What stands before "://".
+/// Returns the part of the address before "://".
 inline std::string_view scheme_of(std::string_view address) { return address.substr(0, address.find("://")); }
 
-/// The first that takes the address, or the scheme alone; null: there is none.
+/// Returns the first transport that supports the address or bare scheme, or null.
 inline std::shared_ptr<port::Transport> transport_for(
     const std::vector<std::shared_ptr<port::Transport>>& transports, std::string_view address) {
   const auto has_scheme = [scheme = scheme_of(address)](const auto& one) { return one->has_scheme(scheme); };

@@ -14,9 +14,9 @@ using node::Request;
 using port::Ask;
 using port::Question;
 
-/// 0 = for ever. A tenth less than is left, at most 100 ms: the server knows what became of the call when the
-/// time is over, so its answer is to come before the client gives up, who does not. What is over still gets a
-/// moment.
+/// The timeout to send; 0 means none. It is a tenth, but at most 100 ms, less than the remaining time: only
+/// the server knows the outcome of a call that times out, so its answer should arrive before the client gives
+/// up. An expired call still gets 1 ms.
 std::int64_t left_ms(SteadyTime until, SteadyTime now) {
   if (until == SteadyTime::never()) return 0;
   const auto left = std::chrono::duration_cast<Milliseconds>(until - now);
@@ -62,7 +62,7 @@ Ask ask_of(const node::QueryRequest& request) {
   return ask;
 }
 
-/// A question, when the request is one.
+/// Returns nothing unless the request is a query.
 std::optional<Ask> ask_of(const Request& request) {
   switch (request.kind) {
     case Kind::find_queue:
@@ -107,7 +107,7 @@ engine::CommandBody transaction_of(const node::TransactRequest& request, CallBuf
   return engine::Transact{buffers.parts};
 }
 
-/// Whether the answer holds what was asked for: each message with its proof, and none of another queue.
+/// Returns whether the answer is valid: each message has its proof, and comes from a requested queue.
 bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   const auto& grants = request.reply.grants;
   if (answer.proofs.size() != grants.size() || !node::are_asked_for(request, grants)) return false;
@@ -119,7 +119,7 @@ bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   return true;
 }
 
-/// Whether the answer holds what was asked for.
+/// Returns whether the answer contains what was requested.
 bool take_details(node::QueryRequest& request, port::Answer& answer) {
   const auto take = [](auto& from, auto& to) {
     if (from) to = std::move(*from);

@@ -1,5 +1,5 @@
 #pragma once
-// The client's side of a call: a request as it travels, and the answer put back into it.
+// The client's side of a call: converts a request to a wire message, and stores the answer in the request.
 
 #include <vector>
 
@@ -9,17 +9,19 @@
 
 namespace peerq::remote {
 
-/// What a call's views point into besides the request.
+/// Storage for the views of a call that cannot point into the request.
 struct CallBuffers {
   std::vector<engine::Transact::Part> parts;
   std::vector<port::LeaseProof> proofs;
 };
 
-/// A view of `request` and `room`. Durations are what is left at `now`; times are by the server's clock.
+/// Returns a call that points into `request` and `buffers`. Durations are those remaining at `now`; times are
+/// converted to the server's clock.
 port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
                    CallBuffers& buffers);
 
-/// Puts the outcome into the request. What the answer lacks is a fault of the server: `frame_invalid`.
+/// Stores the outcome in the request. An incomplete answer is the server's fault, and becomes
+/// `frame_invalid`.
 void take_answer(node::Request& request, port::Answer&& answer, const ServerTime& time);
 
 }  // namespace peerq::remote

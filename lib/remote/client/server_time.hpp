@@ -1,5 +1,5 @@
 #pragma once
-// The server's clock as a client may use it.
+// Converts between the server's monotonic clock and the local one.
 
 #include <algorithm>
 
@@ -7,15 +7,15 @@
 
 namespace peerq::remote {
 
-/// Turns the server's monotonic time into this process's, never into a later one than the true one: a lease
-/// is never taken for longer than it is (S65).
+/// A converted time is never later than the true one, so a lease is never overestimated (S65).
 ///
-/// The server read its clock after the question had left here. So what happened there at T happened here no
-/// earlier than T - (its answer) + (when the question left). Of several answers the quickest one is nearest;
-/// old ones are forgotten, because the two clocks drift apart.
-/// **Thread** one.
+/// The server read its clock after the request had left. An event at server time T therefore happened at
+/// local time T - (the server's reading) + (the time of the request), or later. The fastest exchange gives
+/// the best bound. Old samples are discarded, because the clocks drift apart.
+/// **Thread** one at a time.
 class ServerTime {
  public:
+  /// A request left at `asked`, and its answer arrived at `answered` with the clock reading `server`.
   void add_sample(SteadyTime asked, SteadyTime answered, SteadyTime server) noexcept {
     const std::chrono::nanoseconds offset = asked - server;
     const std::chrono::nanoseconds aged = offset_max_ + (answered - sampled_at_) / drift_divisor;
@@ -30,13 +30,13 @@ class ServerTime {
     offset_ = std::max(offset_, offset);
   }
 
-  /// No time stays none.
+  /// The zero time, which means "unset", is not converted.
   SteadyTime to_local(SteadyTime server) const noexcept {
     return server == SteadyTime() ? server : server + std::max(previous_offset_, offset_);
   }
 
-  /// The reverse of `here`, and likewise never later than the true time: the server read its clock before its
-  /// answer arrived. No time stays none.
+  /// The inverse of `to_local`, and likewise never later than the true time, because the server read its
+  /// clock before its answer arrived. The zero time is not converted.
   SteadyTime to_server(SteadyTime local) const noexcept {
     return local == SteadyTime() ? local : SteadyTime{local.ns - offset_max_.count()};
   }
@@ -47,10 +47,11 @@ class ServerTime {
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
   bool has_sample_ = false;
+  /// Lower bounds of the local time minus the server's: the best of the current and of the previous window.
   SteadyTime window_start_;
   std::chrono::nanoseconds offset_{0};
   std::chrono::nanoseconds previous_offset_{0};
-  /// An upper bound of the local time minus the server's, as of `heard_at_`.
+  /// An upper bound of the local time minus the server's, as of `sampled_at_`.
   std::chrono::nanoseconds offset_max_{0};
   SteadyTime sampled_at_;
 };

@@ -21,9 +21,9 @@ namespace peerq::remote {
 namespace {
 
 constexpr auto query_timeout = std::chrono::seconds(2);
-/// Between two rounds of questions.
+/// Between two rounds of queries.
 constexpr auto round_pause = std::chrono::milliseconds(100);
-/// Twice the longest pause between two calls of a peer that finds nobody listening (peer_link.cpp).
+/// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
 constexpr auto sole_member_pause = std::chrono::seconds(2);
 
 /// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
@@ -141,23 +141,23 @@ bool are_distinct(std::vector<port::Server> members) {
   return std::adjacent_find(members.begin(), members.end(), equal) == members.end();
 }
 
-/// Rounds of questions, until one of them tells how the cluster begins.
+/// Runs one round of queries at a time, and interprets the results.
 class ClusterDiscovery {
  public:
   explicit ClusterDiscovery(const BootstrapConfig& config)
       : config_(config),
         self_(config.self->status().peer),
-        place_(config.self->rules().self),
+        provisional_id_(config.self->rules().self),
         listed_(config.self->authenticator()->known().committed().servers) {}
 
-  /// Nothing: it is not known yet, see `missing`.
+  /// Returns nothing if the cluster is not known yet; `missing` then says why.
   std::optional<Result<port::Founding>> bootstrap_round() {
     missing_.clear();
     auto members = listed_;
     own(members).id = self_;
     const auto results = query_all();
     for (std::size_t i = 0; i < listed_.size(); ++i) {
-      if (listed_[i].id == place_) continue;
+      if (listed_[i].id == provisional_id_) continue;
       if (!results[i]) {
         missing_.append(missing_.empty() ? "" : "; ")
             .append(describe_failure(listed_[i], results[i].error(), rejected_at_bootstrap));
@@ -176,7 +176,7 @@ class ClusterDiscovery {
     missing_ = listed_.front().address + " (has not formed the cluster yet)";
     return std::nullopt;
   }
-  /// Of a newcomer, which is none of them: any of them can let it in.
+  /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
   std::optional<Result<port::Founding>> join_round() {
     missing_.clear();
     auto results = query_all();
@@ -192,9 +192,9 @@ class ClusterDiscovery {
   const std::string& missing() const noexcept { return missing_; }
 
  private:
-  port::Server& own(std::vector<port::Server>& founders) const {
-    const auto is_own = [this](const port::Server& member) { return member.id == place_; };
-    return *std::find_if(founders.begin(), founders.end(), is_own);
+  port::Server& own(std::vector<port::Server>& peers) const {
+    const auto is_own = [this](const port::Server& member) { return member.id == provisional_id_; };
+    return *std::find_if(peers.begin(), peers.end(), is_own);
   }
 
   std::vector<Result<port::Founding>> query_all() const {
@@ -218,7 +218,8 @@ class ClusterDiscovery {
 
   const BootstrapConfig& config_;
   const PeerId self_;
-  const PeerId place_;
+  /// This peer's provisional id, and the configured peers under theirs.
+  const PeerId provisional_id_;
   std::vector<port::Server> listed_;
   std::string missing_;
 };
@@ -228,7 +229,7 @@ void pause_until(const BootstrapConfig& config, SteadyTime end) {
   while (config.clock->steady() < end) config.executor->wait(nothing, 0, end);
 }
 
-/// Rounds of questions until one of them is the last.
+/// Repeats `round` until it has a result.
 template <class Round>
 Result<port::Founding> repeat(const BootstrapConfig& config, SteadyTime deadline, Round round) {
   for (;;) {
@@ -239,8 +240,9 @@ Result<port::Founding> repeat(const BootstrapConfig& config, SteadyTime deadline
   }
 }
 
-/// Who begins a cluster alone has nobody to ask whether it has done so before, and lost its directory since.
-/// But the peers that were added then keep calling, if they run: a precaution, and no proof (D81).
+/// A sole initial member cannot ask anyone whether it has formed a cluster before and lost its directory
+/// since. But peers that were added to that cluster keep dialling, if they are running. This is a precaution,
+/// not a proof.
 Error check_for_former_peers(const BootstrapConfig& config) {
   pause_until(config, config.clock->steady() + sole_member_pause);
   if (!config.self->was_contacted()) return {};

@@ -1,10 +1,10 @@
 #pragma once
-// How the founders of a cluster agree on its beginning (docs/protocol.md, founding).
+// How the initial members form a cluster (docs/protocol.md).
 //
-// Each knows the addresses of all, and nothing else. They prove themselves as peers do, under a cluster id
-// that is made of the addresses and with their places among them for ids. The first in the order of the
-// addresses makes the cluster when it has seen all others, and none that belongs to one already; the others
-// take it over from whoever has it. Its directory is the decision: nobody is told before that is durable.
+// Each knows only the addresses of all. They log in as peers, with a cluster id derived from the addresses
+// and their positions in the list as provisional ids. The first in address order creates the cluster once it
+// has reached all others and none of them belongs to a cluster already. The others adopt it from any peer
+// that has it. The creator's data directory is the decision: nobody is told before that is durable.
 
 #include <atomic>
 #include <memory>
@@ -20,10 +20,10 @@
 
 namespace peerq::remote {
 
-/// What one founder says to the others. **Thread** any.
+/// This peer's identity and status while it bootstraps or joins a cluster. **Thread** any.
 class BootstrapPeer {
  public:
-  /// `authenticator`: knows the founders by their places, from 1.
+  /// `authenticator` knows the listed peers by their provisional ids. `status` is the answer to queries.
   BootstrapPeer(std::shared_ptr<const PeerAuthenticator> authenticator, port::Founding status)
       : authenticator_(std::move(authenticator)), status_(std::move(status)) {}
 
@@ -32,7 +32,7 @@ class BootstrapPeer {
   const port::Founding& status() const noexcept { return status_; }
   bool is_alone() const { return authenticator_->known().committed().servers.size() == 1; }
 
-  /// A peer of some cluster has called at this founder's address: it takes it for one of its own.
+  /// A member of an existing cluster has connected, and takes this address for one of its peers.
   void note_contacted() const noexcept { was_contacted_ = true; }
   bool was_contacted() const noexcept { return was_contacted_; }
 
@@ -51,9 +51,9 @@ struct BootstrapConfig {
   std::shared_ptr<const BootstrapPeer> self;
 };
 
-/// Asks the other founders until it is known how the cluster begins. Blocks.
-/// **Errors** timeout: the detail says who is missing; peer_rejected: the cluster was formed without this
-/// directory, or this is the only founder and the peers of a cluster call at its address.
+/// Queries the other initial members until the cluster's identity and members are known. Blocks.
+/// **Errors** timeout: the detail lists the missing members; peer_rejected: the cluster was formed without
+/// this directory, or this is the only initial member and peers of an existing cluster connect to it.
 Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

@@ -1,9 +1,9 @@
 #pragma once
-// How a new peer comes into a cluster that is there (docs/protocol.md, joining).
+// How a new peer joins an existing cluster (docs/protocol.md, joining).
 //
-// It knows addresses of peers, and they know at which address somebody was added. Both prove themselves as
-// peers do, under a cluster id that says just that, and with numbers that are made of their addresses for
-// ids. Who was added and comes as the same peer again, before it has heard anything, is let in again.
+// It knows the addresses of some members, and they know the address at which a peer was added. Both sides log
+// in as peers, with a special cluster id and with provisional ids derived from their addresses. A peer that
+// was admitted and returns with the same id before it has received anything is admitted again.
 
 #include <cstdint>
 #include <memory>
@@ -19,7 +19,7 @@
 
 namespace peerq::remote {
 
-/// The cluster that newcomers ask for: `peerq joining 1`.
+/// The cluster id that joining peers ask for.
 inline ClusterId joining_cluster() {
   static constexpr std::string_view text = "peerq joining 1";
   ClusterId out;
@@ -27,7 +27,7 @@ inline ClusterId joining_cluster() {
   return out;
 }
 
-/// A number for the address, the same everywhere; never 0.
+/// The id that stands for an address until the real id is known. It is the same on every peer, and never 0.
 inline PeerId provisional_id(std::string_view address) noexcept {
   return PeerId(checksum(0, as_bytes(address)) | 1);
 }
@@ -39,16 +39,16 @@ inline std::vector<port::Server> provisional_members(const std::vector<std::stri
   return out;
 }
 
-/// What a peer needs to let newcomers in. **Thread** any.
+/// What a member needs to admit joining peers. **Thread** any.
 struct JoinConfig {
-  /// Knows those who are expected, by their places.
+  /// Knows the expected peers by their provisional ids.
   std::shared_ptr<const PeerAuthenticator> authenticator;
-  /// With what they begin; `peer` in it does not count.
+  /// The identity that a joining peer starts from. Its `peer` field is ignored.
   port::Identity identity;
 };
 
-/// Asks the peers of a cluster, `parts.founders` by their places, until one lets this one in. Blocks.
-/// **Errors** timeout: the detail has what each of them said.
+/// Queries the members that `config.self` knows until one admits this peer. Blocks.
+/// **Errors** timeout: the detail contains each member's response.
 Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

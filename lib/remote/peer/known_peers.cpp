@@ -28,7 +28,7 @@ void KnownPeers::set_reported(PeerId from, std::vector<port::Server> peers, LogI
   reported_[from] = std::move(report);
 }
 
-/// Under the lock.
+/// Requires the lock.
 bool KnownPeers::is_outdated(const port::Membership& report) const noexcept {
   return report.index != LogIndex() && report.index < committed_.index;
 }
@@ -70,7 +70,8 @@ void KnownPeers::set_login_result(PeerId peer, LoginResult result) {
 }
 
 bool KnownPeers::is_outsider() const {
-  const auto peers = all();  // after a restart the log does not know yet that its last change is committed
+  // Reports count too: after a restart, the log does not yet know that its last change is committed.
+  const auto peers = all();
   const std::lock_guard lock(mutex_);
   const auto rejected = [](const auto& result) { return result.second == LoginResult::rejected; };
   if (std::all_of(login_results_.begin(), login_results_.end(), rejected)) return !login_results_.empty();
@@ -104,7 +105,7 @@ void KnownPeers::notify_login(PeerId peer) const {
   if (callback) callback(peer);
 }
 
-/// Under the lock. What the log says of somebody counts before what others say.
+/// Requires the lock. The committed membership takes precedence over reports.
 const port::Server* KnownPeers::look_up(PeerId peer) const {
   const auto in = [&](const std::vector<port::Server>& peers) -> const port::Server* {
     const auto has_id = [&](const port::Server& one) { return one.id == peer; };

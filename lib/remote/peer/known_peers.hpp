@@ -1,5 +1,5 @@
 #pragma once
-// Who belongs to the cluster, as far as it is known here.
+// The members of the cluster, as far as this peer knows.
 
 #include <cstdint>
 #include <functional>
@@ -14,35 +14,37 @@
 
 namespace peerq::remote {
 
-/// What the log of this peer says, and what others said when they let it in. A peer that was away may know
-/// none of those who lead by now: without the others' word it would turn away who could tell it.
+/// Combines the membership in this peer's log with the memberships that others reported when it logged in. A
+/// peer that was offline may not know the current leader, and without those reports would reject the very
+/// peer that could update it.
 /// **Thread** any.
 class KnownPeers {
  public:
-  /// The log's word, as far as it is committed. Who was in it before and no longer is has left, whatever
-  /// others said. `index`: of the entry that says it; 0 = unknown.
+  /// Sets the committed membership. A peer that it no longer contains counts as removed, whatever others
+  /// report. `index` is that of its log entry, or 0 if unknown.
   void set_committed(const std::vector<port::Server>& peers, LogIndex index = {});
-  /// What `from` has in its log; also this peer's own, committed or not. Replaces what it said before. A list
-  /// that is older than this log's says nothing: who is in it alone may have left.
+  /// Replaces the membership reported by `from`, which may be this peer with an uncommitted one. A report
+  /// that is older than the committed membership is ignored, because its peers may have been removed since.
   void set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
 
-  /// The log's word.
   port::Membership committed() const;
-  /// Everybody, each once.
+  /// All committed and reported peers, each once.
   std::vector<port::Server> all() const;
   std::optional<port::Server> find(PeerId peer) const;
   bool has(PeerId peer) const;
 
-  /// What another peer said when this one came to it; none: there is no connection.
+  /// The result of this peer's login at another one; none while there is no connection.
   enum class LoginResult : std::uint8_t { none, accepted, rejected };
   void set_login_result(PeerId peer, LoginResult result);
-  /// Somebody turns this peer away, and nobody lets it in: it has left, whatever its own log says. That may
-  /// never hear of it. Also when half of the voters do: others that have left would let it in.
+  /// Whether this peer is outside the cluster, whatever its own log says; the log may never learn of the
+  /// removal. That is so if some peer rejects it and none accepts it. It is also so if half of the voters
+  /// reject it, because other removed peers would still accept it.
   bool is_outsider() const;
-  /// The log has named others beside this peer: that of a new one does not before it is taken in.
+  /// Whether a committed membership has ever had several peers. That is false for a peer that is still
+  /// joining.
   bool was_member() const;
 
-  /// `welcome` is called whenever a peer was let in here: it is there, so it can be reached too.
+  /// `callback` is called by `notify_login`, whenever a peer has logged in here and is thus known to be up.
   void set_login_callback(std::function<void(PeerId)> callback);
   void notify_login(PeerId peer) const;
 
@@ -54,7 +56,7 @@ class KnownPeers {
   port::Membership committed_;
   bool was_member_ = false;
   std::map<PeerId, port::Membership> reported_;
-  /// No id comes back (S51).
+  /// Ids are never reused (S51).
   std::set<PeerId> removed_;
   std::map<PeerId, LoginResult> login_results_;
   std::function<void(PeerId)> login_callback_;

@@ -58,7 +58,7 @@ Result<PeerId> PeerAuthenticator::identify(const Handshake& handshake, const por
   if (!peer) return rejected(peer_name(login.peer) + " is not a member of this cluster");
   if (login.peer == rules_.self) return rejected(peer_name(login.peer) + " has the same id as this peer");
   if (Error error = check_transport(other, login.peer); error.code != errc::ok) return error;
-  // Who dials has its transport check the host.
+  // On the dialling side, the transport checks the host.
   if (Error error = check_certified_host(other, peer->address); error.code != errc::ok) return error;
   if (needs_key(other)) {
     Error error = check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof);
@@ -87,7 +87,7 @@ port::PeerFacts PeerAuthenticator::facts(const Handshake& handshake, const port:
           .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
 }
 
-/// What the transport must know of the other side, whatever that can sign.
+/// Checks what the transport has verified about the other side. This is required even with a valid signature.
 Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
   if (other.uid) {
@@ -102,7 +102,7 @@ Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId
       "peers on an unencrypted connection need the cluster's key; set key_file, use tls://, or set insecure");
 }
 
-/// With a key it is asked for, but for what is in this process.
+/// If there is a cluster key, it is required of every peer outside this process.
 bool PeerAuthenticator::needs_key(const port::PeerIdentity& other) const noexcept {
   return rules_.key != nullptr && !other.same_process;
 }

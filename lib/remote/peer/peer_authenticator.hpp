@@ -1,6 +1,5 @@
 #pragma once
-// How the peers of a cluster prove to each other who they are, before anything else is said
-// (docs/protocol.md, peers).
+// Mutual authentication of peers, before any other message is exchanged (docs/protocol.md, peers).
 
 #include <cstdint>
 #include <memory>
@@ -13,21 +12,21 @@ namespace peerq::remote {
 
 struct PeerRules {
   ClusterId cluster;
-  /// This one.
+  /// This peer's id.
   PeerId self;
-  /// As whom the peers on this machine run.
+  /// The user id that peers on this machine must run as.
   std::uint32_t uid = 0;
-  /// The cluster's, the same on each peer, and who checks its signatures. Null: there is none.
+  /// The cluster key, which all peers share, and the verifier of its signatures. Null if there is no key.
   std::shared_ptr<const port::LoginKey> key = nullptr;
   std::shared_ptr<const port::Credentials> credentials = nullptr;
-  /// Said in so many words: over `tcp://` who says to be a peer is one.
+  /// Over `tcp://` without a key, accepts anyone who claims to be a peer.
   bool insecure = false;
-  /// Among founders and with newcomers: ids stand for addresses. The real ones are told after the login, and
-  /// compared with the certificates then.
+  /// During bootstrapping and joining, ids stand for addresses. The real ids are exchanged after the login,
+  /// and compared with the certificates then.
   bool ids_are_provisional = false;
 };
 
-/// Both sides of a login. What is wrong is told as `peer_rejected`, with a detail for this side's log.
+/// Implements both sides of a peer login. Failures are `peer_rejected`, with a detail for the local log.
 /// **Thread** any.
 class PeerAuthenticator {
  public:
@@ -37,17 +36,18 @@ class PeerAuthenticator {
   const PeerRules& rules() const noexcept { return rules_; }
   KnownPeers& known() const noexcept { return *known_; }
 
-  /// Who dials, when the other side has greeted. `wanted`: who is to answer; nobody: any peer of the cluster.
+  /// Dialling side: creates the login after the greeting. `expected` is the peer that must have answered; if
+  /// 0, any member is accepted.
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& other,
                             PeerId expected) const;
-  /// Who dials: whether the answer comes from who has greeted. Not ok: it does not.
+  /// Dialling side: verifies that the welcome comes from the peer that sent the greeting.
   Error check(const Handshake& handshake, const port::PeerIdentity& other,
               const port::Welcome& welcome) const;
 
-  /// Who was dialled: who it is that logs in.
+  /// Accepting side: verifies the login, and returns the peer's id.
   Result<PeerId> identify(const Handshake& handshake, const port::PeerIdentity& other,
                           const port::Login& login) const;
-  /// Who was dialled, when the other side was let in.
+  /// Accepting side: creates the welcome after a successful login.
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
 
  private:

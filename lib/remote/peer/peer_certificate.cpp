@@ -16,7 +16,7 @@ bool uses_certificates(const port::PeerIdentity& identity) {
   return identity.is_private && !identity.same_process && !identity.uid;
 }
 
-/// `host` of `scheme://host:port`; IPv6 without its brackets.
+/// Returns `host` of `scheme://host:port`; an IPv6 address without its brackets.
 std::string_view host_of(std::string_view address) {
   const std::size_t scheme = address.find("://");
   if (scheme != std::string_view::npos) address.remove_prefix(scheme + 3);
@@ -31,7 +31,7 @@ bool same_host(std::string_view a, std::string_view b) {
                     [&](char x, char y) { return lower(x) == lower(y); });
 }
 
-/// A name with a wildcard names nobody.
+/// Wildcard names match nothing.
 bool names_host(const port::PeerIdentity& other, std::string_view host) {
   const auto matches = [&](const std::string& name) { return !name.empty() && same_host(name, host); };
   const auto& hosts = other.certificate_hosts;
@@ -49,7 +49,7 @@ Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerI
                [](const std::string& uri) { return uri.starts_with(peer_uri_prefix); });
   if (named.empty())
     return {errc::peer_rejected, "no certificate with a peer id (URI:urn:peerq:peer:ID) was presented"};
-  // One key for several peers would be a majority in one hand.
+  // One key that is valid for several peers could control a majority.
   if (named.size() > 1) return {errc::peer_rejected, "the certificate names more than one peer"};
   if (!peer || named.front() == uri_of(*peer)) return {};
   return {errc::peer_rejected,

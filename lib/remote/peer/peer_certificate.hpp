@@ -1,6 +1,6 @@
 #pragma once
-// What the certificate of a peer has to say: its id, and the host of its address (docs/protocol.md, peers).
-// A way on which the kernel tells who is there, or which is not encrypted, has no certificates, and passes.
+// A peer's certificate must name its id and the host of its address (docs/protocol.md, peers). Connections
+// without certificates, which are local or unencrypted, pass these checks.
 
 #include <optional>
 #include <string>
@@ -11,11 +11,12 @@
 
 namespace peerq::remote {
 
-/// The alternative name by which a certificate is this peer's.
+/// The subject alternative name that identifies this peer.
 std::string uri_of(PeerId peer);
 
-/// Without `peer` any peer's will do, as of a founder or a newcomer who has yet to tell its id.
-/// **Errors** peer_rejected, with what the certificate says instead.
+/// Without `peer`, any peer id is accepted, as for a bootstrapping or joining peer that has not stated its
+/// id.
+/// **Errors** peer_rejected, with what the certificate names instead.
 Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer);
 
 /// **Errors** as above.

@@ -1,5 +1,5 @@
 #pragma once
-// What other peers say, on its way to who listens.
+// Passes incoming peer messages to the node.
 
 #include <cstdint>
 #include <map>
@@ -12,20 +12,20 @@
 
 namespace peerq::remote {
 
-/// Hands on one thing after the other of each peer. Of its connections the newest counts: what comes on
-/// another one is from before a break. **Thread** any.
+/// Delivers each peer's messages in order, one batch at a time. Only a peer's newest connection counts:
+/// messages on an older one were sent before a reconnect. **Thread** any.
 class PeerInbox {
  public:
   explicit PeerInbox(std::shared_ptr<port::PeerListener> listener) noexcept
       : listener_(std::move(listener)) {}
 
-  /// The number of a connection on which a peer has logged in: higher than those before.
+  /// Returns the number for a connection on which a peer has just logged in. The numbers increase.
   std::uint64_t next_login() {
     const std::lock_guard lock(mutex_);
     return ++logins_;
   }
 
-  /// False: nothing was handed on, as that peer has said something on a newer connection.
+  /// Returns false, and delivers nothing, if the peer has already sent something on a newer connection.
   bool deliver(PeerId from, std::uint64_t login, std::vector<port::PeerWord>&& messages) {
     Sender& sender = sender_of(from);
     const std::lock_guard lock(sender.mutex);
@@ -37,7 +37,7 @@ class PeerInbox {
 
  private:
   struct Sender {
-    /// Held while the listener hears: it gets one thing at a time, in order.
+    /// Held during delivery.
     std::mutex mutex;
     std::uint64_t login = 0;
   };

@@ -14,17 +14,17 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// An election begins when a leader was not heard for 300 ms: who comes back must be met soon.
+/// An election starts after 300 ms without the leader, so a returning peer must be reached quickly.
 constexpr milliseconds redial_min{20};
 constexpr milliseconds redial_max{1'000};
-/// Who is turned away again and again, as it has left the cluster perhaps, fills logs.
+/// A peer that is rejected repeatedly may have been removed, and slows down to keep logs short.
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
-/// Who stayed for so long was let in in earnest.
+/// A connection that lasted this long resets the count of failures.
 constexpr milliseconds stable_link_time{1'000};
 constexpr milliseconds ping_interval{500};
 constexpr milliseconds peer_silence_max{2'000};
-/// Short, so that a network that comes back is noticed; every fourth try has time for a slow server of names.
+/// Short, so that a restored network is noticed soon. Every fourth attempt allows for slow name resolution.
 constexpr milliseconds dial_timeout_short{2'000};
 constexpr milliseconds dial_timeout_long{10'000};
 /// With more than this unsent, messages are dropped. Flow control of entries and snapshots stays below it.
@@ -33,12 +33,13 @@ constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
 /// too.
 constexpr std::size_t unsent_frames_max = 4;
 static_assert((unsent_frames_max + 1) * peer_frame_bytes_max < port::ConnectionLimits().unsent_bytes_max);
-/// A batch is split into frames of about this size: the receiver writes one while the next is on its way.
+/// A batch is split into frames of about this size, so that the receiver writes one while the next is in
+/// flight.
 constexpr std::size_t frame_bytes_target = 1024 * 1024;
-/// Of a welcome, with everybody who is in the cluster.
+/// A welcome lists all members of the cluster.
 constexpr std::size_t welcome_bytes_max = 1024 * 1024;
 
-/// What a word adds to its frame, roughly.
+/// The approximate size of a message in a frame.
 std::size_t bytes_of(const port::PeerWord& message) {
   std::size_t bytes = 128;
   if (const auto* chunk = std::get_if<port::StateChunk>(&message.what)) bytes += chunk->bytes.size();
@@ -49,7 +50,7 @@ std::size_t bytes_of(const port::PeerWord& message) {
   return bytes;
 }
 
-/// Whether it is not there, in whatever way that shows.
+/// These errors all mean that the peer is down or cut off.
 bool is_unreachable(errc code) {
   return code == errc::unreachable || code == errc::timeout || code == errc::closed;
 }
@@ -100,7 +101,7 @@ SteadyTime PeerLink::poll() {
     if (stage_ == Stage::closed || transport_ == nullptr) return next;
     if (stage_ == Stage::waiting && dial_at_ > now) return dial_at_;
     if (stage_ == Stage::waiting) dial(now);
-    // Who comes late itself asks before it gives the other side up.
+    // If this process has stalled, it pings once more before it gives the connection up.
     const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ping_interval < now;
     if (is_late) silent_at_ = std::max(silent_at_, now + ping_interval);
     if (stage_ == Stage::ready && pinged_at_ + ping_interval <= now) check_backlog();
@@ -117,7 +118,7 @@ SteadyTime PeerLink::poll() {
   if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});
   if (silent == 0) return next;
   on_end(silent, Error(errc::timeout, "the peer is not responding"));
-  return SteadyTime::never();  // the alarm is set
+  return SteadyTime::never();  // `on_end` has set the alarm.
 }
 
 /// Pings wait behind a backlog, so their answers are late. A backlog only moves while the other side
@@ -131,7 +132,7 @@ void PeerLink::check_backlog() {
   backlog_from_ = unsent > 0 ? std::optional(sent) : std::nullopt;
 }
 
-/// Under the lock: a dial never calls back before it returned.
+/// Requires the lock. A transport never calls the handler from within `dial`.
 void PeerLink::dial(SteadyTime now) {
   const milliseconds timeout = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
   stage_ = Stage::connecting;
@@ -184,14 +185,14 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) 
     was_down = std::exchange(logged_error_, errc::ok) != errc::ok;
     KnownPeers& known = config_.authenticator->known();
     known.set_login_result(to_.id, KnownPeers::LoginResult::accepted);
-    // There may be somebody whom this peer has not known yet.
+    // The list may contain peers that this one does not know yet.
     known.set_reported(to_.id, std::move(welcome.peers), welcome.peers_as_of);
     alarm_(welcomed_at_);
   }
   if (was_down) log(LogLevel::info, "connected");
 }
 
-/// Chance in the pause keeps peers that lost each other from meeting in the same moment again and again.
+/// The pause is random, so that peers that lost each other do not keep dialling at the same moment.
 void PeerLink::on_end(std::uint64_t id, const Error& why) {
   std::shared_ptr<port::Connection> connection;
   bool is_new = false;

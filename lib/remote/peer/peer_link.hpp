@@ -1,5 +1,5 @@
 #pragma once
-// The way to one other peer: a connection, made anew whenever it ends.
+// The outgoing connection to one other peer, redialled whenever it ends.
 
 #include <atomic>
 #include <cstddef>
@@ -21,7 +21,7 @@
 
 namespace peerq::remote {
 
-/// What all links of a peer work with.
+/// The dependencies that all links of a peer share.
 struct PeerLinkConfig {
   std::shared_ptr<port::Clock> clock;
   std::shared_ptr<port::Entropy> entropy;
@@ -33,10 +33,10 @@ struct PeerLinkConfig {
 /// **Thread** any.
 class PeerLink final : public DialListener, public std::enable_shared_from_this<PeerLink> {
  public:
-  /// Asks for `look` at this time, from any thread; called under a lock of the link.
+  /// Requests a call of `poll` at this time. It is called from any thread, with the link's lock held.
   using Alarm = std::function<void(SteadyTime)>;
 
-  /// `transport`: null when there is none for its address.
+  /// `transport` is null if none supports the address.
   PeerLink(PeerLinkConfig config, port::Server to, std::shared_ptr<port::Transport> transport, Alarm alarm)
       : config_(std::move(config)),
         to_(std::move(to)),
@@ -45,17 +45,17 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
 
   const port::Server& to() const noexcept { return to_; }
 
-  /// In one frame, or in several if they are large. Dropped without a connection, or if its backlog is too
-  /// long.
+  /// Sends the messages in one frame, or in several if they are large. They are dropped if there is no
+  /// connection or its backlog is too long.
   void send(std::vector<port::PeerWord>&& words) const;
-  /// None: there is no connection.
+  /// Returns nothing if there is no connection.
   std::optional<std::size_t> unsent_bytes() const;
 
-  /// Dials, asks for a sign of life, or gives the other side up, as it is due. Returns when to come again.
+  /// Dials, pings, or gives up a silent connection, whichever is due. Returns the time of the next call.
   SteadyTime poll();
-  /// The other side was seen: there is no need to wait with the next try.
+  /// Skips the pause before the next dial, because the peer is known to be up.
   void dial_now();
-  /// For good; lets go of the transport.
+  /// Closes the link for good, and releases the transport.
   void close();
 
  private:
@@ -81,23 +81,24 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   mutable std::mutex mutex_;
   std::shared_ptr<port::Transport> transport_;
   Stage stage_ = Stage::waiting;
-  /// Which connection counts; what earlier ones say does not.
+  /// The id of the current connection. Events of earlier ones are ignored.
   std::uint64_t link_id_ = 0;
   std::shared_ptr<port::Connection> connection_;
   SteadyTime dial_at_;
   SteadyTime dialled_at_;
   SteadyTime welcomed_at_;
   SteadyTime pinged_at_;
-  /// When the other side is taken for gone, unless it says something.
+  /// When the connection is given up unless something arrives.
   SteadyTime silent_at_;
+  /// The approximate size of the largest frame so far, which raises the limit for the backlog.
   mutable std::atomic<std::size_t> largest_frame_{0};
   /// Bytes given to connections in total.
   mutable std::atomic<std::uint64_t> queued_bytes_{0};
-  /// How many of them had left at the last ping, if others were waiting then.
+  /// How many of them had been sent at the last ping, if there was a backlog then.
   std::optional<std::uint64_t> backlog_from_;
-  /// Tries in a row that came to little.
+  /// Attempts in a row that failed, or whose connection ended at once.
   unsigned failures_ = 0;
-  /// What the log says of this link; not again and again.
+  /// The last failure that was logged, so that it is not repeated; ok after a login.
   errc logged_error_ = errc::ok;
 };
 

@@ -49,7 +49,7 @@ std::shared_ptr<PeerLink> PeerLinks::find(PeerId peer) const {
   return found == links_.end() ? nullptr : found->second;
 }
 
-/// A later time than the one that is armed is found when that comes.
+/// Times after the armed one are not remembered: `poll` finds them again.
 void PeerLinks::arm(SteadyTime at) {
   const std::lock_guard lock(timer_mutex_);
   if (at >= armed_at_) return;
@@ -69,7 +69,7 @@ void PeerLinks::poll() {
   arm(next);
 }
 
-/// The links to all who are known by now. Who is elsewhere gets a new one.
+/// Adds and closes links to match the known peers, and returns them. A changed address gets a new link.
 PeerLinks::Links PeerLinks::update_links() {
   const auto peers = config_.link.authenticator->known().all();
   Links before;
@@ -93,7 +93,7 @@ PeerLinks::Links PeerLinks::update_links() {
   return now;
 }
 
-/// Under the lock.
+/// Requires the lock.
 std::shared_ptr<PeerLink> PeerLinks::make_link(const port::Server& peer) {
   auto transport = transport_for(config_.transports, peer.address);
   if (transport == nullptr) {

@@ -1,5 +1,5 @@
 #pragma once
-// The ways to all other peers of the cluster.
+// The outgoing connections to all other peers of the cluster.
 
 #include <cstddef>
 #include <map>
@@ -16,15 +16,15 @@ namespace peerq::remote {
 
 struct PeerLinksConfig {
   PeerLinkConfig link;
-  /// One whose timer nobody else uses (`GuestExecutor`).
+  /// Its timer must not be used by anything else (`TimerExecutor`).
   std::shared_ptr<port::Executor> executor;
   std::vector<std::shared_ptr<port::Transport>> transports;
-  /// Who was added and may come, by their places (remote/peer/joining.hpp). Null: nobody is told.
+  /// Updated with the peers that were added and may now join, by their provisional ids. May be null.
   std::shared_ptr<KnownPeers> joining_peers = nullptr;
 };
 
-/// Keeps a connection to each other peer that is known, and says things on it. What they say comes in at the
-/// server (`ServerParts::peer_listener`). To be closed before it is let go.
+/// Keeps a connection to each known peer, and sends messages on it. Incoming messages arrive at the server
+/// (`ServerConfig::peer_listener`). `close` must be called before it is destroyed.
 /// **Thread** any.
 class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from_this<PeerLinks> {
  public:
@@ -35,7 +35,7 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   void expect(const std::vector<std::string>& addresses) override;
   void send(PeerId peer, std::vector<port::PeerWord>&& words) override;
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
-  /// Ends all connections. Not called by a transport.
+  /// Ends all connections. Must not be called from a transport's thread.
   void close();
 
  private:
@@ -51,7 +51,7 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   mutable std::mutex mutex_;
   bool closed_ = false;
   Links links_;
-  /// Apart from the other lock: links ask for their alarm while they are looked at.
+  /// Guards `armed_at_`. It is separate from `mutex_`, because links set their alarms while they are polled.
   std::mutex timer_mutex_;
   SteadyTime armed_at_ = SteadyTime::never();
 };

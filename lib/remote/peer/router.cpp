@@ -17,28 +17,28 @@ std::shared_ptr<Server> Router::server() const {
   return server_;
 }
 
-/// The next one is asked before the last has answered where that is far.
+/// When receives are forwarded, a second one hides the round trip.
 std::size_t Router::standing_receives() const noexcept { return config_.core->serves_queues() ? 1 : 2; }
 
-/// A learner remembers a leader that it no longer hears, so the connections count as well.
+/// A learner remembers a leader that it has lost contact with, so the connections are checked as well.
 bool Router::reaches_leader() const {
   if (config_.core->serves_queues()) return true;
   return config_.links->unsent_bytes(PeerId(leader_.load())).has_value() &&
          !config_.leader_client->is_stalled();
 }
 
-/// What another peer handed out is not damaged here.
+/// Corruption in a message from another peer says nothing about the local store.
 void Router::report_damage(ShardId shard, Error damage) {
   const bool is_own = shard == interval_shard || shard == memory_shard || config_.core->serves_queues();
   node::Service& where = is_own ? static_cast<node::Service&>(*config_.core) : *config_.leader_client;
   where.report_damage(shard, std::move(damage));
 }
 
-/// To who leads, or to the peer on which the request's queue lives.
+/// Returns the client for the peer that stores the request's queue, or else the one for the leader.
 std::shared_ptr<Client> Router::client_for(const node::Request& request) {
   if (request.home == PeerId()) return config_.leader_client;
   const std::lock_guard lock(mutex_);
-  if (!config_.make_home_client) return config_.leader_client;  // the node ends
+  if (!config_.make_home_client) return config_.leader_client;  // The node is shutting down.
   auto& client = home_clients_[request.home];
   if (client == nullptr) client = config_.make_home_client(request.home);
   return client;
@@ -51,7 +51,7 @@ std::vector<std::shared_ptr<Client>> Router::clients() const {
   return out;
 }
 
-/// Who has left is not dialled any more.
+/// Stops dialling peers that have been removed.
 void Router::disconnect_removed_homes() {
   std::vector<std::shared_ptr<Client>> removed;
   {
@@ -70,8 +70,8 @@ void Router::take(std::shared_ptr<node::Request> request) {
   client->submit(std::move(request));
 }
 
-/// The request may be on its way here, or back to the core by now: it is marked, so whoever gets it ends it;
-/// and the core is asked again, in case it got it before the mark.
+/// The target may be on its way here, or back to the local node. It is marked, so that whichever gets it ends
+/// it. The node is also asked again, in case it got the target before the mark.
 void Router::cancel(std::shared_ptr<node::CancelRequest> cancel) {
   client_for(*cancel->target)->cancel(*cancel);
   auto again = std::make_shared<node::CancelRequest>();
@@ -81,7 +81,7 @@ void Router::cancel(std::shared_ptr<node::CancelRequest> cancel) {
   config_.core->submit(std::move(again));
 }
 
-/// What was passed on comes back before the word that it did.
+/// Withdrawn requests are resubmitted before `leader`, which tells the node that they are all back.
 void Router::served_anew(std::shared_ptr<node::LeaderRequest> leader) {
   leader_ = leader->is_here ? 0 : leader->peer.value;
   if (leader->is_here) {
@@ -97,7 +97,7 @@ void Router::served_anew(std::shared_ptr<node::LeaderRequest> leader) {
 Result<void> Router::close(SteadyTime deadline) {
   const auto server = this->server();
   if (server != nullptr) server->retire();
-  // What other peers have yet to answer must not take all of the time.
+  // Forwarded calls get only half of the time, so that the node has the rest.
   const SteadyTime now = clock().steady();
   Result<void> forwarded;
   for (const auto& client : clients()) {
@@ -115,7 +115,7 @@ void Router::abandon() {
   for (const auto& client : clients()) client->abandon();
 }
 
-/// Server and router hold each other until now.
+/// Breaks the ownership cycle between the server and the router.
 void Router::shut() {
   config_.links->close();
   std::shared_ptr<Server> server;

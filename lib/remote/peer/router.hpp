@@ -1,9 +1,9 @@
 #pragma once
-// What stands before the core of a peer among others: requests are the core's as long as it serves them, and
-// what it turns away goes to the peer that does, until one of them has made it.
+// The service of a cluster member. Requests go to the local node, and those that it cannot serve are
+// forwarded to the peer that can, until one of the two has executed them.
 //
-// Invariant: a request is the core's or the client's, never both's; it goes from one to the other in `take`
-// and `served_anew` only.
+// Invariant: a request belongs either to the local node or to a forwarding client. It changes hands only in
+// `take` and `served_anew`.
 
 #include <atomic>
 #include <cstdint>
@@ -25,13 +25,13 @@ namespace peerq::remote {
 
 struct RouterConfig {
   std::shared_ptr<node::Core> core;
-  /// `passes_on`, and begins with no address.
+  /// Forwards to the leader. It has `ClientConfig::forwards` set, and starts without an address.
   std::shared_ptr<Client> leader_client;
-  /// The same, for what one peer alone has.
+  /// Creates such a client for the queues that are stored only on the peer `home`.
   std::function<std::shared_ptr<Client>(PeerId home)> make_home_client;
   std::shared_ptr<const KnownPeers> known;
   std::shared_ptr<PeerLinks> links;
-  /// They end with this.
+  /// Released by `shut`.
   std::vector<std::shared_ptr<port::Transport>> transports;
 };
 
@@ -42,7 +42,7 @@ class Router final : public node::Service,
  public:
   explicit Router(RouterConfig config);
 
-  /// It lets others in from now on, and ends with this.
+  /// Attaches the server, which is then closed together with the router.
   void serve(std::shared_ptr<Server> server);
 
   void submit(std::shared_ptr<node::Request> request) override { config_.core->submit(std::move(request)); }
@@ -50,7 +50,7 @@ class Router final : public node::Service,
   void await_word(std::atomic<std::uint32_t>& word) override { config_.core->await_word(word); }
   void cancel(std::shared_ptr<node::Request> target) override { config_.core->cancel(std::move(target)); }
 
-  /// Clients go elsewhere first, and whoever leads lets another one lead.
+  /// Disconnects the clients first. A leader then transfers its leadership.
   Result<void> close(SteadyTime deadline) override;
   void abandon() override;
   bool quiet(SteadyTime deadline) override { return config_.core->quiet(deadline); }
@@ -78,11 +78,11 @@ class Router final : public node::Service,
   void disconnect_removed_homes();
 
   RouterConfig config_;
-  /// Who is asked instead of this peer; 0: nobody.
+  /// The peer that requests are forwarded to; 0 if this peer serves them or knows no leader.
   std::atomic<std::uint64_t> leader_{0};
   mutable std::mutex mutex_;
   std::shared_ptr<Server> server_;
-  /// To peers on which queues live, made when one is first asked.
+  /// The clients from `make_home_client`, created on first use.
   std::map<PeerId, std::shared_ptr<Client>> home_clients_;
 };
 

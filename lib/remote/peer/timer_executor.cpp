@@ -17,7 +17,8 @@ void TimerExecutor::arm(SteadyTime at, Task task) {
   request_timer(at);
 }
 
-/// Under the lock. Not on the caller's stack: whoever hands a request to the node may have to work for it.
+/// Requires the lock. The request is submitted from a task, because a thread that submits may have to run the
+/// node's work.
 void TimerExecutor::request_timer(SteadyTime at) {
   if (at >= requested_at_ || node_.expired()) return;
   requested_at_ = at;

@@ -1,5 +1,5 @@
 #pragma once
-// The node's executor, for a part of it that needs a timer of its own: the node itself uses the one there is.
+// A view of the node's executor with a timer of its own. An executor has only one, and the node uses it.
 
 #include <memory>
 #include <mutex>
@@ -9,12 +9,12 @@
 
 namespace peerq::remote {
 
-/// **Thread** any; `arm` also under a lock that its task takes.
+/// **Thread** any. `arm` may be called under a lock that its task takes.
 class TimerExecutor final : public port::Executor, public std::enable_shared_from_this<TimerExecutor> {
  public:
   explicit TimerExecutor(std::shared_ptr<port::Executor> host) noexcept : host_(std::move(host)) {}
 
-  /// Timers run from now on, by those of the node.
+  /// Starts the timer, which is driven by `call_at` requests to `node`.
   void start(const std::shared_ptr<node::Service>& node);
 
   void post(port::Lane lane, Task task) override { host_->post(lane, std::move(task)); }
@@ -26,7 +26,7 @@ class TimerExecutor final : public port::Executor, public std::enable_shared_fro
   bool callers_may_run() const noexcept override { return host_->callers_may_run(); }
   bool runs_caller() const noexcept override { return host_->runs_caller(); }
   const port::Executor& owner() const noexcept override { return host_->owner(); }
-  /// The node stops its own.
+  /// The node stops the host executor.
   void stop() override {}
 
  private:
@@ -36,9 +36,10 @@ class TimerExecutor final : public port::Executor, public std::enable_shared_fro
   const std::shared_ptr<port::Executor> host_;
   std::mutex mutex_;
   std::weak_ptr<node::Service> node_;
+  /// The armed task, if any, and its time.
   Task task_;
   SteadyTime at_ = SteadyTime::never();
-  /// For when the node was asked; later times are found then.
+  /// The earliest pending `call_at`. A later time is requested when that one fires.
   SteadyTime requested_at_ = SteadyTime::never();
 };
 

@@ -12,15 +12,15 @@ constexpr std::size_t mebibyte = 1024 * 1024;
 
 constexpr std::size_t active_max = 8'192;
 constexpr std::size_t active_bytes_max = 32 * mebibyte;
-/// Questions among those calls. The answers that the node makes in one step are in memory together, and each
-/// may show a thousand messages.
+/// The limit for queries among the active calls. The answers that the node produces in one step are in memory
+/// together, and each may list a thousand messages.
 constexpr std::size_t queries_max = 32;
 constexpr std::size_t waiting_max = limits::waiters_max;
-/// Of all receives together; beyond it each asks for little, and gets its first message all the same.
+/// The budget for all receives together. Beyond it each gets the floor, and its first message in any case.
 constexpr std::uint64_t receive_bytes_total = 256 * mebibyte;
 constexpr std::uint64_t receive_bytes_floor = 64 * 1024;
 
-/// Whether the node answers it as soon as it looks at it.
+/// Whether the node answers the request from its state, without waiting.
 bool is_query(const node::Request& request) {
   switch (request.kind) {
     case node::Kind::find_queue:

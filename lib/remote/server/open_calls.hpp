@@ -1,5 +1,5 @@
 #pragma once
-// What a server has taken on for one client, and whether more may come.
+// The unanswered calls of one server connection, and the limits on them.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,30 +11,31 @@
 
 namespace peerq::remote {
 
-/// The calls of one connection that have no answer yet. **Thread** one at a time.
-///
-/// What the node works on is bounded in number and in bytes: beyond that nothing more is read. A call that
-/// waits for others is not counted there, because what it waits for may be the next call of the same client:
-/// a receive with a wait, who asks for an outcome, a send without room. Those are only so many.
+/// Calls that the node is working on are limited in number and bytes; beyond that the server stops reading.
+/// Calls that wait for others are not counted there, because they may be waiting for the same client's next
+/// call. These are long polls, outcome queries and sends that wait for capacity, and only their number is
+/// limited.
+/// **Thread** one at a time.
 class OpenCalls {
  public:
   using Pointer = std::shared_ptr<node::Request>;
 
-  /// Takes a call on, by its `call_number`. `waits`: it may wait for others. A receive gets a smaller
-  /// `max_bytes` when many are open, since all may be served at once. **Errors** limit_exceeded: too many
-  /// wait; frame_invalid: there is a call of this number.
+  /// Adds a call under its `call_number`. `waits`: it may wait for other calls. The `max_bytes` of a receive
+  /// is reduced when many are open, since all may be served at once. **Errors** limit_exceeded: too many
+  /// calls are waiting; frame_invalid: the number is in use.
   Error add(Pointer request, bool waits);
-  /// A call that was worked on waits for others now. `stays`: it is none of `waiting`.
+  /// Records that an active call has begun to wait. With `outlives_connection`, waiting is no reason to
+  /// cancel it when the connection ends.
   void mark_waiting(std::uint64_t number, bool outlives_connection = false);
-  /// Null when there is none.
+  /// These return null if there is no such call.
   Pointer find(std::uint64_t number) const;
   Pointer remove(std::uint64_t number);
-  /// The calls that end with the connection: receives, numbered sends, and whatever else waits for others.
+  /// The calls that end with the connection: receives, numbered sends, and other waiting calls.
   std::vector<Pointer> to_cancel_on_disconnect() const;
 
-  /// Nothing more is to be read.
+  /// Whether reading should pause.
   bool is_overloaded() const noexcept { return load_.exceeds(1); }
-  /// After that: it is to be read again.
+  /// Whether reading should resume: the load is down to half of each limit.
   bool has_drained() const noexcept { return !load_.exceeds(2); }
 
  private:
@@ -44,12 +45,12 @@ class OpenCalls {
     bool waits = false;
     bool outlives_connection = false;
   };
-  /// What the node works on.
+  /// The calls that are not waiting.
   struct Load {
     std::size_t calls = 0;
     std::size_t bytes = 0;
     std::size_t queries = 0;
-    /// Any of it is above the limit divided by `part`.
+    /// Whether any count is above its limit divided by `divisor`.
     bool exceeds(std::size_t divisor) const noexcept;
   };
 
@@ -59,7 +60,7 @@ class OpenCalls {
   std::map<std::uint64_t, Call> calls_;
   Load load_;
   std::size_t waiting_ = 0;
-  /// What all receives may bring.
+  /// The sum of `max_bytes` over all receives.
   std::uint64_t receive_bytes_ = 0;
 };
 

@@ -14,7 +14,7 @@ constexpr std::uint32_t lines_max = 20;
 constexpr auto lines_interval = std::chrono::seconds(10);
 constexpr std::size_t text_max = 200;
 
-/// Printable ASCII in one line, in which nobody can end a quotation.
+/// Returns one line of printable ASCII that cannot end a quotation.
 std::string escaped(std::string_view text) {
   std::string out;
   for (const char one : text.substr(0, text_max)) {

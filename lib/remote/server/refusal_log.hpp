@@ -1,6 +1,6 @@
 #pragma once
-// Why clients were turned away, for the host's log: those who have not logged in are told no more than an
-// error's name.
+// Logs why clients were rejected or disconnected. The host needs this, because clients that have not logged
+// in are told only an error code.
 
 #include <cstdint>
 #include <memory>
@@ -11,16 +11,16 @@
 
 namespace peerq::remote {
 
-/// Everybody who reaches an address can make it write lines. So there are few in a time, the rest is counted,
-/// and what a client has said is escaped and cut.
+/// Anyone who can reach the server can cause log lines. They are therefore rate-limited, the rest is counted,
+/// and text from a client is escaped and truncated.
 /// **Thread** any.
 class RefusalLog {
  public:
   explicit RefusalLog(std::shared_ptr<node::Service> service) noexcept : service_(std::move(service)) {}
 
-  /// `address`: of the client, if it is known. `user`: who it said to be, if it came so far.
+  /// `address` and `user`, the name that the client has claimed, are empty if unknown.
   void record(std::string_view address, std::string_view user, const Error& why);
-  /// From time to time: tells how many lines were left out.
+  /// To be called periodically. When an interval is over, logs how many lines were suppressed in it.
   void poll();
 
  private:
@@ -28,6 +28,7 @@ class RefusalLog {
 
   const std::shared_ptr<node::Service> service_;
   std::mutex mutex_;
+  /// An interval starts with its first line. The counts are of the current one.
   SteadyTime interval_start_;
   std::uint32_t written_ = 0;
   std::uint64_t suppressed_ = 0;

@@ -30,8 +30,8 @@ Error out_of_range(const char* field, auto value, int min, auto max) {
   return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, min, max));
 }
 
-/// Body and attributes. What else a message needs is little: bytes beyond that count as well, or what it does
-/// not show would pass its queue's limits.
+/// The size that counts against a queue's limits: body and attributes. The rest of a message is normally
+/// small. Bytes beyond that allowance count too, or hidden data could bypass the limits.
 std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& view) {
   constexpr std::size_t rest_max = 512;
   constexpr std::size_t rest_of_attribute_max = 32;
@@ -41,14 +41,15 @@ std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& 
   return static_cast<std::uint32_t>(std::max(visible, message.size() - std::min(message.size(), rest)));
 }
 
-/// How long somebody waits for the outcome: a client does not say until when, as its calendar is its own.
+/// A client sends the wait for an outcome as a negated duration, because its wall clock may differ from the
+/// server's.
 Error check_wait(WallTime outcome_until) {
   if (outcome_until.ms <= 0 && outcome_until.ms >= -limits::request_timeout_max.count()) return {};
   return invalid("the timeout of a request must be at most " +
                  std::to_string(limits::request_timeout_max.count()) + " ms");
 }
 
-/// Makes a request of each command that a client may give.
+/// Converts and validates each command that a client may send.
 class RequestMaker {
  public:
   RequestMaker(const port::Call& call, const SharedBytes& frame, SteadyTime now, const CallContext& context)
@@ -79,7 +80,7 @@ class RequestMaker {
     return request;
   }
 
-  /// The items point into the frame, as they did.
+  /// The items keep pointing into the frame.
   void take(std::span<const engine::SendItem> items, node::Outgoing& to) {
     if (items.size() > limits::send_entries_max) return;
     to.items.assign(items.begin(), items.end());
@@ -108,8 +109,8 @@ class RequestMaker {
     return request;
   }
 
-  /// Of two users who take the same id, neither gets what the other one leased. Who passes a call on has done
-  /// this.
+  /// Prefixes the id with the user, so that two users who choose the same id never get each other's leases. A
+  /// forwarding peer has already done this.
   std::string scoped_attempt_id(std::string_view attempt_id) const {
     const bool is_own = context_.principal == PrincipalId() || context_.is_forwarded || attempt_id.empty();
     if (is_own) return std::string(attempt_id);
@@ -275,7 +276,7 @@ class RequestMaker {
   RequestPointer of(const engine::CloseSession& command) {
     return session(command.session, node::SessionRequest::Verb::close);
   }
-  /// Request 0 of a session: it only puts off the session's end.
+  /// Sequence number 0 of a session is a keep-alive.
   RequestPointer of(const engine::Tick&) {
     const auto& origin = std::get<engine::Command>(call_.body).origin;
     return origin.sequence == 0 ? session(origin.session, node::SessionRequest::Verb::keep) : nullptr;
@@ -326,7 +327,7 @@ class RequestMaker {
     return request;
   }
 
-  /// What only a peer says is not a client's to say.
+  /// Clients may not use the verbs that are reserved for peers.
   RequestPointer of(const engine::ChangeMembers& command) {
     const bool is_claim = command.verb == engine::MemberVerb::claim;
     if (command.verb == engine::MemberVerb::begin || (is_claim && !context_.is_forwarded)) return nullptr;
@@ -354,7 +355,7 @@ class RequestMaker {
   RequestPointer of(const engine::DeleteQueue& command) {
     return named(Kind::delete_queue, command.name, command.queue, command.force);
   }
-  /// What only a node says to itself.
+  /// Internal commands are rejected.
   template <class Other>
   RequestPointer of(const Other&) {
     return nullptr;
