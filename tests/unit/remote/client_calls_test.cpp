@@ -1,0 +1,178 @@
+// The components that track a client's calls, without a connection or a server.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "peerq/testkit/clock.hpp"
+#include "peerq/testkit/entropy.hpp"
+#include "remote/client/call_dispatcher.hpp"
+
+namespace peerq::remote {
+namespace {
+
+using namespace std::chrono_literals;
+using CallNumbers = std::vector<std::uint64_t>;
+
+struct DispatcherFixture {
+  template <class Request>
+  std::shared_ptr<Request> add() {
+    auto request = std::make_shared<Request>();
+    dispatcher.add(request);
+    return request;
+  }
+  CallNumbers send() {
+    CallNumbers numbers;
+    const CallBatch batch = dispatcher.take_batch(0, false, done);
+    for (const auto& [number, request] : batch.calls) numbers.push_back(number);
+    return numbers;
+  }
+  void open_session(const Error& result = {}) {
+    const auto requests = dispatcher.maybe_open_session();
+    REQUIRE_FALSE(requests.empty());
+    for (const auto& request : requests) dispatcher.on_session_reply(request->session, result, done);
+  }
+  void reject(std::uint64_t number, errc code) {
+    port::Answer answer;
+    answer.error = code;
+    dispatcher.on_answer(*dispatcher.find(number), std::move(answer), {}, done);
+  }
+
+  ClientConfig config{.protocol = nullptr,
+                      .entropy = std::make_shared<testkit::SeededEntropy>(1),
+                      .identification = nullptr,
+                      .transports = {},
+                      .addresses = {}};
+  testkit::SimClock clock;
+  SteadyTime armed_at = SteadyTime::never();
+  ClientTimer timer{[this](SteadyTime at) { armed_at = at; }};
+  CallDispatcher dispatcher{config, clock, timer};
+  node::Done done;
+};
+
+TEST_CASE("call table: asynchronous sends are limited in bytes until they are erased") {
+  CallTable calls(1);
+  const auto send = std::make_shared<node::SendRequest>();
+  REQUIRE(calls.check_capacity(*send) == errc::ok);
+  const PendingCall& call = calls.add(send);
+  node::SendRequest next;
+  CHECK(calls.check_capacity(next) == errc::limit_exceeded);
+  next.holds_caller = true;
+  CHECK(calls.check_capacity(next) == errc::ok);
+  calls.erase(call);
+  CHECK(calls.check_capacity(*send) == errc::ok);
+}
+
+TEST_CASE("call table: a change in flight fails as unknown, and a receive in flight stays as abandoned") {
+  CallTable calls(1);
+  node::Done done;
+  calls.add(std::make_shared<node::SendRequest>());
+  calls.add(std::make_shared<node::SendRequest>()).sent = true;
+  calls.add(std::make_shared<node::ReceiveRequest>()).sent = true;
+  calls.for_each([&](PendingCall& call) { calls.fail_unanswered(call, errc::timeout, done); });
+  REQUIRE(done.size() == 3);
+  CHECK(done[0]->error == errc::timeout);
+  CHECK(done[1]->error == errc::outcome_unknown);
+  CHECK(done[2]->error == errc::timeout);
+  CHECK(calls.find(2) == nullptr);
+  REQUIRE(calls.find(3) != nullptr);
+  CHECK(calls.find(3)->is_abandoned);
+  calls.fail_all(errc::closed, done);
+  CHECK(done.size() == 3);
+  CHECK(calls.empty());
+}
+
+TEST_CASE("client session: numbering stops before the server would forget a pending call (S18)") {
+  CallTable calls(1);
+  ClientSession session;
+  CHECK_FALSE(session.can_assign(calls));
+  for (const auto& request : session.open(SessionId(7), calls, {})) session.on_reply(request->session, {});
+  std::uint64_t assigned = 0;
+  for (; session.can_assign(calls); ++assigned)
+    session.assign(calls.add(std::make_shared<node::SendRequest>()));
+  CHECK(assigned == limits::session_window - 24);
+  calls.erase(*calls.find(1));
+  CHECK(session.can_assign(calls));
+
+  CHECK(session.close(calls, {}).empty());
+  node::Done done;
+  calls.fail_all(errc::closed, done);
+  const auto closes = session.close(calls, {});
+  REQUIRE(closes.size() == 3);
+  CHECK(closes[0]->verb == node::SessionRequest::Verb::close);
+  CHECK(closes[0]->session == SessionId(7));
+}
+
+TEST_CASE("call dispatcher: sends wait for a session, and keep order and sequence when resent (S61)") {
+  DispatcherFixture fixture;
+  const auto first = fixture.add<node::SendRequest>();
+  const auto second = fixture.add<node::SendRequest>();
+  CHECK(fixture.send().empty());
+  fixture.open_session();
+  CHECK(fixture.send() == CallNumbers{1, 2});
+  const auto third = fixture.add<node::SendRequest>();
+  fixture.dispatcher.requeue_all(fixture.done);
+  CHECK(fixture.send() == CallNumbers{1, 2, 3});
+  CHECK(first->origin.sequence == 1);
+  CHECK(second->origin.sequence == 2);
+  CHECK(third->origin.sequence == 3);
+  CHECK(fixture.done.empty());
+}
+
+TEST_CASE("call dispatcher: calls fail if the server refuses the session, and wait if it does not answer") {
+  DispatcherFixture fixture;
+  const auto send = fixture.add<node::SendRequest>();
+  fixture.open_session(errc::timeout);
+  CHECK(fixture.done.empty());
+  fixture.open_session(errc::limit_exceeded);
+  REQUIRE(fixture.done.size() == 1);
+  CHECK(send->error == errc::limit_exceeded);
+}
+
+TEST_CASE("call dispatcher: without a session, a send whose answer is lost is not resent") {
+  DispatcherFixture fixture;
+  fixture.config.uses_session = false;
+  const auto send = fixture.add<node::SendRequest>();
+  fixture.add<node::ReceiveRequest>();
+  CHECK(fixture.send() == CallNumbers{1, 2});
+  fixture.dispatcher.requeue_all(fixture.done);
+  CHECK(send->error == errc::outcome_unknown);
+  CHECK(fixture.send() == CallNumbers{2});
+}
+
+TEST_CASE("call dispatcher: a forwarded call that finds no leader is resent after a pause") {
+  DispatcherFixture fixture;
+  fixture.config.forwards = true;
+  fixture.add<node::ReceiveRequest>();
+  CHECK(fixture.send() == CallNumbers{1});
+  fixture.reject(1, errc::no_quorum);
+  CHECK(fixture.send().empty());
+  CHECK(fixture.armed_at == fixture.clock.steady() + 20ms);
+  CHECK_FALSE(fixture.dispatcher.resume_deferred(fixture.clock.steady() + 19ms));
+  fixture.clock.advance_to(fixture.armed_at);
+  CHECK(fixture.dispatcher.resume_deferred(fixture.clock.steady()));
+  CHECK(fixture.send() == CallNumbers{1});
+  CHECK(fixture.done.empty());
+}
+
+TEST_CASE("forward backoff: a rejected send asks for a new connection, and other errors are final") {
+  CallTable calls(1);
+  PendingCall& send = calls.add(std::make_shared<node::SendRequest>());
+  const SteadyTime now = SteadyTime() + 1s;
+  ForwardBackoff backoff;
+  CHECK_FALSE(backoff.should_retry(send, errc::queue_not_found, now));
+  CHECK(backoff.reconnect_at() == SteadyTime::never());
+  CHECK(backoff.should_retry(send, errc::no_quorum, now));
+  CHECK(backoff.reconnect_at() == now + 20ms);
+  backoff.on_disconnect();
+  CHECK(backoff.next_deadline() == SteadyTime::never());
+  CHECK(backoff.defer(send, now));
+  backoff.unpause();
+  CHECK_FALSE(backoff.defer(send, now));
+}
+
+}  // namespace
+}  // namespace peerq::remote
