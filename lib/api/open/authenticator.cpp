@@ -30,7 +30,7 @@ Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness fresh
 
 /// Denies by default: only this process and this system user need no login, unless the server is insecure. A
 /// client certificate counts as a login.
-class ClientAuthenticator final : public remote::Doorkeeper {
+class ClientAuthenticator final : public remote::ClientAuthenticator {
  public:
   ClientAuthenticator(std::shared_ptr<node::Service> service, bool insecure,
                       std::unique_ptr<port::Authenticator> authenticator)
@@ -74,7 +74,7 @@ class ClientAuthenticator final : public remote::Doorkeeper {
 
 }  // namespace
 
-std::shared_ptr<remote::Doorkeeper> make_client_authenticator(
+std::shared_ptr<remote::ClientAuthenticator> make_client_authenticator(
     std::shared_ptr<node::Service> node, bool insecure, std::unique_ptr<port::Authenticator> authenticator) {
   if (authenticator == nullptr) authenticator = security::make_authenticator(security::make_credentials());
   return std::make_shared<ClientAuthenticator>(std::move(node), insecure, std::move(authenticator));

@@ -5,13 +5,13 @@
 
 #include "node/service.hpp"
 #include "peerq/port/credentials.hpp"
-#include "remote/server.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 
 /// With `insecure`, a client without credentials is treated as the owner. `authenticator` checks passwords
 /// and keys; null selects the default one, which starts threads.
-std::shared_ptr<remote::Doorkeeper> make_client_authenticator(
+std::shared_ptr<remote::ClientAuthenticator> make_client_authenticator(
     std::shared_ptr<node::Service> node, bool insecure,
     std::unique_ptr<port::Authenticator> authenticator = nullptr);
 

@@ -12,7 +12,7 @@
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/base/input.hpp"
-#include "remote/client.hpp"
+#include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"
 #include "runtime/system_clock.hpp"
 #include "security/body_digest.hpp"
@@ -33,11 +33,11 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
       .calendar = calendar::make_calendar(),
       .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>()};
   auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                                                   .entropy = parts.entropy,
-                                                   .identification = std::move(parts.identification),
-                                                   .transports = options.transports,
-                                                   .addresses = addresses});
+      std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                                                    .entropy = parts.entropy,
+                                                    .identification = std::move(parts.identification),
+                                                    .transports = options.transports,
+                                                    .addresses = addresses});
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = client,
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),

@@ -9,8 +9,8 @@
 
 #include "api/open/node_dependencies.hpp"
 #include "peerq/cluster.hpp"
-#include "remote/founding.hpp"
-#include "remote/router.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "remote/peer/router.hpp"
 
 namespace peerq::detail {
 
@@ -66,10 +66,10 @@ class PeerOpening {
   /// Whether this peer joins an existing cluster, that is, its address is not in `peers`.
   bool joins() const;
   Result<port::Founding> request_join(const NodeDependencies& parts, PeerId self) const;
-  remote::FoundingParts founding_parts(const NodeDependencies& parts,
-                                       std::shared_ptr<const remote::Founders> founders) const;
+  remote::BootstrapConfig founding_parts(const NodeDependencies& parts,
+                                         std::shared_ptr<const remote::BootstrapPeer> founders) const;
   Result<port::Founding> discover_initial_members(const NodeDependencies& parts, PeerId self) const;
-  std::shared_ptr<const remote::Founders> founders(port::Founding answer) const;
+  std::shared_ptr<const remote::BootstrapPeer> founders(port::Founding answer) const;
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
   remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;

@@ -4,7 +4,7 @@
 #include "api/open/identification.hpp"
 #include "calendar/system_calendar.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/client.hpp"
+#include "remote/client/client.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
 #include "wire/codec.hpp"
@@ -22,12 +22,12 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                                   .calendar = calendar::make_calendar(),
                                   .observer = simulation.observer()};
   auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientParts{.protocol = wire::make_protocol_codec(),
-                                                   .entropy = simulation.entropy(),
-                                                   .identification = detail::make_identification({}).value(),
-                                                   .transports = {wire},
-                                                   .addresses = addresses,
-                                                   .max_waiting_bytes = max_waiting_bytes});
+      std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                                                    .entropy = simulation.entropy(),
+                                                    .identification = detail::make_identification({}).value(),
+                                                    .transports = {wire},
+                                                    .addresses = addresses,
+                                                    .max_waiting_bytes = max_waiting_bytes});
   client->connect(SteadyTime::never()).value();
   return detail::Access::client(std::make_shared<detail::NodeState>(
       detail::NodeStateDependencies{.core = client,

@@ -1,0 +1,451 @@
+#include "remote/client/client.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "node/completion.hpp"
+#include "remote/client/calls.hpp"
+#include "remote/frame_limits.hpp"
+#include "remote/transport_for.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+using node::Kind;
+using node::Request;
+
+/// A session that cannot be closed in this time expires 10 minutes later.
+constexpr auto session_close_time = std::chrono::seconds(1);
+/// Calls are held back while the connection has more than this unsent, so that its own limit is never
+/// reached.
+constexpr std::size_t calls_unsent_max = 16 * 1024 * 1024;
+static_assert(calls_unsent_max + CallBatch::calls_max * peer_frame_bytes_max <
+              port::ConnectionLimits().unsent_bytes_max);
+/// An answer can be as large as a receive may ask for.
+constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
+
+}  // namespace
+
+Client::Client(node::Surroundings surroundings, ClientConfig config)
+    : Service(std::move(surroundings)),
+      config_(std::move(config)),
+      timer_([this](SteadyTime at) {
+        executor().arm(at, [weak = weak_from_this()] {
+          if (const auto self = weak.lock()) self->on_timer();
+        });
+      }),
+      random_(static_cast<std::minstd_rand::result_type>(config_.entropy->number())),
+      dispatcher_(config_, clock(), timer_),
+      connections_(config_, clock(), timer_, random_, dispatcher_,
+                   [this](const ClientLink& link, Milliseconds timeout) { return dial(link, timeout); }) {}
+
+template <class Change>
+void Client::update(Change change) {
+  ClientEffects effects;
+  {
+    const std::lock_guard lock(mutex_);
+    change(effects);
+  }
+  perform(effects);
+}
+
+void Client::perform(ClientEffects& effects) {
+  for (const auto& connection : effects.cancel) {
+    if (connection != nullptr) connection->cancel();
+  }
+  if (effects.ends_first_connect) {
+    first_connect_ended_.store(1, std::memory_order_release);
+    executor().wake(first_connect_ended_);
+  }
+  if (effects.made_progress) {
+    progress_.fetch_add(1, std::memory_order_release);
+    executor().wake(progress_);
+  }
+  node::complete(executor(), effects.done);
+  if (effects.flushes) flush();
+}
+
+// Calls.
+
+void Client::submit(std::shared_ptr<Request> request) {
+  update([&](ClientEffects& effects) {
+    effects.flushes = true;
+    Error error = admit(request, effects.done);
+    if (error.code == errc::ok) return;
+    // It may have been withdrawn from this client earlier, after its answer was lost.
+    if (request->may_have_happened)
+      error = {errc::outcome_unknown, error.text() + "; an earlier attempt may have taken effect"};
+    request->error = std::move(error);
+    effects.done.push_back(std::move(request));
+  });
+}
+
+Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {
+  if (is_closed()) return errc::closed;
+  if (request->cancelled) return errc::cancelled;
+  if (request->kind == Kind::call_at) {
+    const SteadyTime at = static_cast<const node::CallAtRequest&>(*request).at;
+    if (at <= clock().steady()) return done.push_back(request), Error();
+    scheduled_.emplace(at, request);
+    timer_.fire_by(at);
+    return {};
+  }
+  if (is_closing_) return errc::closed;
+  if (Error error = dispatcher_.calls().check_capacity(*request); error.code != errc::ok) return error;
+  dispatcher_.add(request);
+  connections_.on_call_added();
+  return {};
+}
+
+void Client::add_session_calls(const ClientSession::Requests& requests) {
+  for (const auto& request : requests) {
+    request->inline_done = true;
+    request->on_done = [weak = weak_from_this(), id = request->session](Request& ended) {
+      const auto self = weak.lock();
+      if (self == nullptr) return;
+      self->update([&](ClientEffects& effects) {
+        effects.flushes = self->dispatcher_.on_session_reply(id, ended.error, effects.done);
+        effects.made_progress = !effects.done.empty();
+      });
+    };
+    dispatcher_.add(request);
+    connections_.on_call_added();
+  }
+}
+
+void Client::call(const std::shared_ptr<Request>& request) {
+  request->holds_caller = true;
+  submit(request);
+  node::await_end(executor(), *request, [this] { abandon(); });
+}
+
+void Client::await_word(std::atomic<std::uint32_t>& word) {
+  while (word.load(std::memory_order_acquire) == 0) {
+    executor().wait(word, 0, SteadyTime::never());
+    if (word.load(std::memory_order_acquire) == 0) abandon();
+  }
+}
+
+void Client::end_call(Request& request, errc code, bool may_ask_again) {
+  update([&](ClientEffects& effects) {
+    effects.flushes = dispatcher_.cancel(request, code, may_ask_again, effects.done);
+    effects.made_progress = !effects.done.empty();
+  });
+}
+
+void Client::flush() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (std::exchange(is_flushing_, true)) return;
+  }
+  std::unique_lock encoding(encode_mutex_);
+  CallBuffers buffers;
+  ClientEffects effects;
+  for (Outgoing next = next_outgoing(effects.done); next.connection != nullptr;
+       next = next_outgoing(effects.done)) {
+    const SteadyTime now = clock().steady();
+    // A failed send can be ignored: the end of the connection requeues the calls.
+    for (const auto& [number, request] : next.batch.calls) {
+      port::Call call = call_of(*request, number, now, next.server_time, buffers);
+      if (config_.forwards) call.principal = request->origin.principal;
+      (void)next.connection->send(config_.protocol->encode(call));
+    }
+    for (const port::CancelCall& cancel : next.batch.cancels)
+      (void)next.connection->send(config_.protocol->encode(cancel));
+  }
+  encoding.unlock();
+  effects.made_progress = !effects.done.empty();
+  if (effects.made_progress) perform(effects);
+}
+
+/// Ends this thread's turn at flushing when nothing is left to send.
+Client::Outgoing Client::next_outgoing(node::Done& refused) {
+  const std::lock_guard lock(mutex_);
+  if (connections_.connector().is_ready()) {
+    const ClientLink& link = connections_.connector().link();
+    add_session_calls(dispatcher_.maybe_open_session());
+    // Held calls are flushed by `on_writable`, or when the move to the leader ends.
+    const bool holds_calls = connections_.holds_calls() || link.connection->unsent_bytes() > calls_unsent_max;
+    CallBatch batch = dispatcher_.take_batch(link.features, holds_calls, refused);
+    if (!batch.calls.empty() || !batch.cancels.empty())
+      return {std::move(batch), link.connection, link.server_time};
+  }
+  is_flushing_ = false;
+  return {};
+}
+
+void Client::on_answer(std::uint64_t link, port::Answer& answer) {
+  ClientEffects effects;
+  // If the call was abandoned, this may be the last owner of its request, which must not be destroyed under
+  // the lock.
+  std::shared_ptr<Request> abandoned;
+  std::vector<std::shared_ptr<node::SettleRequest>> releases;
+  {
+    const std::lock_guard lock(mutex_);
+    const ClientLink& current = connections_.connector().link();
+    PendingCall* const call = dispatcher_.find(answer.number);
+    if (link != current.id || call == nullptr) return;
+    if (call->is_abandoned) abandoned = call->request;
+    connections_.on_answer();
+    releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time, effects.done);
+    effects.made_progress = is_closing_;
+  }
+  for (auto& release : releases) submit(std::move(release));
+  effects.flushes = true;
+  perform(effects);
+}
+
+void Client::on_timer() {
+  ClientEffects effects;
+  std::shared_ptr<port::Connection> replaced;
+  ConnectionManager::Actions actions;
+  CallDispatcher::Blocked blocked;
+  bool flushes = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (is_closed()) return;
+    const SteadyTime now = clock().steady();
+    timer_.fired();
+    while (!scheduled_.empty() && scheduled_.begin()->first <= now)
+      effects.done.push_back(std::move(scheduled_.extract(scheduled_.begin()).mapped()));
+    dispatcher_.expire(now, connections_.timeout_error(), effects.done);
+    replaced = connections_.maybe_switch(now, effects.done);
+    flushes = dispatcher_.resume_deferred(now) || replaced != nullptr;
+    actions = connections_.poll(now);
+    // Only forwarded calls have observers. Checking them with each ping is often enough.
+    if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
+    timer_.fire_by(std::min({dispatcher_.next_deadline(), connections_.next_deadline(),
+                             scheduled_.empty() ? SteadyTime::never() : scheduled_.begin()->first}));
+  }
+  if (replaced != nullptr) replaced->cancel();
+  if (actions.silent_link != 0)
+    on_end(actions.silent_link, Error(errc::timeout, "the server is not responding"));
+  for (const auto& connection : actions.cancel) connection->cancel();
+  for (const std::uint64_t link : actions.ping)
+    send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns)});
+  effects.made_progress = !effects.done.empty();
+  perform(effects);
+  for (const auto& [wait_observer, number] : blocked) wait_observer->waits(number, true);
+  if (flushes) flush();
+}
+
+// Connections.
+
+Result<void> Client::connect(SteadyTime deadline) {
+  for (const std::string& address : config_.addresses) {
+    if (transport_for(config_.transports, address) == nullptr)
+      return Error(errc::invalid_argument, no_transport_text(address));
+  }
+  if (config_.addresses.empty()) return Error(errc::invalid_argument, "no server address was given");
+  {
+    const std::lock_guard lock(mutex_);
+    connections_.connect();
+  }
+  while (first_connect_ended_.load(std::memory_order_acquire) == 0 && clock().steady() < deadline)
+    executor().wait(first_connect_ended_, 0, deadline);
+  const std::lock_guard lock(mutex_);
+  if (connections_.connector().is_ready()) return {};
+  const Error& last = connections_.connector().last_error();
+  return last.code == errc::ok ? Error(errc::timeout, "no server answered in time") : last;
+}
+
+void Client::redirect(std::vector<std::string> addresses) {
+  update([&](ClientEffects& effects) {
+    std::erase_if(addresses,
+                  [this](const auto& one) { return transport_for(config_.transports, one) == nullptr; });
+    if (is_closed() || addresses == connections_.connector().addresses()) return;
+    effects.cancel.push_back(connections_.redirect(std::move(addresses), effects.done));
+    effects.made_progress = true;
+  });
+}
+
+std::vector<std::shared_ptr<Request>> Client::withdraw() {
+  ClientEffects effects;
+  node::Done requests;
+  std::shared_ptr<port::Connection> connection;
+  {
+    const std::lock_guard lock(mutex_);
+    if (is_closed()) return requests;
+    connection = connections_.redirect({}, effects.done);
+    requests = dispatcher_.withdraw();
+  }
+  if (connection != nullptr) connection->cancel();
+  { const std::lock_guard encoding(encode_mutex_); }
+  effects.made_progress = true;
+  perform(effects);
+  return requests;
+}
+
+bool Client::is_stalled() const {
+  const std::lock_guard lock(mutex_);
+  return connections_.is_stalled();
+}
+
+/// Dialling under the lock is safe, because a transport never calls the handler from within `dial`.
+std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
+  DialHandler::Config handler{.link = link.id,
+                              .hello = {.features = port::feature_guarded_calls, .cluster = {}},
+                              .identification = config_.identification,
+                              .clock = surroundings().clock,
+                              .frame_bytes_max = answer_bytes_max};
+  return transport_for(config_.transports, link.address)
+      ->dial(link.address, {.timeout = timeout, .observer = surroundings().observer},
+             std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
+                                           *config_.entropy));
+}
+
+std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) {
+  const std::lock_guard lock(mutex_);
+  const ClientLink* const found = connections_.find(link);
+  return found == nullptr ? nullptr : found->connection;
+}
+
+void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) {
+  if (const auto connection = connection_of(link)) (void)connection->send(config_.protocol->encode(message));
+}
+
+void Client::on_open(std::uint64_t link) {
+  const std::lock_guard lock(mutex_);
+  connections_.on_activity(link);
+}
+
+Error Client::on_greeting(std::uint64_t link, const port::Greeting& greeting) {
+  std::unique_lock lock(mutex_);
+  const auto result = connections_.on_greeting(link, greeting);
+  const std::string address = connections_.connector().link().address;
+  lock.unlock();
+  if (result == ConnectionManager::GreetingResult::unexpected)
+    return {errc::peer_rejected, "a different server than expected answered at this address"};
+  if (result == ConnectionManager::GreetingResult::cluster_changed) {
+    observer().log(LogLevel::warning,
+                   address +
+                       " belongs to a different cluster than the previous server; check the "
+                       "addresses, unless the cluster was restored or recovered");
+  }
+  return {};
+}
+
+void Client::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) {
+  update([&](ClientEffects& effects) { connections_.on_welcome(link, welcome, login_sent_at, effects); });
+}
+
+Error Client::on_message(std::uint64_t link, port::ProtocolMessage& message) {
+  if (auto* answer = std::get_if<port::Answer>(&message)) {
+    on_answer(link, *answer);
+  } else if (const auto* pong = std::get_if<port::Pong>(&message)) {
+    update([&](ClientEffects& effects) { connections_.on_pong(link, *pong, effects); });
+  } else if (std::holds_alternative<port::Ping>(message)) {
+    update([&](ClientEffects&) { connections_.on_activity(link); });
+  } else {
+    return {errc::frame_invalid, "the other side sent a frame that a peerq server never sends"};
+  }
+  return {};
+}
+
+void Client::on_end(std::uint64_t link, const Error& why) {
+  update([&](ClientEffects& effects) { connections_.on_end(link, why, effects); });
+}
+
+// Closing.
+
+Result<void> Client::close(SteadyTime deadline) {
+  update([this](ClientEffects& effects) {
+    is_closing_ = effects.flushes = true;
+    effects.cancel.push_back(connections_.stop_following_leader());
+  });
+  const bool is_drained = drain(deadline);
+  if (is_drained) {
+    // A server holds a limited number of sessions, each for 10 minutes after its last call.
+    update([this](ClientEffects& effects) {
+      effects.flushes = connections_.connector().is_ready();
+      if (effects.flushes) add_session_calls(dispatcher_.close_sessions());
+    });
+    await_calls(std::min(deadline, clock().steady() + session_close_time));
+  }
+  std::unique_lock lock(mutex_);
+  const auto connection = connections_.connector().link().connection;
+  lock.unlock();
+  if (connection != nullptr) connection->close();
+  abandon();
+  return is_drained ? Result<void>() : Result<void>(errc::timeout);
+}
+
+/// Cancels long polls and lets the other calls finish. If the server has received everything and answers
+/// nothing for a quarter of the time, the remaining sends are waiting for capacity, and are cancelled too.
+/// Returns whether all calls finished in time.
+bool Client::drain(SteadyTime deadline) {
+  end_waiting_calls(false);
+  const auto patience = (deadline - clock().steady()) / 4;
+  for (bool is_stuck = false; !is_stuck;) {
+    const std::uint32_t seen = progress_.load(std::memory_order_acquire);
+    if (await_calls(std::min(deadline, clock().steady() + patience))) return true;
+    if (clock().steady() >= deadline) return false;
+    const std::lock_guard lock(mutex_);
+    const Connector& connector = connections_.connector();
+    is_stuck = seen == progress_.load(std::memory_order_acquire) && connector.is_ready() &&
+               connector.link().connection->unsent_bytes() == 0 &&
+               !dispatcher_.calls().any_of([](const PendingCall& call) { return !call.sent; });
+  }
+  end_waiting_calls(true);
+  return await_calls(deadline);
+}
+
+void Client::end_waiting_calls(bool includes_sends) {
+  std::vector<std::pair<std::shared_ptr<Request>, bool>> waiting;
+  {
+    const std::lock_guard lock(mutex_);
+    dispatcher_.calls().for_each([&](const PendingCall& call) {
+      const bool waits = call.is_long_poll() || (includes_sends && call.request->kind == Kind::send);
+      if (call.is_abandoned || !waits) return;
+      // The clients of a peer that closes repeat their receives at another one.
+      waiting.emplace_back(call.request,
+                           config_.forwards && dispatcher_.is_repeatable_by_caller(*call.request));
+    });
+  }
+  for (const auto& [request, may_ask_again] : waiting) end_call(*request, errc::closed, may_ask_again);
+}
+
+/// Returns whether no call was left by `deadline`.
+bool Client::await_calls(SteadyTime deadline) {
+  for (;;) {
+    const std::uint32_t seen = progress_.load(std::memory_order_acquire);
+    {
+      const std::lock_guard lock(mutex_);
+      if (dispatcher_.calls().empty() || is_closed()) return true;
+    }
+    if (clock().steady() >= deadline) return false;
+    executor().wait(progress_, seen, deadline);
+  }
+}
+
+void Client::abandon() {
+  Connections released;  // Releasing the last pointer to a connection cancels it.
+  update([&](ClientEffects& effects) {
+    timer_.stop();
+    released = connections_.close();
+    dispatcher_.fail_all(errc::closed, effects.done);
+    for (const auto& [at, request] : std::exchange(scheduled_, {})) {
+      request->error = errc::closed;
+      effects.done.push_back(request);
+    }
+    effects.ends_first_connect = true;
+  });
+}
+
+/// The transports are destroyed here and not with the client, whose last owner may be one of their threads.
+void Client::shut() {
+  abandon();
+  std::vector<std::shared_ptr<port::Transport>> transports;
+  const std::lock_guard lock(mutex_);
+  transports.swap(config_.transports);
+}
+
+/// The checksum failed on this side, so the fault is in the server's disk or memory, or in the network.
+void Client::report_damage(ShardId, Error damage) {
+  observer().log(LogLevel::error, "received a damaged message from the server: " + damage.text());
+}
+
+}  // namespace peerq::remote

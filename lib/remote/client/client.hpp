@@ -1,0 +1,123 @@
+#pragma once
+// A service that executes requests on a remote server.
+//
+// `CallDispatcher` decides what happens to each call, and `ConnectionManager` which server to use. This class
+// adds the locking, writes the frames, completes the requests, and implements closing.
+//
+// `mutex_` guards both components. It is never held while a frame is encoded or sent, or a request is
+// completed. A thread that has something to send and finds no other thread sending sends for all of them.
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <random>
+#include <string>
+#include <vector>
+
+#include "node/service.hpp"
+#include "remote/client/call_dispatcher.hpp"
+#include "remote/client/client_config.hpp"
+#include "remote/client/connection_manager.hpp"
+#include "remote/dial_handler.hpp"
+
+namespace peerq::remote {
+
+/// **Thread** any.
+class Client final : public node::Service, public DialListener, public std::enable_shared_from_this<Client> {
+ public:
+  Client(node::Surroundings surroundings, ClientConfig config);
+
+  /// Connects for the first time, trying each address once. Blocks. **Errors** invalid_argument: an address
+  /// has no transport; otherwise the error of the last address: unreachable, timeout, auth_required,
+  /// auth_failed, auth_busy, version_mismatch, peer_rejected.
+  Result<void> connect(SteadyTime deadline);
+  /// Switches to these addresses, and resends pending calls as after a disconnect. With an empty list, calls
+  /// wait for the next redirect. Does nothing if the addresses are unchanged.
+  void redirect(std::vector<std::string> addresses);
+  /// Redirects to an empty list, and returns the pending requests to be executed locally. They keep their
+  /// sequence numbers, so that each is applied once.
+  std::vector<std::shared_ptr<node::Request>> withdraw();
+  /// Whether the client has no connection, or its server has stopped reacting.
+  bool is_stalled() const;
+  /// Cancels the target, and tells the server whether the caller may repeat it.
+  void cancel(const node::CancelRequest& cancel) {
+    end_call(*cancel.target, errc::cancelled, cancel.may_ask_again);
+  }
+
+  PrincipalId principal() const noexcept override { return connections_.principal(); }
+  std::size_t standing_receives() const noexcept override { return 2; }
+  void submit(std::shared_ptr<node::Request> request) override;
+  void call(const std::shared_ptr<node::Request>& request) override;
+  void await_word(std::atomic<std::uint32_t>& word) override;
+  void cancel(std::shared_ptr<node::Request> target) override { end_call(*target, errc::cancelled, false); }
+  Result<void> close(SteadyTime deadline) override;
+  void abandon() override;
+  /// A client has no disk work to wait for.
+  bool quiet(SteadyTime) override { return true; }
+  void shut() override;
+  /// Only the server's wall clock matters.
+  void confirm_clock() override {}
+  void report_damage(ShardId shard, Error damage) override;
+
+ private:
+  /// A batch with what is needed to send it outside the lock. Without a connection there is nothing to send.
+  struct Outgoing {
+    CallBatch batch;
+    std::shared_ptr<port::Connection> connection;
+    ServerTime server_time;
+  };
+
+  std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override;
+  void send_on(std::uint64_t link, const port::ProtocolMessage& message) override;
+  void on_open(std::uint64_t link) override;
+  Error on_greeting(std::uint64_t link, const port::Greeting& greeting) override;
+  void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) override;
+  Error on_message(std::uint64_t link, port::ProtocolMessage& message) override;
+  void on_writable() override { flush(); }
+  void on_end(std::uint64_t link, const Error& why) override;
+
+  /// Calls `change(ClientEffects&)` under the lock, then performs the effects.
+  template <class Change>
+  void update(Change change);
+  void perform(ClientEffects& effects);
+  void on_answer(std::uint64_t link, port::Answer& answer);
+  void on_timer();
+  void flush();
+  Outgoing next_outgoing(node::Done& refused);
+  void end_call(node::Request& request, errc code, bool may_ask_again);
+  bool drain(SteadyTime deadline);
+  void end_waiting_calls(bool includes_sends);
+  bool await_calls(SteadyTime deadline);
+
+  // These require the lock.
+  bool is_closed() const noexcept { return connections_.connector().stage() == Connector::Stage::closed; }
+  Error admit(const std::shared_ptr<node::Request>& request, node::Done& done);
+  void add_session_calls(const ClientSession::Requests& requests);
+  std::shared_ptr<port::Connection> dial(const ClientLink& link, Milliseconds timeout);
+
+  /// Constant, except that `shut` removes the transports under the lock. `addresses` are the initial ones.
+  ClientConfig config_;
+  /// Set to 1 when the first login has succeeded, every address has failed, or the client is closed.
+  std::atomic<std::uint32_t> first_connect_ended_{0};
+  /// Incremented to wake `close`, which waits for calls to finish.
+  std::atomic<std::uint32_t> progress_{0};
+  /// Held while requests are encoded, so that `withdraw` can wait until they are no longer read. Taken before
+  /// `mutex_`.
+  std::mutex encode_mutex_;
+
+  mutable std::mutex mutex_;
+  ClientTimer timer_;
+  /// For jitter.
+  std::minstd_rand random_;
+  CallDispatcher dispatcher_;
+  ConnectionManager connections_;
+  /// The `call_at` requests, which never reach the server.
+  std::multimap<SteadyTime, std::shared_ptr<node::Request>> scheduled_;
+  bool is_closing_ = false;
+  /// A thread is in the loop of `flush`, and will send whatever is queued meanwhile.
+  bool is_flushing_ = false;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,275 @@
+#include "remote/peer/bootstrap.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "remote/dial_handler.hpp"
+#include "remote/frame_limits.hpp"
+#include "remote/peer/joining.hpp"
+#include "remote/peer/peer_certificate.hpp"
+#include "remote/transport_for.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+constexpr auto query_timeout = std::chrono::seconds(2);
+/// Between two rounds of queries.
+constexpr auto round_pause = std::chrono::milliseconds(100);
+/// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
+constexpr auto sole_member_pause = std::chrono::seconds(2);
+
+/// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
+class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
+ public:
+  /// Keeps no transport: a transport's thread may be the last owner of this object, and must not destroy one.
+  QueryRound(BootstrapConfig config, std::size_t peers) : config_(std::move(config)), queries_(peers) {
+    config_.transports.clear();
+  }
+
+  /// Blocks until all have answered or the time is up. Returns a result for each of `peers`. This peer itself
+  /// is not queried, and its result is an error.
+  std::vector<Result<port::Founding>> run(const std::vector<port::Server>& peers,
+                                          const std::vector<std::shared_ptr<port::Transport>>& transports) {
+    std::unique_lock lock(mutex_);
+    for (std::size_t i = 0; i < peers.size(); ++i) {
+      if (peers[i].id == config_.self->rules().self) continue;
+      ++unanswered_;
+      queries_[i].connection = dial(i, peers[i], *transport_for(transports, peers[i].address));
+    }
+    if (unanswered_ == 0) is_complete_ = 1;
+    lock.unlock();
+    const SteadyTime until = config_.clock->steady() + query_timeout;
+    while (is_complete_.load(std::memory_order_acquire) == 0 && config_.clock->steady() < until)
+      config_.executor->wait(is_complete_, 0, until);
+    for (const Query& query : queries_) {
+      if (query.connection != nullptr) query.connection->cancel();
+    }
+    std::vector<Result<port::Founding>> results;
+    lock.lock();
+    for (const Query& query : queries_)
+      results.push_back(query.result.value_or(Error(errc::timeout, "no response")));
+    return results;
+  }
+
+ private:
+  struct Query {
+    std::shared_ptr<port::Connection> connection;
+    /// Used only by the connection's callbacks.
+    bool is_logged_in = false;
+    /// The answer or the first error.
+    std::optional<Result<port::Founding>> result;
+  };
+
+  std::shared_ptr<port::Connection> dial(std::uint64_t link, const port::Server& peer,
+                                         port::Transport& transport) {
+    DialHandler::Config handler{
+        .link = link,
+        .hello = {.cluster = config_.self->rules().cluster},
+        .identification = make_peer_identification(config_.self->authenticator(), peer.id),
+        .clock = config_.clock,
+        .frame_bytes_max = bootstrap_bytes_max,
+        .accepts_peer_frames = true};
+    return transport.dial(peer.address, {.timeout = query_timeout},
+                          std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
+                                                        *config_.protocol, *config_.entropy));
+  }
+  std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override {
+    const std::lock_guard lock(mutex_);
+    return queries_[link].connection;
+  }
+  void send_on(std::uint64_t link, const port::ProtocolMessage& message) override {
+    (void)connection_of(link)->send(config_.protocol->encode(message));
+  }
+  void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
+    queries_[link].is_logged_in = true;
+    send_on(link, port::Founding{.peer = config_.self->status().peer});
+  }
+  Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
+    auto* const status = std::get_if<port::Founding>(&message);
+    if (status == nullptr) return {errc::frame_invalid, "received a frame of an unexpected type"};
+    if (!queries_[link].is_logged_in)
+      return {errc::frame_invalid, "received a response before the login was accepted"};
+    const auto connection = connection_of(link);
+    if (Error error = check_certified_id(connection->peer(), status->peer); error.code != errc::ok)
+      return error;
+    finish(link, std::move(*status));
+    connection->close();
+    return {};
+  }
+  void on_end(std::uint64_t link, const Error& why) override { finish(link, why); }
+
+  void finish(std::uint64_t link, Result<port::Founding> result) {
+    const std::lock_guard lock(mutex_);
+    if (queries_[link].result.has_value()) return;
+    queries_[link].result.emplace(std::move(result));
+    if (--unanswered_ != 0) return;
+    is_complete_.store(1, std::memory_order_release);
+    config_.executor->wake(is_complete_);
+  }
+
+  BootstrapConfig config_;
+  /// Guards `unanswered_`, the results, and the connections until all are dialled.
+  std::mutex mutex_;
+  std::vector<Query> queries_;
+  std::size_t unanswered_ = 0;
+  /// Set to 1 when every query has a result.
+  std::atomic<std::uint32_t> is_complete_{0};
+};
+
+constexpr std::string_view rejected_at_bootstrap =
+    "rejected this peer: it has a different list of peers or a different key, or belongs to another cluster";
+constexpr std::string_view rejected_at_join =
+    "rejected this peer: its address has not been added to the cluster, or the keys differ";
+
+std::string describe_failure(const port::Server& member, const Error& error, std::string_view rejection) {
+  const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
+  return fmt::format("{} ({})", member.address, is_rejection ? std::string(rejection) : error.text());
+}
+
+bool are_distinct(std::vector<port::Server> members) {
+  const auto less = [](const auto& a, const auto& b) { return a.id < b.id; };
+  const auto equal = [](const auto& a, const auto& b) { return a.id == b.id; };
+  std::sort(members.begin(), members.end(), less);
+  return std::adjacent_find(members.begin(), members.end(), equal) == members.end();
+}
+
+/// Runs one round of queries at a time, and interprets the results.
+class ClusterDiscovery {
+ public:
+  explicit ClusterDiscovery(const BootstrapConfig& config)
+      : config_(config),
+        self_(config.self->status().peer),
+        provisional_id_(config.self->rules().self),
+        listed_(config.self->authenticator()->known().committed().servers) {}
+
+  /// Returns nothing if the cluster is not known yet; `missing` then says why.
+  std::optional<Result<port::Founding>> bootstrap_round() {
+    missing_.clear();
+    auto members = listed_;
+    own(members).id = self_;
+    const auto results = query_all();
+    for (std::size_t i = 0; i < listed_.size(); ++i) {
+      if (listed_[i].id == provisional_id_) continue;
+      if (!results[i]) {
+        missing_.append(missing_.empty() ? "" : "; ")
+            .append(describe_failure(listed_[i], results[i].error(), rejected_at_bootstrap));
+      } else if (results[i]->identity) {
+        return adopt(listed_[i], *results[i]);
+      } else {
+        members[i].id = results[i]->peer;
+      }
+    }
+    if (!missing_.empty()) return std::nullopt;
+    if (!are_distinct(members))
+      return Error(errc::invalid_argument,
+                   "two initial members have the same peer id because one data directory is a "
+                   "copy of the other; start one of them with an empty directory");
+    if (&own(listed_) == &listed_.front()) return create_cluster(std::move(members));
+    missing_ = listed_.front().address + " (has not formed the cluster yet)";
+    return std::nullopt;
+  }
+  /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
+  std::optional<Result<port::Founding>> join_round() {
+    missing_.clear();
+    auto results = query_all();
+    for (std::size_t i = 0; i < listed_.size(); ++i) {
+      if (results[i] && results[i]->identity) return std::move(results[i]);
+      const Error why = results[i] ? Error(errc::frame_invalid, "its response does not identify a cluster")
+                                   : results[i].error();
+      missing_.append(missing_.empty() ? "" : "; ")
+          .append(describe_failure(listed_[i], why, rejected_at_join));
+    }
+    return std::nullopt;
+  }
+  const std::string& missing() const noexcept { return missing_; }
+
+ private:
+  port::Server& own(std::vector<port::Server>& peers) const {
+    const auto is_own = [this](const port::Server& member) { return member.id == provisional_id_; };
+    return *std::find_if(peers.begin(), peers.end(), is_own);
+  }
+
+  std::vector<Result<port::Founding>> query_all() const {
+    return std::make_shared<QueryRound>(config_, listed_.size())->run(listed_, config_.transports);
+  }
+
+  Result<port::Founding> adopt(const port::Server& from, const port::Founding& theirs) {
+    const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
+    const auto& members = theirs.members;
+    if (std::find(members.begin(), members.end(), wanted) != members.end()) return theirs;
+    return Error(errc::peer_rejected,
+                 fmt::format("{} belongs to a cluster that was formed without this directory; a peer that "
+                             "lost its data must join as a new one: run `peerq cluster replace` on the "
+                             "cluster, and remove this peer's own address from its list of peers",
+                             from.address));
+  }
+
+  port::Founding create_cluster(std::vector<port::Server> members) const {
+    return {.peer = self_, .identity = port::new_identity(*config_.entropy), .members = std::move(members)};
+  }
+
+  const BootstrapConfig& config_;
+  const PeerId self_;
+  /// This peer's provisional id, and the configured peers under theirs.
+  const PeerId provisional_id_;
+  std::vector<port::Server> listed_;
+  std::string missing_;
+};
+
+void pause_until(const BootstrapConfig& config, SteadyTime end) {
+  std::atomic<std::uint32_t> nothing{0};
+  while (config.clock->steady() < end) config.executor->wait(nothing, 0, end);
+}
+
+/// Repeats `round` until it has a result.
+template <class Round>
+Result<port::Founding> repeat(const BootstrapConfig& config, SteadyTime deadline, Round round) {
+  for (;;) {
+    if (auto found = round()) return std::move(*found);
+    const SteadyTime now = config.clock->steady();
+    if (now >= deadline) return errc::timeout;
+    pause_until(config, std::min(deadline, now + round_pause));
+  }
+}
+
+/// A sole initial member cannot ask anyone whether it has formed a cluster before and lost its directory
+/// since. But peers that were added to that cluster keep dialling, if they are running. This is a precaution,
+/// not a proof.
+Error check_for_former_peers(const BootstrapConfig& config) {
+  pause_until(config, config.clock->steady() + sole_member_pause);
+  if (!config.self->was_contacted()) return {};
+  return {errc::peer_rejected,
+          "refusing to start a new cluster: members of an existing one are connecting to this "
+          "address. If this peer lost its data, run `peerq cluster replace` on that cluster "
+          "and list the other members in peers instead of this address. Otherwise stop those "
+          "members, or give all initial members the same list of peers"};
+}
+
+}  // namespace
+
+Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline) {
+  if (config.self->is_alone()) {
+    if (Error error = check_for_former_peers(config); error.code != errc::ok) return error;
+  }
+  ClusterDiscovery discovery(config);
+  auto found = repeat(config, deadline, [&] { return discovery.bootstrap_round(); });
+  if (found || found.error().code != errc::timeout) return found;
+  return Error(errc::timeout, "the cluster is not formed yet; missing: " + discovery.missing());
+}
+
+Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline) {
+  ClusterDiscovery discovery(config);
+  auto found = repeat(config, deadline, [&] { return discovery.join_round(); });
+  if (found || found.error().code != errc::timeout) return found;
+  return Error(errc::timeout, "cannot join the cluster: " + discovery.missing());
+}
+
+}  // namespace peerq::remote

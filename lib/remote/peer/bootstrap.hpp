@@ -1,0 +1,59 @@
+#pragma once
+// How the initial members form a cluster (docs/protocol.md).
+//
+// Each knows only the addresses of all. They log in as peers, with a cluster id derived from the addresses
+// and their positions in the list as provisional ids. The first in address order creates the cluster once it
+// has reached all others and none of them belongs to a cluster already. The others adopt it from any peer
+// that has it. The creator's data directory is the decision: nobody is told before that is durable.
+
+#include <atomic>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "peerq/port/clock.hpp"
+#include "peerq/port/entropy.hpp"
+#include "peerq/port/executor.hpp"
+#include "peerq/port/protocol.hpp"
+#include "peerq/port/transport.hpp"
+#include "remote/peer/peer_authenticator.hpp"
+
+namespace peerq::remote {
+
+/// This peer's identity and status while it bootstraps or joins a cluster. **Thread** any.
+class BootstrapPeer {
+ public:
+  /// `authenticator` knows the listed peers by their provisional ids. `status` is the answer to queries.
+  BootstrapPeer(std::shared_ptr<const PeerAuthenticator> authenticator, port::Founding status)
+      : authenticator_(std::move(authenticator)), status_(std::move(status)) {}
+
+  const PeerRules& rules() const noexcept { return authenticator_->rules(); }
+  const std::shared_ptr<const PeerAuthenticator>& authenticator() const noexcept { return authenticator_; }
+  const port::Founding& status() const noexcept { return status_; }
+  bool is_alone() const { return authenticator_->known().committed().servers.size() == 1; }
+
+  /// A member of an existing cluster has connected, and takes this address for one of its peers.
+  void note_contacted() const noexcept { was_contacted_ = true; }
+  bool was_contacted() const noexcept { return was_contacted_; }
+
+ private:
+  const std::shared_ptr<const PeerAuthenticator> authenticator_;
+  const port::Founding status_;
+  mutable std::atomic<bool> was_contacted_{false};
+};
+
+struct BootstrapConfig {
+  std::shared_ptr<port::Clock> clock;
+  std::shared_ptr<port::Executor> executor;
+  std::shared_ptr<port::Entropy> entropy;
+  std::shared_ptr<const port::ProtocolCodec> protocol;
+  std::vector<std::shared_ptr<port::Transport>> transports;
+  std::shared_ptr<const BootstrapPeer> self;
+};
+
+/// Queries the other initial members until the cluster's identity and members are known. Blocks.
+/// **Errors** timeout: the detail lists the missing members; peer_rejected: the cluster was formed without
+/// this directory, or this is the only initial member and peers of an existing cluster connect to it.
+Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
+
+}  // namespace peerq::remote

@@ -1,0 +1,121 @@
+#include "remote/peer/known_peers.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace peerq::remote {
+
+void KnownPeers::set_committed(const std::vector<port::Server>& peers, LogIndex index) {
+  const std::lock_guard lock(mutex_);
+  const port::Membership former = std::exchange(committed_, {peers, index});
+  was_member_ = was_member_ || peers.size() > 1;
+  std::erase_if(reported_, [this](const auto& report) { return is_outdated(report.second); });
+  for (const auto& before : former.servers) {
+    const auto has_id = [&](const port::Server& peer) { return peer.id == before.id; };
+    if (std::any_of(peers.begin(), peers.end(), has_id)) continue;
+    removed_.insert(before.id);
+    reported_.erase(before.id);
+    for (auto& [from, report] : reported_) std::erase_if(report.servers, has_id);
+  }
+}
+
+void KnownPeers::set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index) {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(peers, [this](const port::Server& peer) { return removed_.contains(peer.id); });
+  port::Membership report(std::move(peers), index);
+  if (is_outdated(report)) report = {};
+  reported_[from] = std::move(report);
+}
+
+/// Requires the lock.
+bool KnownPeers::is_outdated(const port::Membership& report) const noexcept {
+  return report.index != LogIndex() && report.index < committed_.index;
+}
+
+port::Membership KnownPeers::committed() const {
+  const std::lock_guard lock(mutex_);
+  return committed_;
+}
+
+std::vector<port::Server> KnownPeers::all() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<port::Server> out = committed_.servers;
+  const auto is_new = [&](const port::Server& peer) {
+    return std::none_of(out.begin(), out.end(), [&](const auto& other) { return other.id == peer.id; });
+  };
+  for (const auto& [from, report] : reported_)
+    std::copy_if(report.servers.begin(), report.servers.end(), std::back_inserter(out), is_new);
+  return out;
+}
+
+std::optional<port::Server> KnownPeers::find(PeerId peer) const {
+  const std::lock_guard lock(mutex_);
+  const port::Server* const found = look_up(peer);
+  return found == nullptr ? std::nullopt : std::optional(*found);
+}
+
+bool KnownPeers::has(PeerId peer) const {
+  const std::lock_guard lock(mutex_);
+  return look_up(peer) != nullptr;
+}
+
+void KnownPeers::set_login_result(PeerId peer, LoginResult result) {
+  const std::lock_guard lock(mutex_);
+  if (result == LoginResult::none) {
+    login_results_.erase(peer);
+  } else {
+    login_results_[peer] = result;
+  }
+}
+
+bool KnownPeers::is_outsider() const {
+  // Reports count too: after a restart, the log does not yet know that its last change is committed.
+  const auto peers = all();
+  const std::lock_guard lock(mutex_);
+  const auto rejected = [](const auto& result) { return result.second == LoginResult::rejected; };
+  if (std::all_of(login_results_.begin(), login_results_.end(), rejected)) return !login_results_.empty();
+  std::size_t voters = 0;
+  std::size_t rejecting = 0;
+  for (const port::Server& peer : peers) {
+    if (peer.role != port::ServerRole::voter) continue;
+    ++voters;
+    const auto result = login_results_.find(peer.id);
+    if (result != login_results_.end() && rejected(*result)) ++rejecting;
+  }
+  return rejecting > 0 && 2 * rejecting >= voters;
+}
+
+bool KnownPeers::was_member() const {
+  const std::lock_guard lock(mutex_);
+  return was_member_;
+}
+
+void KnownPeers::set_login_callback(std::function<void(PeerId)> callback) {
+  const std::lock_guard lock(mutex_);
+  login_callback_ = std::move(callback);
+}
+
+void KnownPeers::notify_login(PeerId peer) const {
+  std::function<void(PeerId)> callback;
+  {
+    const std::lock_guard lock(mutex_);
+    callback = login_callback_;
+  }
+  if (callback) callback(peer);
+}
+
+/// Requires the lock. The committed membership takes precedence over reports.
+const port::Server* KnownPeers::look_up(PeerId peer) const {
+  const auto in = [&](const std::vector<port::Server>& peers) -> const port::Server* {
+    const auto has_id = [&](const port::Server& one) { return one.id == peer; };
+    const auto found = std::find_if(peers.begin(), peers.end(), has_id);
+    return found == peers.end() ? nullptr : &*found;
+  };
+  const port::Server* found = in(committed_.servers);
+  for (auto report = reported_.begin(); found == nullptr && report != reported_.end(); ++report)
+    found = in(report->second.servers);
+  return found;
+}
+
+}  // namespace peerq::remote

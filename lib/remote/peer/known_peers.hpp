@@ -1,0 +1,65 @@
+#pragma once
+// The members of the cluster, as far as this peer knows.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/port/membership.hpp"
+
+namespace peerq::remote {
+
+/// Combines the membership in this peer's log with the memberships that others reported when it logged in. A
+/// peer that was offline may not know the current leader, and without those reports would reject the very
+/// peer that could update it.
+/// **Thread** any.
+class KnownPeers {
+ public:
+  /// Sets the committed membership. A peer that it no longer contains counts as removed, whatever others
+  /// report. `index` is that of its log entry, or 0 if unknown.
+  void set_committed(const std::vector<port::Server>& peers, LogIndex index = {});
+  /// Replaces the membership reported by `from`, which may be this peer with an uncommitted one. A report
+  /// that is older than the committed membership is ignored, because its peers may have been removed since.
+  void set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
+
+  port::Membership committed() const;
+  /// All committed and reported peers, each once.
+  std::vector<port::Server> all() const;
+  std::optional<port::Server> find(PeerId peer) const;
+  bool has(PeerId peer) const;
+
+  /// The result of this peer's login at another one; none while there is no connection.
+  enum class LoginResult : std::uint8_t { none, accepted, rejected };
+  void set_login_result(PeerId peer, LoginResult result);
+  /// Whether this peer is outside the cluster, whatever its own log says; the log may never learn of the
+  /// removal. That is so if some peer rejects it and none accepts it. It is also so if half of the voters
+  /// reject it, because other removed peers would still accept it.
+  bool is_outsider() const;
+  /// Whether a committed membership has ever had several peers. That is false for a peer that is still
+  /// joining.
+  bool was_member() const;
+
+  /// `callback` is called by `notify_login`, whenever a peer has logged in here and is thus known to be up.
+  void set_login_callback(std::function<void(PeerId)> callback);
+  void notify_login(PeerId peer) const;
+
+ private:
+  bool is_outdated(const port::Membership& report) const noexcept;
+  const port::Server* look_up(PeerId peer) const;
+
+  mutable std::mutex mutex_;
+  port::Membership committed_;
+  bool was_member_ = false;
+  std::map<PeerId, port::Membership> reported_;
+  /// Ids are never reused (S51).
+  std::set<PeerId> removed_;
+  std::map<PeerId, LoginResult> login_results_;
+  std::function<void(PeerId)> login_callback_;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,68 @@
+#pragma once
+// Mutual authentication of peers, before any other message is exchanged (docs/protocol.md, peers).
+
+#include <cstdint>
+#include <memory>
+
+#include "peerq/port/credentials.hpp"
+#include "remote/login.hpp"
+#include "remote/peer/known_peers.hpp"
+
+namespace peerq::remote {
+
+struct PeerRules {
+  ClusterId cluster;
+  /// This peer's id.
+  PeerId self;
+  /// The user id that peers on this machine must run as.
+  std::uint32_t uid = 0;
+  /// The cluster key, which all peers share, and the verifier of its signatures. Null if there is no key.
+  std::shared_ptr<const port::LoginKey> key = nullptr;
+  std::shared_ptr<const port::Credentials> credentials = nullptr;
+  /// Over `tcp://` without a key, accepts anyone who claims to be a peer.
+  bool insecure = false;
+  /// During bootstrapping and joining, ids stand for addresses. The real ids are exchanged after the login,
+  /// and compared with the certificates then.
+  bool ids_are_provisional = false;
+};
+
+/// Implements both sides of a peer login. Failures are `peer_rejected`, with a detail for the local log.
+/// **Thread** any.
+class PeerAuthenticator {
+ public:
+  PeerAuthenticator(PeerRules rules, std::shared_ptr<KnownPeers> known)
+      : rules_(std::move(rules)), known_(std::move(known)) {}
+
+  const PeerRules& rules() const noexcept { return rules_; }
+  KnownPeers& known() const noexcept { return *known_; }
+
+  /// Dialling side: creates the login after the greeting. `expected` is the peer that must have answered; if
+  /// 0, any member is accepted.
+  Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& other,
+                            PeerId expected) const;
+  /// Dialling side: verifies that the welcome comes from the peer that sent the greeting.
+  Error check(const Handshake& handshake, const port::PeerIdentity& other,
+              const port::Welcome& welcome) const;
+
+  /// Accepting side: verifies the login, and returns the peer's id.
+  Result<PeerId> identify(const Handshake& handshake, const port::PeerIdentity& other,
+                          const port::Login& login) const;
+  /// Accepting side: creates the welcome after a successful login.
+  port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
+
+ private:
+  port::PeerFacts facts(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
+  Error check_transport(const port::PeerIdentity& other, PeerId claimed) const;
+  bool needs_key(const port::PeerIdentity& other) const noexcept;
+  std::string sign(const port::PeerFacts& facts, port::PeerSide side) const;
+  Error check_signature(const port::PeerFacts& facts, port::PeerSide side, const std::string& proof) const;
+
+  const PeerRules rules_;
+  const std::shared_ptr<KnownPeers> known_;
+};
+
+/// Logs in as a peer. `expected` is as for `PeerAuthenticator::login`.
+std::shared_ptr<const Identification> make_peer_identification(
+    std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected = {});
+
+}  // namespace peerq::remote

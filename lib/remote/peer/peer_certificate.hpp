@@ -1,0 +1,25 @@
+#pragma once
+// A peer's certificate must name its id and the host of its address (docs/protocol.md, peers). Connections
+// without certificates, which are local or unencrypted, pass these checks.
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "peerq/base/ids.hpp"
+#include "peerq/port/transport.hpp"
+
+namespace peerq::remote {
+
+/// The subject alternative name that identifies this peer.
+std::string uri_of(PeerId peer);
+
+/// Without `peer`, any peer id is accepted, as for a bootstrapping or joining peer that has not stated its
+/// id.
+/// **Errors** peer_rejected, with what the certificate names instead.
+Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerId> peer);
+
+/// **Errors** as above.
+Error check_certified_host(const port::PeerIdentity& identity, std::string_view address);
+
+}  // namespace peerq::remote

@@ -1,0 +1,249 @@
+#include "remote/peer/peer_link.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "remote/frame_limits.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+/// An election starts after 300 ms without the leader, so a returning peer must be reached quickly.
+constexpr milliseconds redial_min{20};
+constexpr milliseconds redial_max{1'000};
+/// A peer that is rejected repeatedly may have been removed, and slows down to keep logs short.
+constexpr milliseconds refused_redial_max{10'000};
+constexpr unsigned refused_failures_max = 60;
+/// A connection that lasted this long resets the count of failures.
+constexpr milliseconds stable_link_time{1'000};
+constexpr milliseconds ping_interval{500};
+constexpr milliseconds peer_silence_max{2'000};
+/// Short, so that a restored network is noticed soon. Every fourth attempt allows for slow name resolution.
+constexpr milliseconds dial_timeout_short{2'000};
+constexpr milliseconds dial_timeout_long{10'000};
+/// With more than this unsent, messages are dropped. Flow control of entries and snapshots stays below it.
+constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
+/// The limit is higher on a link that carries very large frames, so that flow control stays below it there
+/// too.
+constexpr std::size_t unsent_frames_max = 4;
+static_assert((unsent_frames_max + 1) * peer_frame_bytes_max < port::ConnectionLimits().unsent_bytes_max);
+/// A batch is split into frames of about this size, so that the receiver writes one while the next is in
+/// flight.
+constexpr std::size_t frame_bytes_target = 1024 * 1024;
+/// A welcome lists all members of the cluster.
+constexpr std::size_t welcome_bytes_max = 1024 * 1024;
+
+/// The approximate size of a message in a frame.
+std::size_t bytes_of(const port::PeerWord& message) {
+  std::size_t bytes = 128;
+  if (const auto* chunk = std::get_if<port::StateChunk>(&message.what)) bytes += chunk->bytes.size();
+  const auto* raft = std::get_if<port::PeerMessage>(&message.what);
+  const auto* append = raft == nullptr ? nullptr : std::get_if<port::AppendEntries>(&raft->body);
+  if (append == nullptr) return bytes;
+  for (const auto& record : append->records) bytes += record.body.size() + 32;
+  return bytes;
+}
+
+/// These errors all mean that the peer is down or cut off.
+bool is_unreachable(errc code) {
+  return code == errc::unreachable || code == errc::timeout || code == errc::closed;
+}
+
+}  // namespace
+
+void PeerLink::send(std::vector<port::PeerWord>&& words) const {
+  std::shared_ptr<port::Connection> connection;
+  {
+    const std::lock_guard lock(mutex_);
+    if (stage_ == Stage::ready) connection = connection_;
+  }
+  if (connection == nullptr) return;
+  for (auto message = words.begin(); message != words.end();) {
+    port::PeerWords frame;
+    std::size_t bytes = 0;
+    do {
+      bytes += bytes_of(*message);
+      frame.words.push_back(std::move(*message));
+    } while (++message != words.end() && bytes + bytes_of(*message) <= frame_bytes_target);
+    if (bytes > largest_frame_) largest_frame_ = bytes;
+    if (connection->unsent_bytes() > std::max(messages_unsent_max, unsent_frames_max * largest_frame_))
+      return;
+    transmit(*connection, std::move(frame));
+  }
+}
+
+/// A failure is reported by the end of the connection.
+void PeerLink::transmit(port::Connection& connection, const port::ProtocolMessage& message) const {
+  const auto parts = config_.protocol->encode(message);
+  std::size_t bytes = 0;
+  for (const SharedBytes& part : parts) bytes += part.size();
+  if (connection.send(parts)) queued_bytes_.fetch_add(bytes, std::memory_order_relaxed);
+}
+
+std::optional<std::size_t> PeerLink::unsent_bytes() const {
+  const std::lock_guard lock(mutex_);
+  return stage_ == Stage::ready ? std::optional(connection_->unsent_bytes()) : std::nullopt;
+}
+
+SteadyTime PeerLink::poll() {
+  std::uint64_t silent = 0;
+  std::uint64_t ping = 0;
+  SteadyTime next = SteadyTime::never();
+  const SteadyTime now = config_.clock->steady();
+  {
+    const std::lock_guard lock(mutex_);
+    if (stage_ == Stage::closed || transport_ == nullptr) return next;
+    if (stage_ == Stage::waiting && dial_at_ > now) return dial_at_;
+    if (stage_ == Stage::waiting) dial(now);
+    // If this process has stalled, it pings once more before it gives the connection up.
+    const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ping_interval < now;
+    if (is_late) silent_at_ = std::max(silent_at_, now + ping_interval);
+    if (stage_ == Stage::ready && pinged_at_ + ping_interval <= now) check_backlog();
+    next = silent_at_;
+    if (silent_at_ <= now) silent = link_id_;
+    if (stage_ == Stage::ready && silent == 0) {
+      if (pinged_at_ + ping_interval <= now) {
+        pinged_at_ = now;
+        ping = link_id_;
+      }
+      next = std::min(next, pinged_at_ + ping_interval);
+    }
+  }
+  if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});
+  if (silent == 0) return next;
+  on_end(silent, Error(errc::timeout, "the peer is not responding"));
+  return SteadyTime::never();  // `on_end` has set the alarm.
+}
+
+/// Pings wait behind a backlog, so their answers are late. A backlog only moves while the other side
+/// acknowledges bytes, which therefore counts as an answer. Called under the lock, before each ping.
+void PeerLink::check_backlog() {
+  const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
+  const std::size_t unsent = connection_->unsent_bytes();
+  const std::uint64_t sent = queued - std::min<std::uint64_t>(queued, unsent);
+  if (backlog_from_ && sent > *backlog_from_)
+    silent_at_ = std::max(silent_at_, pinged_at_ + peer_silence_max);
+  backlog_from_ = unsent > 0 ? std::optional(sent) : std::nullopt;
+}
+
+/// Requires the lock. A transport never calls the handler from within `dial`.
+void PeerLink::dial(SteadyTime now) {
+  const milliseconds timeout = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
+  stage_ = Stage::connecting;
+  dialled_at_ = now;
+  backlog_from_.reset();
+  silent_at_ = now + timeout + peer_silence_max;
+  DialHandler::Config handler{.link = ++link_id_,
+                              .hello = {.cluster = config_.authenticator->rules().cluster},
+                              .identification = make_peer_identification(config_.authenticator, to_.id),
+                              .clock = config_.clock,
+                              .frame_bytes_max = welcome_bytes_max};
+  connection_ = transport_->dial(to_.address, {.timeout = timeout},
+                                 std::make_shared<DialHandler>(weak_from_this(), std::move(handler),
+                                                               *config_.protocol, *config_.entropy));
+}
+
+std::shared_ptr<port::Connection> PeerLink::connection_of(std::uint64_t id) {
+  const std::lock_guard lock(mutex_);
+  return id == link_id_ ? connection_ : nullptr;
+}
+
+void PeerLink::send_on(std::uint64_t id, const port::ProtocolMessage& message) {
+  if (const auto connection = connection_of(id)) transmit(*connection, message);
+}
+
+void PeerLink::note_activity(std::uint64_t id) {
+  const std::lock_guard lock(mutex_);
+  if (id == link_id_) silent_at_ = config_.clock->steady() + peer_silence_max;
+}
+
+Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting&) {
+  note_activity(id);
+  return {};
+}
+
+Error PeerLink::on_message(std::uint64_t id, port::ProtocolMessage& message) {
+  note_activity(id);
+  if (std::holds_alternative<port::Ping>(message) || std::holds_alternative<port::Pong>(message)) return {};
+  return {errc::frame_invalid, "received a frame of an unexpected type"};
+}
+
+void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) {
+  note_activity(id);
+  bool was_down = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (id != link_id_ || stage_ != Stage::connecting) return;
+    stage_ = Stage::ready;
+    welcomed_at_ = pinged_at_ = config_.clock->steady();
+    was_down = std::exchange(logged_error_, errc::ok) != errc::ok;
+    KnownPeers& known = config_.authenticator->known();
+    known.set_login_result(to_.id, KnownPeers::LoginResult::accepted);
+    // The list may contain peers that this one does not know yet.
+    known.set_reported(to_.id, std::move(welcome.peers), welcome.peers_as_of);
+    alarm_(welcomed_at_);
+  }
+  if (was_down) log(LogLevel::info, "connected");
+}
+
+/// The pause is random, so that peers that lost each other do not keep dialling at the same moment.
+void PeerLink::on_end(std::uint64_t id, const Error& why) {
+  std::shared_ptr<port::Connection> connection;
+  bool is_new = false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (id != link_id_ || stage_ == Stage::closed) return;
+    const SteadyTime now = config_.clock->steady();
+    const bool was_stable = stage_ == Stage::ready && welcomed_at_ + stable_link_time <= now;
+    failures_ = was_stable ? 0 : failures_ + 1;
+    const unsigned doublings = std::min(failures_ == 0 ? 0 : failures_ - 1, 6U);
+    const bool is_refusal = why.code == errc::peer_rejected;
+    const bool is_unwanted = is_refusal && failures_ > refused_failures_max;
+    const std::chrono::nanoseconds pause =
+        is_unwanted ? refused_redial_max : std::min(redial_min * (1U << doublings), redial_max);
+    // A dial that timed out has waited already, and the network may be back at any moment.
+    const SteadyTime from = stage_ == Stage::connecting && why.code == errc::timeout ? dialled_at_ : now;
+    dial_at_ = from + pause / 2 + pause / 2 * (config_.entropy->number() % 1024) / 1024;
+    stage_ = Stage::waiting;
+    ++link_id_;
+    connection = std::move(connection_);
+    config_.authenticator->known().set_login_result(
+        to_.id, is_refusal ? KnownPeers::LoginResult::rejected : KnownPeers::LoginResult::none);
+    const errc kind = is_unreachable(why.code) ? errc::unreachable : why.code;
+    is_new = std::exchange(logged_error_, kind) != kind;
+    alarm_(dial_at_);
+  }
+  if (connection != nullptr) connection->cancel();
+  if (!is_new) return;
+  log(LogLevel::warning,
+      fmt::format("no connection: {}{}{}", name_of(why.code), why.detail.empty() ? "" : ": ", why.detail));
+}
+
+void PeerLink::log(LogLevel level, const std::string& what) const {
+  config_.observer->log(level, fmt::format("peer {} at {}: {}", to_.id.value, to_.address, what));
+}
+
+void PeerLink::dial_now() {
+  const std::lock_guard lock(mutex_);
+  if (stage_ != Stage::waiting) return;
+  dial_at_ = config_.clock->steady();
+  alarm_(dial_at_);
+}
+
+void PeerLink::close() {
+  std::shared_ptr<port::Connection> connection;
+  std::shared_ptr<port::Transport> transport;
+  const std::lock_guard lock(mutex_);
+  stage_ = Stage::closed;
+  config_.authenticator->known().set_login_result(to_.id, KnownPeers::LoginResult::none);
+  connection.swap(connection_);
+  transport.swap(transport_);
+}
+
+}  // namespace peerq::remote

@@ -1,0 +1,105 @@
+#pragma once
+// The outgoing connection to one other peer, redialled whenever it ends.
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "peerq/port/clock.hpp"
+#include "peerq/port/entropy.hpp"
+#include "peerq/port/observer.hpp"
+#include "peerq/port/peer_network.hpp"
+#include "peerq/port/protocol.hpp"
+#include "peerq/port/transport.hpp"
+#include "remote/dial_handler.hpp"
+#include "remote/peer/peer_authenticator.hpp"
+
+namespace peerq::remote {
+
+/// The dependencies that all links of a peer share.
+struct PeerLinkConfig {
+  std::shared_ptr<port::Clock> clock;
+  std::shared_ptr<port::Entropy> entropy;
+  std::shared_ptr<Observer> observer;
+  std::shared_ptr<const port::ProtocolCodec> protocol;
+  std::shared_ptr<const PeerAuthenticator> authenticator;
+};
+
+/// **Thread** any.
+class PeerLink final : public DialListener, public std::enable_shared_from_this<PeerLink> {
+ public:
+  /// Requests a call of `poll` at this time. It is called from any thread, with the link's lock held.
+  using Alarm = std::function<void(SteadyTime)>;
+
+  /// `transport` is null if none supports the address.
+  PeerLink(PeerLinkConfig config, port::Server to, std::shared_ptr<port::Transport> transport, Alarm alarm)
+      : config_(std::move(config)),
+        to_(std::move(to)),
+        alarm_(std::move(alarm)),
+        transport_(std::move(transport)) {}
+
+  const port::Server& to() const noexcept { return to_; }
+
+  /// Sends the messages in one frame, or in several if they are large. They are dropped if there is no
+  /// connection or its backlog is too long.
+  void send(std::vector<port::PeerWord>&& words) const;
+  /// Returns nothing if there is no connection.
+  std::optional<std::size_t> unsent_bytes() const;
+
+  /// Dials, pings, or gives up a silent connection, whichever is due. Returns the time of the next call.
+  SteadyTime poll();
+  /// Skips the pause before the next dial, because the peer is known to be up.
+  void dial_now();
+  /// Closes the link for good, and releases the transport.
+  void close();
+
+ private:
+  enum class Stage : std::uint8_t { waiting, connecting, ready, closed };
+
+  std::shared_ptr<port::Connection> connection_of(std::uint64_t id) override;
+  void send_on(std::uint64_t id, const port::ProtocolMessage& message) override;
+  Error on_greeting(std::uint64_t id, const port::Greeting& greeting) override;
+  void on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime login_sent_at) override;
+  Error on_message(std::uint64_t id, port::ProtocolMessage& message) override;
+  void on_end(std::uint64_t id, const Error& why) override;
+
+  void dial(SteadyTime now);
+  void check_backlog();
+  void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
+  void note_activity(std::uint64_t id);
+  void log(LogLevel level, const std::string& what) const;
+
+  const PeerLinkConfig config_;
+  const port::Server to_;
+  const Alarm alarm_;
+
+  mutable std::mutex mutex_;
+  std::shared_ptr<port::Transport> transport_;
+  Stage stage_ = Stage::waiting;
+  /// The id of the current connection. Events of earlier ones are ignored.
+  std::uint64_t link_id_ = 0;
+  std::shared_ptr<port::Connection> connection_;
+  SteadyTime dial_at_;
+  SteadyTime dialled_at_;
+  SteadyTime welcomed_at_;
+  SteadyTime pinged_at_;
+  /// When the connection is given up unless something arrives.
+  SteadyTime silent_at_;
+  /// The approximate size of the largest frame so far, which raises the limit for the backlog.
+  mutable std::atomic<std::size_t> largest_frame_{0};
+  /// Bytes given to connections in total.
+  mutable std::atomic<std::uint64_t> queued_bytes_{0};
+  /// How many of them had been sent at the last ping, if there was a backlog then.
+  std::optional<std::uint64_t> backlog_from_;
+  /// Attempts in a row that failed, or whose connection ended at once.
+  unsigned failures_ = 0;
+  /// The last failure that was logged, so that it is not repeated; ok after a login.
+  errc logged_error_ = errc::ok;
+};
+
+}  // namespace peerq::remote

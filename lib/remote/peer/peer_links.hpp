@@ -1,0 +1,59 @@
+#pragma once
+// The outgoing connections to all other peers of the cluster.
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "peerq/port/executor.hpp"
+#include "remote/peer/peer_link.hpp"
+
+namespace peerq::remote {
+
+struct PeerLinksConfig {
+  PeerLinkConfig link;
+  /// Its timer must not be used by anything else (`TimerExecutor`).
+  std::shared_ptr<port::Executor> executor;
+  std::vector<std::shared_ptr<port::Transport>> transports;
+  /// Updated with the peers that were added and may now join, by their provisional ids. May be null.
+  std::shared_ptr<KnownPeers> joining_peers = nullptr;
+};
+
+/// Keeps a connection to each known peer, and sends messages on it. Incoming messages arrive at the server
+/// (`ServerConfig::peer_listener`). `close` must be called before it is destroyed.
+/// **Thread** any.
+class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from_this<PeerLinks> {
+ public:
+  explicit PeerLinks(PeerLinksConfig config) noexcept : config_(std::move(config)) {}
+
+  void connect(const port::Membership& members, const std::vector<port::Server>& coming) override;
+  Error check(const std::string& address) const override;
+  void expect(const std::vector<std::string>& addresses) override;
+  void send(PeerId peer, std::vector<port::PeerWord>&& words) override;
+  std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
+  /// Ends all connections. Must not be called from a transport's thread.
+  void close();
+
+ private:
+  using Links = std::map<PeerId, std::shared_ptr<PeerLink>>;
+
+  void arm(SteadyTime at);
+  void poll();
+  Links update_links();
+  std::shared_ptr<PeerLink> make_link(const port::Server& peer);
+  std::shared_ptr<PeerLink> find(PeerId peer) const;
+
+  PeerLinksConfig config_;
+  mutable std::mutex mutex_;
+  bool closed_ = false;
+  Links links_;
+  /// Guards `armed_at_`. It is separate from `mutex_`, because links set their alarms while they are polled.
+  std::mutex timer_mutex_;
+  SteadyTime armed_at_ = SteadyTime::never();
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,89 @@
+#pragma once
+// The service of a cluster member. Requests go to the local node, and those that it cannot serve are
+// forwarded to the peer that can, until one of the two has executed them.
+//
+// Invariant: a request belongs either to the local node or to a forwarding client. It changes hands only in
+// `take` and `served_anew`.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "node/core.hpp"
+#include "node/elsewhere.hpp"
+#include "node/service.hpp"
+#include "remote/client/client.hpp"
+#include "remote/peer/peer_links.hpp"
+#include "remote/server/server.hpp"
+
+namespace peerq::remote {
+
+struct RouterConfig {
+  std::shared_ptr<node::Core> core;
+  /// Forwards to the leader. It has `ClientConfig::forwards` set, and starts without an address.
+  std::shared_ptr<Client> leader_client;
+  /// Creates such a client for the queues that are stored only on the peer `home`.
+  std::function<std::shared_ptr<Client>(PeerId home)> make_home_client;
+  std::shared_ptr<const KnownPeers> known;
+  std::shared_ptr<PeerLinks> links;
+  /// Released by `shut`.
+  std::vector<std::shared_ptr<port::Transport>> transports;
+};
+
+/// **Thread** any.
+class Router final : public node::Service,
+                     public node::Elsewhere,
+                     public std::enable_shared_from_this<Router> {
+ public:
+  explicit Router(RouterConfig config);
+
+  /// Attaches the server, which is then closed together with the router.
+  void serve(std::shared_ptr<Server> server);
+
+  void submit(std::shared_ptr<node::Request> request) override { config_.core->submit(std::move(request)); }
+  void call(const std::shared_ptr<node::Request>& request) override { config_.core->call(request); }
+  void await_word(std::atomic<std::uint32_t>& word) override { config_.core->await_word(word); }
+  void cancel(std::shared_ptr<node::Request> target) override { config_.core->cancel(std::move(target)); }
+
+  /// Disconnects the clients first. A leader then transfers its leadership.
+  Result<void> close(SteadyTime deadline) override;
+  void abandon() override;
+  bool quiet(SteadyTime deadline) override { return config_.core->quiet(deadline); }
+  void shut() override;
+
+  std::shared_ptr<const port::Permissions> permissions() const override {
+    return config_.core->permissions();
+  }
+  std::size_t standing_receives() const noexcept override;
+  bool is_outsider() const override { return !config_.core->serves_queues() && config_.known->is_outsider(); }
+  bool was_member() const override { return config_.known->was_member(); }
+  std::optional<port::Server> leader() const override { return config_.known->find(PeerId(leader_.load())); }
+  bool reaches_leader() const override;
+  void confirm_clock() override { config_.core->confirm_clock(); }
+  void report_damage(ShardId shard, Error damage) override;
+
+  void take(std::shared_ptr<node::Request> request) override;
+  void cancel(std::shared_ptr<node::CancelRequest> cancel) override;
+  void served_anew(std::shared_ptr<node::LeaderRequest> leader) override;
+
+ private:
+  std::shared_ptr<Server> server() const;
+  std::shared_ptr<Client> client_for(const node::Request& request);
+  std::vector<std::shared_ptr<Client>> clients() const;
+  void disconnect_removed_homes();
+
+  RouterConfig config_;
+  /// The peer that requests are forwarded to; 0 if this peer serves them or knows no leader.
+  std::atomic<std::uint64_t> leader_{0};
+  mutable std::mutex mutex_;
+  std::shared_ptr<Server> server_;
+  /// The clients from `make_home_client`, created on first use.
+  std::map<PeerId, std::shared_ptr<Client>> home_clients_;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,156 @@
+#include "remote/server/server.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+#include "remote/server/server_connection.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+constexpr auto poll_interval = std::chrono::seconds(1);
+/// From the accept until the login arrives, when no other connection is logging in.
+constexpr auto login_time = std::chrono::seconds(5);
+/// Added for each other connection that is logging in. When a thousand clients return at once, it is the
+/// server that is slow. Dropping those that are still waiting would only make them redial, and admit none.
+constexpr auto login_time_per_pending = std::chrono::milliseconds(20);
+constexpr auto login_time_max = std::chrono::seconds(30);
+/// Longer than a transport takes to close a connection whose remote side does not react.
+constexpr auto closing_time = std::chrono::seconds(6);
+
+}  // namespace
+
+Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& transport,
+                                   const std::string& address) {
+  auto acceptor = [weak = weak_from_this()](std::shared_ptr<port::Connection> connection) {
+    const auto self = weak.lock();
+    return self == nullptr ? nullptr : self->accept(std::move(connection));
+  };
+  auto listener =
+      transport->listen(address, {.observer = service().surroundings().observer}, std::move(acceptor));
+  if (!listener) return std::move(listener).error();
+  std::string at = (*listener)->address();
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return errc::closed;
+    listeners_.push_back(std::move(*listener));
+    if (std::exchange(is_polling_, true)) return at;
+  }
+  schedule_poll();
+  return at;
+}
+
+std::shared_ptr<port::ConnectionHandler> Server::accept(std::shared_ptr<port::Connection> connection) {
+  const auto self = shared_from_this();
+  auto handler = std::make_shared<ServerConnection>(
+      std::shared_ptr<ServerContext>(self, &context_), std::move(connection),
+      [self](const ServerConnection& ended) { self->remove(ended); });
+  const std::lock_guard lock(mutex_);
+  if (closed_) return nullptr;
+  positions_.emplace(handler.get(), connections_.emplace(connections_.end(), handler));
+  return handler;
+}
+
+void Server::remove(const ServerConnection& connection) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (const auto position = positions_.extract(&connection)) connections_.erase(position.mapped());
+  }
+  removals_.fetch_add(1, std::memory_order_release);
+  service().executor().wake(removals_);
+}
+
+std::vector<std::shared_ptr<ServerConnection>> Server::live_connections() const {
+  std::vector<std::shared_ptr<ServerConnection>> out;
+  const std::lock_guard lock(mutex_);
+  for (const auto& weak : connections_) {
+    if (auto connection = weak.lock()) out.push_back(std::move(connection));
+  }
+  return out;
+}
+
+/// One timer serves all connections.
+void Server::schedule_poll() {
+  auto request = std::make_shared<node::CallAtRequest>();
+  request->at = service().clock().steady() + poll_interval;
+  request->on_done = [weak = weak_from_this()](node::Request& ended) {
+    const auto self = weak.lock();
+    if (self != nullptr && ended.error.code == errc::ok) self->poll();
+  };
+  service().submit(std::move(request));
+}
+
+void Server::poll() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_) return;
+  }
+  const auto all = live_connections();
+  const auto pending =
+      std::count_if(all.begin(), all.end(), [](const auto& one) { return one->awaits_login(); });
+  const auto login_max =
+      std::min<std::chrono::nanoseconds>(login_time + (pending - 1) * login_time_per_pending, login_time_max);
+  const SteadyTime now = service().clock().steady();
+  for (const auto& one : all) one->poll(now, login_max);
+  context_.refusals.poll();
+  // A peer outside its cluster cannot forward calls, so its clients would wait in vain.
+  const bool is_outsider = service().is_outsider();
+  if (!context_.is_outsider.exchange(is_outsider) && is_outsider) {
+    service().observer().log(
+        LogLevel::warning,
+        "the other peers no longer count this peer as a member of the cluster; disconnecting its clients");
+    disconnect_clients();
+  }
+  schedule_poll();
+}
+
+void Server::close(SteadyTime deadline) {
+  std::vector<std::unique_ptr<port::Listener>> listeners;
+  {
+    const std::lock_guard lock(mutex_);
+    listeners.swap(listeners_);
+  }
+  // A client that arrives meanwhile is accepted and then closed. A refusal would fail all of its calls.
+  listeners.clear();
+  {
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+  }
+  for (const auto& one : live_connections()) one->connection().close();
+  const SteadyTime until = std::min(deadline, service().clock().steady() + closing_time);
+  for (;;) {
+    const std::uint32_t seen = removals_.load(std::memory_order_acquire);
+    if (connections() == 0 || service().clock().steady() >= until) return;
+    service().executor().wait(removals_, seen, until);
+  }
+}
+
+void Server::retire() {
+  context_.is_retired = true;
+  disconnect_clients();
+}
+
+void Server::disconnect_clients() const {
+  for (const auto& one : live_connections()) {
+    if (!one->is_peer()) one->connection().close();
+  }
+}
+
+void Server::abandon() {
+  std::vector<std::unique_ptr<port::Listener>> listeners;
+  {
+    const std::lock_guard lock(mutex_);
+    closed_ = true;
+    listeners.swap(listeners_);
+  }
+  listeners.clear();
+  for (const auto& one : live_connections()) one->connection().cancel();
+}
+
+std::size_t Server::connections() const {
+  const std::lock_guard lock(mutex_);
+  return connections_.size();
+}
+
+}  // namespace peerq::remote

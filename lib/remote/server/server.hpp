@@ -1,0 +1,66 @@
+#pragma once
+// Serves a node's queues to clients in other threads, processes and machines, and accepts other peers.
+//
+// Each connection is handled by a `ServerConnection`, which authenticates the remote side and turns its calls
+// into requests to the node. Only the requests that the node has accepted outlive their connection.
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "peerq/port/transport.hpp"
+#include "remote/server/server_context.hpp"
+
+namespace peerq::remote {
+
+class ServerConnection;
+
+/// **Ownership** connections and their unfinished requests keep the server alive. **Thread** any.
+class Server : public std::enable_shared_from_this<Server> {
+ public:
+  explicit Server(ServerConfig config) noexcept : context_(std::move(config)) {}
+
+  /// Returns the address in the form that clients dial. **Errors** as for `port::Transport::listen`.
+  Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address);
+  /// Stops listening, closes each connection after the answers already sent, and waits for that. The node
+  /// treats unfinished calls as if their clients had disconnected. Connections that are left at the deadline
+  /// go on closing.
+  void close(SteadyTime deadline = SteadyTime::never());
+  /// Disconnects the clients, so that they find another server, and accepts no new ones. Peers stay
+  /// connected.
+  void retire();
+  /// Stops listening and cancels all connections, without waiting.
+  void abandon();
+  std::size_t connections() const;
+
+ private:
+  std::shared_ptr<port::ConnectionHandler> accept(std::shared_ptr<port::Connection> connection);
+  void remove(const ServerConnection& connection);
+  std::vector<std::shared_ptr<ServerConnection>> live_connections() const;
+  void schedule_poll();
+  void poll();
+  void disconnect_clients() const;
+  node::Service& service() const noexcept { return *context_.config.service; }
+
+  ServerContext context_;
+  /// Incremented whenever a connection has ended, to wake `close`.
+  std::atomic<std::uint32_t> removals_{0};
+
+  /// Guards the fields below.
+  mutable std::mutex mutex_;
+  bool closed_ = false;
+  bool is_polling_ = false;
+  std::vector<std::unique_ptr<port::Listener>> listeners_;
+  /// The connections that have not ended, in order of arrival so that a simulation is reproducible.
+  std::list<std::weak_ptr<ServerConnection>> connections_;
+  std::map<const ServerConnection*, std::list<std::weak_ptr<ServerConnection>>::iterator> positions_;
+};
+
+}  // namespace peerq::remote

@@ -1,0 +1,135 @@
+#include "remote/server/server_connection.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <variant>
+
+#include "remote/frame_limits.hpp"
+
+namespace peerq::remote {
+
+namespace {
+
+/// For `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
+constexpr auto client_ping_interval = std::chrono::seconds(10);
+constexpr auto peer_ping_interval = std::chrono::milliseconds(500);
+
+}  // namespace
+
+ServerConnection::ServerConnection(std::shared_ptr<ServerContext> context,
+                                   std::shared_ptr<port::Connection> connection, OnEnd on_end)
+    : on_end_(std::move(on_end)),
+      channel_(std::make_shared<ServerChannel>(std::move(context), std::move(connection))),
+      calls_(std::make_shared<CallHandler>(channel_)),
+      decoder_(channel_->config().protocol->make_decoder()),
+      accepted_at_(channel_->now()),
+      peer_(channel_),
+      idle_(accepted_at_) {}
+
+void ServerConnection::on_frame(SharedBytes frame) {
+  idle_.on_frame(channel_->now());
+  // As little as possible is parsed before the sender is authenticated.
+  auto decoded = channel_->stage() != Stage::ready ? decoder_->decode_handshake(std::move(frame))
+                 : is_peer()                       ? decoder_->decode_from_peer(std::move(frame))
+                                                   : decoder_->decode(std::move(frame));
+  if (!decoded) return channel_->refuse(std::move(decoded).error());
+  if (const auto* call = std::get_if<port::Call>(decoded->message)) {
+    handle_call(*call, decoded->frame);
+  } else {
+    std::visit([this](auto& message) { handle(message); }, *decoded->message);
+  }
+  decoder_->release();
+}
+
+/// Both sides use the highest version that both support.
+void ServerConnection::handle(const port::Hello& hello) {
+  if (channel_->stage() != Stage::hello)
+    return channel_->refuse({errc::frame_invalid, "received a second hello on one connection"});
+  if (hello.version_min > port::protocol_version_max || hello.version_max < port::protocol_version_min) {
+    return channel_->refuse(
+        {errc::version_mismatch, "the client speaks versions " + std::to_string(hello.version_min) + " to " +
+                                     std::to_string(hello.version_max) + ", this server " +
+                                     std::to_string(port::protocol_version_min) + " to " +
+                                     std::to_string(port::protocol_version_max)});
+  }
+  port::Greeting& greeting = handshake_.greeting;
+  if (!peer_.on_hello(hello, greeting)) return;
+  handshake_.hello = hello;
+  greeting.version = std::min(hello.version_max, port::protocol_version_max);
+  greeting.features = hello.features & port::feature_guarded_calls;
+  channel_->config().entropy->fill(greeting.nonce);
+  channel_->set_stage(Stage::login);
+  channel_->send(greeting);
+}
+
+void ServerConnection::handle(const port::Login& login) {
+  if (channel_->stage() != Stage::login)
+    return channel_->refuse(
+        {errc::frame_invalid, "received a login before the hello or after another login"});
+  if (login.method == port::LoginMethod::peer) return peer_.on_login(handshake_, login);
+  // A removed peer still authenticates clients, so that it can tell them why it does not serve them.
+  const ServerContext& context = channel_->context();
+  if ((!context.accepts_clients() && !context.was_removed()) || peer_.is_provisional())
+    return connection().close();
+  channel_->set_user(login.user);
+  channel_->set_stage(Stage::authenticating);
+  context.config.authenticator->identify(handshake_, login, connection().peer(),
+                                         [self = shared_from_this()](const Result<PrincipalId>& principal) {
+                                           self->on_authenticated(principal);
+                                         });
+}
+
+void ServerConnection::on_authenticated(const Result<PrincipalId>& principal) {
+  if (!principal) return channel_->refuse(principal.error());
+  principal_ = *principal;
+  connection().allow_frames(call_bytes_max);
+  if (!channel_->become_ready(Stage::authenticating)) return;
+  if (channel_->context().was_removed())
+    return channel_->refuse({errc::peer_rejected, "this server is no longer a member of the cluster"});
+  if (!channel_->context().accepts_clients()) return connection().close();
+  channel_->send(port::Welcome{.principal = principal_, .now = channel_->now()});
+}
+
+void ServerConnection::handle(const port::Ping& ping) {
+  if (channel_->stage() != Stage::ready) return channel_->refuse(errc::auth_required);
+  // A removed follower may send nothing but pings, and would otherwise never learn of its removal.
+  if (is_peer() && !peer_.is_provisional() && !peer_.check_membership()) return;
+  port::Pong pong{.number = ping.number, .now = channel_->now()};
+  if (!is_peer()) {
+    pong.has_no_leader = !channel_->service().reaches_leader();
+    if (!pong.has_no_leader) pong.leader = channel_->service().leader();
+  }
+  channel_->send(pong);
+}
+
+void ServerConnection::handle_call(const port::Call& call, const SharedBytes& frame) {
+  if (channel_->stage() != Stage::ready) return channel_->refuse(errc::auth_required);
+  if (peer_.is_provisional()) {
+    return channel_->refuse(
+        {errc::frame_invalid, "received a call from a peer that has not joined the cluster"});
+  }
+  if (!is_peer()) return calls_->on_call(call, frame, principal_, false);
+  if (!peer_.check_membership()) return;
+  if (!call.principal) return channel_->refuse({errc::frame_invalid, "a forwarded call names no user"});
+  calls_->on_call(call, frame, *call.principal, true);
+}
+
+void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) {
+  const std::size_t unsent = connection().unsent_bytes();
+  idle_.sample(now, connection().received_bytes(), unsent, calls_->is_throttled(unsent));
+  if (awaits_login() && accepted_at_ + login_max <= now)
+    return channel_->drop({errc::timeout, "the client did not log in within the time limit"});
+  if (idle_.is_silent(now)) return channel_->drop({errc::timeout, "the client was silent for a minute"});
+  if (channel_->stage() != Stage::ready) return;
+  if (idle_.take_ping(now, is_peer() ? peer_ping_interval : client_ping_interval))
+    channel_->send(port::Ping());
+}
+
+void ServerConnection::on_end(const Error& why) {
+  calls_->on_end();
+  channel_->on_end(why);
+  on_end_(*this);
+}
+
+}  // namespace peerq::remote

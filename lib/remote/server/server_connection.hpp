@@ -1,0 +1,72 @@
+#pragma once
+// One accepted connection of a client or peer.
+
+#include <chrono>
+#include <functional>
+#include <memory>
+
+#include "remote/server/call_handler.hpp"
+#include "remote/server/idle_monitor.hpp"
+#include "remote/server/inbound_peer.hpp"
+#include "remote/server/server_channel.hpp"
+
+namespace peerq::remote {
+
+/// Decodes frames, performs the handshake and answers pings. It passes calls to a `CallHandler`, and whatever
+/// concerns peers to an `InboundPeer`.
+class ServerConnection final : public port::ConnectionHandler,
+                               public std::enable_shared_from_this<ServerConnection> {
+ public:
+  /// Called once, after the connection has ended.
+  using OnEnd = std::function<void(const ServerConnection&)>;
+
+  ServerConnection(std::shared_ptr<ServerContext> context, std::shared_ptr<port::Connection> connection,
+                   OnEnd on_end);
+
+  void on_open() override { channel_->set_stage(Stage::hello); }
+  void on_frame(SharedBytes frame) override;
+  void on_partial_frame() override { peer_.on_partial_frame(); }
+  void on_writable() override { calls_->on_writable(); }
+  void on_end(const Error& why) override;
+
+  // These may be called from any thread.
+
+  /// Drops the connection if it has sent no login within `login_max` or is silent, and pings if necessary.
+  /// Calls must not overlap.
+  void poll(SteadyTime now, std::chrono::nanoseconds login_max);
+  bool awaits_login() const noexcept { return channel_->stage() < Stage::authenticating; }
+  bool is_peer() const noexcept { return peer_.is_logged_in(); }
+  port::Connection& connection() const noexcept { return channel_->connection(); }
+
+ private:
+  using Stage = ServerChannel::Stage;
+
+  void handle(const port::Hello& hello);
+  void handle(const port::Login& login);
+  void handle(const port::Ping& ping);
+  /// Its arrival is all that matters.
+  void handle(const port::Pong&) {}
+  void handle(const port::CancelCall& cancel) { calls_->on_cancel(cancel); }
+  void handle(port::PeerWords& messages) { peer_.on_messages(messages); }
+  void handle(const port::Founding& query) { peer_.on_cluster_query(query); }
+  /// Frames that only a server sends.
+  template <class Other>
+  void handle(const Other&) {
+    channel_->refuse({errc::frame_invalid, "received a frame of an unexpected type"});
+  }
+  void handle_call(const port::Call& call, const SharedBytes& frame);
+  void on_authenticated(const Result<PrincipalId>& principal);
+
+  const OnEnd on_end_;
+  const std::shared_ptr<ServerChannel> channel_;
+  const std::shared_ptr<CallHandler> calls_;
+  const std::unique_ptr<port::FrameDecoder> decoder_;
+  const SteadyTime accepted_at_;
+  InboundPeer peer_;
+  IdleMonitor idle_;
+  /// Written before the stage becomes ready, and constant afterwards.
+  Handshake handshake_;
+  PrincipalId principal_;
+};
+
+}  // namespace peerq::remote
