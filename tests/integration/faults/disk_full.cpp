@@ -502,9 +502,11 @@ TEST_CASE("api node: on a full disk what expires makes room, although others mak
           .value();
   const Queue work = node.create_queue("work", {.dead_letter_queue = "dead"}).value();
   for (int i = 0; i < 10; ++i) REQUIRE(work.send("bad"));
-  const Queue queue = node.create_queue("orders", {.time_to_live = 3s}).value();
+  const Queue queue = node.create_queue("orders").value();
   REQUIRE(send_until_full(queue, 1).size() > 100);
   for (const auto& delivery : work.receive({.max_messages = 10}).value()) CHECK(delivery.reject("bad"));
+  // Only now, because a queue whose messages expire never fills up on a slow machine.
+  REQUIRE(node.update_queue("orders", {.retention = 1s}));
   CHECK(eventually([&] { return queue.statistics().value().ready == 0; }));
   CHECK(accepts_soon(queue, 900'000));
 }
