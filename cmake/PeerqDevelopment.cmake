@@ -33,7 +33,8 @@ if(PEERQ_SANITIZE)
   add_compile_definitions(_GLIBCXX_ASSERTIONS)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # Instrumented code is large, so quicker code generation pays. The checks are the same.
-    add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -experimental-debug-variable-locations=false")
+    add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -experimental-debug-variable-locations=false"
+      "SHELL:-mllvm -optimize-regalloc=false")
   endif()
   if(PEERQ_SANITIZE MATCHES "thread")
     # Asio's reference counts use a fence, which the sanitizer cannot see. Boost's own counts use none.

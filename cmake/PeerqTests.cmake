@@ -63,6 +63,8 @@ endfunction()
 # WAYS: the values of PEERQ_TEST_WAY. A test case tagged [ways] is registered for each of them, one tagged
 # [cluster] for each but `node`, unless it is tagged [not_<way>]. Most rules do not depend on the transport,
 # so outside USUAL_WAYS only cases tagged [every_way] run by default; the others get the label `matrix`.
+# A usual way for only one kind of case is written api:<way> or cluster:<way>.
+# With a sanitizer, cases tagged [heavy] get the label `matrix` too.
 function(peerq_test_suite name)
   cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS" "WAYS;USUAL_WAYS" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
@@ -96,7 +98,7 @@ function(peerq_test_suite name)
   target_compile_definitions(peerq_${name} PRIVATE CATCH_CONFIG_FAST_COMPILE)
   target_link_libraries(peerq_${name} PRIVATE peerq_test_support Catch2::Catch2WithMain)
   peerq_link_libraries_first(peerq_${name})
-  # The same random logs each time: a run of the tests fails for what was changed (docs/decisions.md, D31).
+  # The same random logs each time: a run of the tests fails for what was changed (docs/internals/testing.md).
   # The sanitizers look at others than the release.
   set(seeds_args)
   set(seeds_environment)
@@ -119,6 +121,11 @@ function(peerq_test_suite name)
     # Containers seldom have loop devices, so only ./run test --all runs these.
     peerq_discover(${name} "" "[loop_device]"
       PROPERTIES LABELS loop_device TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
+  endif()
+  if(PEERQ_SANITIZE)
+    peerq_discover(${name} "" "${others}[heavy]"
+      PROPERTIES LABELS matrix TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds})
+    string(APPEND others "~[heavy]")
   endif()
   peerq_discover(${name} "" "${others}" ${seeds_args}
     PROPERTIES LABELS ${name} TIMEOUT ${arg_TIMEOUT} PROCESSORS ${peerq_test_thirds} ${seeds_environment})
@@ -150,7 +157,7 @@ function(peerq_discover_way name way timeout usual_ways)
     endif()
     set(spec "[${tag}]~[not_${way}]")
     set(properties PROPERTIES TIMEOUT ${timeout} PROCESSORS ${thirds} ENVIRONMENT "PEERQ_TEST_WAY=${way}")
-    if(NOT way IN_LIST usual_ways)
+    if(NOT way IN_LIST usual_ways AND NOT "${kind}:${way}" IN_LIST usual_ways)
       peerq_discover(${name} "${kind} ${way}: " "${spec}~[every_way]" ${properties} LABELS matrix)
       string(APPEND spec "[every_way]")
     endif()

@@ -11,10 +11,11 @@ include(PeerqTests)
 set(ways node inproc shm tcp tls)
 set(usual_ways node tcp)
 if(PEERQ_SANITIZE MATCHES "address")
-  set(ways ${usual_ways})
+  set(ways node tcp)
+  set(usual_ways tcp) # the server has a node too
 elseif(PEERQ_SANITIZE MATCHES "thread")
-  set(usual_ways node inproc) # client and server share memory that the sanitizer can follow
-  set(ways ${usual_ways})
+  set(ways node inproc) # client and server share memory that the sanitizer can follow
+  set(usual_ways node cluster:inproc)
 endif()
 
 peerq_test_support()

@@ -20,9 +20,10 @@ class TransportTests {
     for (const auto& one : testkit::transport_cases()) {
       if (one.needs > reach) continue;
       names_.push_back(transport + ": " + std::string(one.name));
+      const char* const tags = one.name.starts_with("thousands") ? "[transport][heavy]" : "[transport]";
       tests_.push_back(std::make_unique<Catch::AutoReg>(Catch::Detail::make_unique<Invoker>(one, make),
                                                         CATCH_INTERNAL_LINEINFO, Catch::StringRef(),
-                                                        Catch::NameAndTags{names_.back(), "[transport]"}));
+                                                        Catch::NameAndTags{names_.back(), tags}));
     }
   }
 

@@ -21,18 +21,20 @@ peerq_packaging_test("FetchContent builds the shared library and the README's fi
 foreach(kind static shared)
   peerq_packaging_test("find_package gives a program the ${kind} library" find_package_${kind}
     FIXTURES_REQUIRED installed_${kind})
-  peerq_packaging_test("pkg-config gives a program the ${kind} library" pkg_config_${kind}
-    FIXTURES_REQUIRED installed_${kind})
 endforeach()
+peerq_packaging_test("pkg-config gives a program the static library" pkg_config_static
+  FIXTURES_REQUIRED installed_static)
 peerq_packaging_test("the shared library shows only names of peerq" exported_names
   FIXTURES_REQUIRED installed_shared)
 peerq_packaging_test("the Debian packages have the library's files and dependencies" debian
   FIXTURES_REQUIRED installed_shared)
-peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory)
 # After the shared library, which leaves most of its objects in the compiler cache.
 peerq_packaging_test("FetchContent builds a minimal peerq, which refuses what was left out" minimal_shared
   FIXTURES_REQUIRED installed_shared)
-# One more build of the library: left to ./run soak --only matrix.
+# Other combinations of the same steps are left to ./run soak --only matrix.
+peerq_packaging_test("pkg-config gives a program the shared library" pkg_config_shared
+  LABELS matrix FIXTURES_REQUIRED installed_shared)
+peerq_packaging_test("add_subdirectory gives the same targets" add_subdirectory LABELS matrix)
 peerq_packaging_test("FetchContent builds the static library and the README's first program" fetch_static
   LABELS matrix FIXTURES_SETUP fetched_static)
 peerq_packaging_test("FetchContent builds a minimal static peerq, which refuses what was left out"

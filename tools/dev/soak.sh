@@ -88,12 +88,14 @@ soak_planted() {
   exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# The tests that ./run test --all leaves out: every API and cluster test on every transport, and one more
-# build inside another project.
+# The tests that ./run test --all leaves out: every API and cluster test on every transport, the heavy tests
+# with the sanitizers, and more ways to build inside another project.
 soak_matrix() {
   began=$(date +%s)
-  build release
-  tree=$(tree_of release)
+  need clang package
+  for preset in release asan tsan; do build $preset; done
+  tree=$builds/matrix
+  join_trees "$tree" "$(tree_of release)" "$(tree_of asan)" "$(tree_of tsan)"
   rm -f "$tree/Testing/Temporary/LastTestsFailed.log"
   tests=$(ctest --test-dir "$tree" -N -L matrix | sed -n 's/^Total Tests: //p')
   failed=0

@@ -33,7 +33,7 @@ class Peak {
 
 }  // namespace
 
-TEST_CASE("a state of 300 MiB is taken over, and the one before removed, in 32 MiB of memory") {
+TEST_CASE("a state of 300 MiB is taken over, and the one before removed, in 32 MiB of memory", "[heavy]") {
   const TemporaryDirectory directory;
   StoreDriver driver(directory.path(), 0, limits::memory_budget_default);
   REQUIRE(driver.open().has_value());

@@ -64,7 +64,7 @@ constexpr std::size_t sent_bytes_max = 512;
 
 }  // namespace
 
-TEST_CASE("faults: ten thousand connections", "[faults]") {
+TEST_CASE("faults: ten thousand connections", "[faults][heavy]") {
   ToldProcess crowd(crowd_as_told);
   const std::size_t limit = raise_descriptors();
   OpenedNode there;

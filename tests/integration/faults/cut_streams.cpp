@@ -97,7 +97,7 @@ void cut_everywhere(Interrupted& scene) {
 
 }  // namespace
 
-TEST_CASE("faults: a peer killed at any byte of a frame", "[faults]") {
+TEST_CASE("faults: a peer killed at any byte of a frame", "[faults][heavy]") {
   SECTION("over TCP") {
     Interrupted scene("tcp://127.0.0.1:0");
     cut_everywhere<RawSocket>(scene);

@@ -8,7 +8,7 @@
 
 namespace peerq::crash {
 
-TEST_CASE("a disk call that fails ends in a clean error and loses nothing acknowledged", "[errors]") {
+TEST_CASE("a disk call that fails ends in a clean error and loses nothing acknowledged", "[errors][heavy]") {
   IoErrorOptions options;
   options.seed = 3;
   options.stride = test::is_sanitized ? 87 : 29;

@@ -8,7 +8,7 @@
 namespace peerq::crash {
 
 TEST_CASE("a cluster whose peers are killed again and again loses nothing acknowledged (S12, S48)",
-          "[kill]") {
+          "[kill][heavy]") {
   KillOptions options;
   options.cycles = 5;
   options.seed = 20;

@@ -8,7 +8,8 @@
 
 namespace peerq::crash {
 
-TEST_CASE("every image that a power loss may leave opens and holds what was acknowledged (S12)", "[power]") {
+TEST_CASE("every image that a power loss may leave opens and holds what was acknowledged (S12)",
+          "[power][heavy]") {
   PowerOptions options;
   options.images = 200;
   options.seed = 5;
@@ -22,7 +23,7 @@ TEST_CASE("every image that a power loss may leave opens and holds what was ackn
 }
 
 TEST_CASE("a power loss while a shard takes over another peer's state leaves the old one or the new one",
-          "[power]") {
+          "[power][heavy]") {
   TakeOverOptions options;
   options.images = 150;
   options.seed = 7;

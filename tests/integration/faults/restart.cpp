@@ -93,7 +93,7 @@ constexpr std::size_t clients_count = 1'000;
 
 }  // namespace
 
-TEST_CASE("faults: a server that restarts under a thousand clients", "[faults][kill]") {
+TEST_CASE("faults: a server that restarts under a thousand clients", "[faults][kill][heavy]") {
   std::array<ServerLife, 3> lives;
   raise_descriptors();
   const TemporaryDirectory directory;

@@ -28,7 +28,7 @@ constexpr std::size_t crowd_bytes_max = std::size_t{400} * 1024 * 1024;
 
 }  // namespace
 
-TEST_CASE("shm: peers that are killed at a thousand moments leave whole frames", "[transport][kill]") {
+TEST_CASE("shm: peers that are killed at a thousand moments leave whole frames", "[transport][kill][heavy]") {
   const auto result = run_killed_peers({.kills = 1'000, .seed = 1});
   INFO(result.first_violation);
   CHECK(result.violations == 0);
@@ -37,7 +37,7 @@ TEST_CASE("shm: peers that are killed at a thousand moments leave whole frames",
 }
 
 TEST_CASE("shm: peers that are killed at every step of a ring operation leave whole frames",
-          "[transport][kill]") {
+          "[transport][kill][heavy]") {
   const auto result = run_killed_peers({.kills = kills_by_step, .is_by_step = true});
   INFO(result.first_violation << ", " << result.steps << " steps");
   CHECK(result.violations == 0);
@@ -68,7 +68,7 @@ TEST_CASE("shm: who greets when nobody listens any more is not refused", "[trans
   CHECK(welcome.error() == errc::unreachable);
 }
 
-TEST_CASE("shm: ten thousand connections at a time", "[transport]") {
+TEST_CASE("shm: ten thousand connections at a time", "[transport][heavy]") {
   const auto result = run_crowd(10'000);
   CHECK(result.connections == 10'000);
   CHECK(result.answers == 10'000);
