@@ -42,7 +42,8 @@ if(type STREQUAL "SHARED_LIBRARY")
 endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 
-foreach(folder checksum wire storage replication security calendar runtime node shard catalog cluster remote api)
+foreach(folder checksum wire storage replication security calendar runtime
+    node shard catalog cluster remote api)
   add_subdirectory(${folder})
 endforeach()
 

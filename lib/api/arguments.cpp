@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "api/queue/outgoing.hpp"
-#include "peerq/engine/validate.hpp"
+#include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::detail {
 

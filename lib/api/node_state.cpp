@@ -72,11 +72,11 @@ SessionId NodeState::new_session_id() {
 }
 
 void NodeState::cancel(std::shared_ptr<node::Request> request) {
-  if (!forked()) core().cancel(std::move(request));
+  if (!forked()) core().cancel({.target = std::move(request)});
 }
 
 void NodeState::call_at(SteadyTime at, UniqueFunction<void(node::Request&)> task, RunOn where) {
-  auto request = std::make_shared<node::CallAtRequest>();
+  auto request = std::make_shared<node::TimerRequest>();
   request->at = at;
   request->on_done = std::move(task);
   submit(std::move(request), Milliseconds::max(), where);

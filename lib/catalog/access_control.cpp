@@ -1,3 +1,9 @@
+#include "catalog/access_control.hpp"
+
+#include "catalog/reply_queues.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/wording.hpp"
+
 namespace peerq::node {
 namespace {
 

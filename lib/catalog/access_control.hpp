@@ -1,6 +1,14 @@
 #pragma once
 // What each user may do (S60), from an immutable snapshot that is replaced after every change of a user.
 
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "node/context.hpp"
+
 namespace peerq::node {
 
 /// **Thread** `snapshot` any; the rest the strand.

@@ -6,14 +6,12 @@
 // applied from one that was lost. The ids are not part of the state: a restart or a snapshot forgets them.
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <unordered_set>
 #include <variant>
 
-#include "peerq/base/time.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 
 namespace peerq::node {
 

@@ -1,3 +1,11 @@
+#include "catalog/catalog_host.hpp"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "peerq/engine/commands/validate.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -9,7 +17,9 @@ constexpr std::size_t change_bytes = 1024;
 void CatalogHost::admit_queues(const RequestPointer& request) {
   Results& results = context_.results;
   ShardRunner& catalog = shards_[catalog_shard];
-  if (results.refuse(request, catalog.replica.stopped) || results.refuse(request, access_.check_catalog(*request))) return;
+  if (results.refuse(request, catalog.replica.stopped) ||
+      results.refuse(request, access_.check_catalog(*request)))
+    return;
   if (auto* query = request->as<QueryRequest>()) {
     if (!catalog.replica.may_read_for(*query)) return catalog.intake.push(request);
     if (asks(*query, port::Question::find_queue)) return catalog.finish_read(request, find_queue(*query));
@@ -29,7 +39,8 @@ std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQ
   auto found = context_.catalog().find(command.name);
   if (!found) return std::nullopt;
   const QueueOptions wanted = engine::at_home(found->options, command.options, command.any_home);
-  if (!engine::first_difference(found->options, wanted).empty() || !placement_.is_configured(*found)) found.reset();
+  if (!engine::first_difference(found->options, wanted).empty() || !placement_.is_configured(*found))
+    found.reset();
   return found;
 }
 
@@ -44,8 +55,9 @@ Error CatalogHost::find_queue(QueryRequest& query) {
   return {};
 }
 
-/// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the queues
-/// on which they have a right. The rest is skipped by name, so the work is bounded by what they were granted.
+/// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the
+/// queues on which they have a right. The rest is skipped by name, so the work is bounded by what they were
+/// granted.
 void CatalogHost::list_queues(QueryRequest& query) const {
   constexpr std::string_view own = "_sys.";
   const bool is_administrator = access_.current().administrator(query.origin.principal);
@@ -82,7 +94,8 @@ void CatalogHost::admit_users(const RequestPointer& request) {
   }
   const auto* put = command_if<engine::PutUser>(*request);
   const bool grows = holds<engine::GrantRights>(*request) || (put != nullptr && put->create);
-  if (!grows || !results.refuse(request, catalog.replica.check_room(0))) catalog.intake.push(request, change_bytes);
+  if (!grows || !results.refuse(request, catalog.replica.check_room(0)))
+    catalog.intake.push(request, change_bytes);
 }
 
 void CatalogHost::list_users(QueryRequest& query) const {

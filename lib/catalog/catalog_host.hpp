@@ -1,12 +1,17 @@
 #pragma once
 // Admits the requests about queues and users: it answers queries from the catalog and proposes changes to it.
 
+#include <optional>
+
+#include "catalog/placement.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
 class CatalogHost {
  public:
-  CatalogHost(Context& context, ShardSet& shards, const AccessControl& access, const Placement& placement) noexcept
+  CatalogHost(Context& context, ShardSet& shards, const AccessControl& access,
+              const Placement& placement) noexcept
       : context_(context), shards_(shards), access_(access), placement_(placement) {}
 
   /// For the scope `catalog`.

@@ -1,3 +1,13 @@
+#include "catalog/change_guard.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "peerq/engine/catalog/members.hpp"
+#include "peerq/engine/commands/validate.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -19,7 +29,8 @@ bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
   if (const auto* put = command_if<engine::PutUser>(request)) {
     const engine::UserRow& row = user->row;
     return put->administrator.value_or(row.administrator) == row.administrator &&
-           (!put->password || *put->password == row.password) && (!put->keys || std::ranges::equal(*put->keys, row.keys));
+           (!put->password || *put->password == row.password) &&
+           (!put->keys || std::ranges::equal(*put->keys, row.keys));
   }
   const auto held_on = [&user](std::string_view pattern) {
     const auto is_it = [pattern](const auto& granted) { return granted.first == pattern; };
@@ -35,7 +46,8 @@ bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
 bool holds_for_members(const engine::ChangeMembers& change, port::CatalogMachine& catalog) {
   const auto before = catalog.members();
   auto after = before;
-  (void)engine::apply_change(change, after);  // a change that fails changes nothing, and the engine reports it
+  (void)engine::apply_change(change,
+                             after);  // a change that fails changes nothing, and the engine reports it
   const auto same = [](const engine::MemberInfo& one, const engine::MemberInfo& other) {
     return one.address == other.address && one.row == other.row;
   };
@@ -49,7 +61,8 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
   if (request.scope == Scope::members || subject_of(earlier) == subject_of(request)) return true;
   if (holds<engine::DeleteQueue>(earlier)) return subject_of(earlier) == dead_letter_queue;
   const QueueOptions* options = options_of(earlier);
-  return holds<engine::DeleteQueue>(request) && options != nullptr && options->dead_letter_queue == subject_of(request);
+  return holds<engine::DeleteQueue>(request) && options != nullptr &&
+         options->dead_letter_queue == subject_of(request);
 }
 
 }  // namespace
@@ -68,7 +81,7 @@ Error ChangeGuard::check(const Request& request) const {
   if (!has_condition(request)) return {};
   port::CatalogMachine& catalog = context_.catalog();
   const auto* members = command_if<engine::ChangeMembers>(request);
-  const bool is_met = members != nullptr               ? holds_for_members(*members, catalog)
+  const bool is_met = members != nullptr              ? holds_for_members(*members, catalog)
                       : request.scope == Scope::users ? holds_for_user(request, catalog)
                                                       : holds_for_queue(request, catalog);
   if (is_met) return {};
@@ -77,17 +90,20 @@ Error ChangeGuard::check(const Request& request) const {
 }
 
 /// A leader starts to serve with nothing in flight, so every unapplied entry is its own and has its requests.
-bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log, const InFlightEntry& entry) const {
+bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log,
+                              const InFlightEntry& entry) const {
   const bool is_conditional = has_condition(request);
   const std::uint64_t id = has_change_id(request) ? request.origin.sequence : 0;
   if (!is_conditional && id == 0) return true;
   if (check(request) != errc::ok) return false;
-  const auto queue = request.scope == Scope::catalog ? context_.catalog().find(subject_of(request)) : std::nullopt;
+  const auto queue =
+      request.scope == Scope::catalog ? context_.catalog().find(subject_of(request)) : std::nullopt;
   const std::string dead_letter_queue = queue ? queue->options.dead_letter_queue : std::string();
   const auto has_conflict = [&](const InFlightEntry& unapplied) {
     return std::any_of(unapplied.requests.begin(), unapplied.requests.end(), [&](const auto& earlier) {
       if (earlier == nullptr || earlier->guard.skipped) return false;
-      return is_conditional ? interferes(*earlier, request, dead_letter_queue) : earlier->origin.sequence == id;
+      return is_conditional ? interferes(*earlier, request, dead_letter_queue)
+                            : earlier->origin.sequence == id;
     });
   };
   return !has_conflict(entry) && std::none_of(log.entries().begin(), log.entries().end(), has_conflict);

@@ -9,6 +9,12 @@
 // user or membership is not applied yet, is replaced by a tick. Once that entry is applied, the change is
 // refused or admitted again.
 
+#include <span>
+
+#include "catalog/applied_changes.hpp"
+#include "node/context.hpp"
+#include "shard/in_flight_log.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.

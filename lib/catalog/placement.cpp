@@ -1,6 +1,12 @@
+#include "catalog/placement.hpp"
+
+#include <algorithm>
+
 namespace peerq::node {
 
-std::string home_text(std::uint64_t home) { return home == 0 ? "all peers" : "peer " + std::to_string(home) + " only"; }
+std::string home_text(std::uint64_t home) {
+  return home == 0 ? "all peers" : "peer " + std::to_string(home) + " only";
+}
 
 void Placement::choose_home(engine::CreateQueue& command) const {
   if (command.options.durability == Durability::sync || command.options.home != 0) return;
@@ -8,14 +14,16 @@ void Placement::choose_home(engine::CreateQueue& command) const {
   command.any_home = true;  // an existing queue keeps its home
 }
 
-/// Two queues that are created at the same moment can pass this. `reaches` then keeps their messages in place.
+/// Two queues that are created at the same moment can pass this. `reaches` then keeps their messages in
+/// place.
 Error Placement::check_home(const Request& request) const {
   const QueueOptions* options = options_of(request);
   if (options == nullptr || !context_.is_clustered()) return {};
   const auto known = context_.catalog().find(subject_of(request));
   const std::uint64_t home = known ? known->options.home : options->home;
   if (!known && home != 0 && !is_member(PeerId(home)))
-    return {errc::invalid_argument, "home is " + std::to_string(home) + ", but the cluster has no peer with that id"};
+    return {errc::invalid_argument,
+            "home is " + std::to_string(home) + ", but the cluster has no peer with that id"};
   const std::string& dead_letters = options->dead_letter_queue;
   const auto target = dead_letters.empty() ? std::nullopt : context_.catalog().find(dead_letters);
   if (!target || target->options.home == home) return {};

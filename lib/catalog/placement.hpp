@@ -1,7 +1,12 @@
 #pragma once
-// Where queues are stored. In a cluster, a queue of durability `interval` or `memory` is stored on one peer, its
-// home (S82). The catalog names the home, and the other peers forward the queue's requests to it. On a single node
-// every queue is local.
+// Where queues are stored. In a cluster, a queue of durability `interval` or `memory` is stored on one peer,
+// its home (S82). The catalog names the home, and the other peers forward the queue's requests to it. On a
+// single node every queue is local.
+
+#include <cstdint>
+#include <string>
+
+#include "shard/shard_set.hpp"
 
 namespace peerq::node {
 

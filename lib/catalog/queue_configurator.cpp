@@ -1,3 +1,12 @@
+#include "catalog/queue_configurator.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <string>
+
+#include "catalog/reply_queues.hpp"
+#include "node/replies.hpp"
+
 namespace peerq::node {
 
 void QueueConfigurator::changed(const RequestPointer& request) {
@@ -29,10 +38,12 @@ void QueueConfigurator::configure(const engine::Configure& command, std::uint64_
   shard.intake.push(request, 1024);
 }
 
-void QueueConfigurator::configured(ShardRunner& shard, const engine::QueueConfig& queue, std::uint64_t change) {
+void QueueConfigurator::configured(ShardRunner& shard, const engine::QueueConfig& queue,
+                                   std::uint64_t change) {
   Replica& replica = shard.replica;
   tell_catalog(queue);
-  if (replica.persistence == Persistence::interval) replica.sync_intervals.update(queue.id, replica.queues->config(queue.id));
+  if (replica.persistence == Persistence::interval)
+    replica.sync_intervals.update(queue.id, replica.queues->config(queue.id));
   shard.senders.wake(queue.id);  // its limits may have changed
   // Options take effect at once (S9), so the caller also waits for the delivery windows.
   const auto windows = change != 0 ? resolver_.take_windows(replica, queue.id) : nullptr;
@@ -45,7 +56,8 @@ void QueueConfigurator::configured(ShardRunner& shard, const engine::QueueConfig
 
 void QueueConfigurator::tell_catalog(const engine::QueueConfig& queue) {
   ShardRunner& catalog = shards_[catalog_shard];
-  if (!catalog.replica.is_stopped()) catalog.intake.push(make_command(engine::Configured{queue.id, queue.version}), 64);
+  if (!catalog.replica.is_stopped())
+    catalog.intake.push(make_command(engine::Configured{queue.id, queue.version}), 64);
 }
 
 void QueueConfigurator::confirm(std::uint64_t change) {
@@ -58,7 +70,8 @@ void QueueConfigurator::confirm(std::uint64_t change) {
 void QueueConfigurator::fail(std::uint64_t change, const Error& error) {
   const auto found = changes_.extract(change);
   if (found.empty()) return;
-  const Error unknown(errc::outcome_unknown, "the change is stored, but has not reached the queue yet: " + error.text());
+  const Error unknown(errc::outcome_unknown,
+                      "the change is stored, but has not reached the queue yet: " + error.text());
   context_.results.finish(found.mapped().request, error.happened() == Happened::unknown ? error : unknown);
 }
 
@@ -66,7 +79,8 @@ void QueueConfigurator::expire() {
   std::erase_if(changes_, [this](const auto& change) {
     const RequestPointer& request = change.second.request;
     const bool is_late = request->deadline <= context_.now;
-    is_late ? context_.results.finish(request, errc::outcome_unknown) : context_.note_deadline(request->deadline);
+    is_late ? context_.results.finish(request, errc::outcome_unknown)
+            : context_.note_deadline(request->deadline);
     return is_late;
   });
 }
@@ -89,7 +103,8 @@ void QueueConfigurator::resume() {
     after = page.back().name;
     for (auto& config : page) {
       const QueueId id = config.id;
-      if (!placement_.is_configured(config)) targets.try_emplace(id, engine::Configure{std::move(config), false});
+      if (!placement_.is_configured(config))
+        targets.try_emplace(id, engine::Configure{std::move(config), false});
     }
     shards_.trim_caches();
   }
@@ -123,7 +138,8 @@ void QueueConfigurator::delete_reply_queues(const std::vector<SessionId>& ended)
 
 void QueueConfigurator::delete_reply_queue(const engine::QueueConfig& queue) {
   ShardRunner& catalog = shards_[catalog_shard];
-  if (!catalog.has_stopped()) catalog.intake.push(make_command(engine::DeleteQueue{queue.name, queue.id, true}), 1024);
+  if (!catalog.has_stopped())
+    catalog.intake.push(make_command(engine::DeleteQueue{queue.name, queue.id, true}), 1024);
 }
 
 void QueueConfigurator::resume_reply_queues() {
@@ -134,7 +150,8 @@ void QueueConfigurator::resume_reply_queues() {
     after = page.back().name;
     for (const auto& queue : page) {
       const auto session = session_of_reply_queue(queue.name);
-      if (session && !data.replica.queues->session(*session) && !data.has_stopped()) delete_reply_queue(queue);
+      if (session && !data.replica.queues->session(*session) && !data.has_stopped())
+        delete_reply_queue(queue);
     }
   }
 }

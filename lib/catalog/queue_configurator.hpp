@@ -1,15 +1,23 @@
 #pragma once
 // Carries the catalog's decisions to the shards that store the queues.
 //
-// Creating, updating or deleting a queue takes the catalog's entry, then `Configure` in the queue's shard, then the
-// answer, and last `Configured` in the catalog. After a crash at any point, `resume` continues.
+// Creating, updating or deleting a queue takes the catalog's entry, then `Configure` in the queue's shard,
+// then the answer, and last `Configured` in the catalog. After a crash at any point, `resume` continues.
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "catalog/placement.hpp"
+#include "shard/schedule_resolver.hpp"
 
 namespace peerq::node {
 
 /// **Thread** the strand.
 class QueueConfigurator {
  public:
-  QueueConfigurator(Context& context, ShardSet& shards, const Placement& placement, ScheduleResolver& resolver) noexcept
+  QueueConfigurator(Context& context, ShardSet& shards, const Placement& placement,
+                    ScheduleResolver& resolver) noexcept
       : context_(context), shards_(shards), placement_(placement), resolver_(resolver) {}
 
   /// The catalog has applied this change of a queue. It is finished once the shards have it too.

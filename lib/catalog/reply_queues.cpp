@@ -1,6 +1,13 @@
+#include "catalog/reply_queues.hpp"
+
+#include <fmt/format.h>
+#include <charconv>
+
 namespace peerq::node {
 
-std::string reply_queue_name(SessionId session) { return fmt::format("{}{:016x}", reply_queue_prefix, session.value); }
+std::string reply_queue_name(SessionId session) {
+  return fmt::format("{}{:016x}", reply_queue_prefix, session.value);
+}
 
 std::optional<SessionId> session_of_reply_queue(std::string_view name) noexcept {
   if (!is_reply_queue(name)) return std::nullopt;

@@ -1,6 +1,12 @@
 #pragma once
 // The names of reply queues (S77). Each belongs to one session and is deleted when that ends.
 
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "peerq/base/ids.hpp"
+
 namespace peerq::node {
 
 inline constexpr std::string_view reply_queue_prefix = "_sys.reply.";

@@ -1,3 +1,11 @@
+#include "cluster/cluster_manager.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+
 namespace peerq::node {
 namespace {
 
@@ -17,21 +25,24 @@ struct ReadRecords {
 ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted& wanted) {
   ReadRecords out;
   std::size_t bytes = 0;
-  const auto read = log.read(shard, wanted.first, wanted.last, [&](const port::LogRecord& record) -> Result<void> {
-    if (bytes > records_bytes_max) return errc::cancelled;
-    bytes += record.body.size();
-    out.records.push_back(record);
-    return {};
-  });
+  const auto read =
+      log.read(shard, wanted.first, wanted.last, [&](const port::LogRecord& record) -> Result<void> {
+        if (bytes > records_bytes_max) return errc::cancelled;
+        bytes += record.body.size();
+        out.records.push_back(record);
+        return {};
+      });
   if (read.error() != errc::corrupt) return out;
   // Records that were trimmed meanwhile cannot be read either.
-  if (const auto state = log.state(shard); state && state->first <= wanted.first) out.corruption = read.error();
+  if (const auto state = log.state(shard); state && state->first <= wanted.first)
+    out.corruption = read.error();
   return out;
 }
 
 }  // namespace
 
-ClusterManager::ClusterManager(const ShardServices& services, ShardSet& shards, AccessControl& access, ReopenShard reopen)
+ClusterManager::ClusterManager(const ShardServices& services, ShardSet& shards, AccessControl& access,
+                               ReopenShard reopen)
     : services_(services),
       shards_(shards),
       access_(access),
@@ -58,11 +69,14 @@ void ClusterManager::admit(const std::shared_ptr<CommandRequest>& request) {
   if (shards_[catalog_shard].has_stopped()) return results.finish(request, shards_.catalog().stopped);
   if (results.refuse(request, access_.check_administrator(*request, "inspect or change the cluster"))) return;
   if (services_.context.is_clustered()) return reconciler_.admit(request);
-  results.finish(request, Error(errc::not_supported,
-                                "this node is not part of a cluster; open it with NodeOptions::cluster to add peers"));
+  results.finish(request,
+                 Error(errc::not_supported,
+                       "this node is not part of a cluster; open it with NodeOptions::cluster to add peers"));
 }
 
-port::ClusterView ClusterManager::view() const { return services_.context.is_clustered() ? health_.view() : port::ClusterView(); }
+port::ClusterView ClusterManager::view() const {
+  return services_.context.is_clustered() ? health_.view() : port::ClusterView();
+}
 
 std::chrono::nanoseconds ClusterManager::heartbeat_interval() const {
   return std::min(services_.context.election_timeout / heartbeats_per_timeout, heartbeat_interval_max);
@@ -76,7 +90,8 @@ void ClusterManager::receive(PeerId from, std::vector<port::PeerWord>& messages)
   for (ShardRunner& shard : shards_.replicated()) {
     Replica& replica = shard.replica;
     if (!messages.empty() || !replica.takes_part()) continue;
-    auto heartbeat = contacts_[replica.id.value].on_partial_frame(from, replica.group->term(), now, heartbeat_interval());
+    auto heartbeat =
+        contacts_[replica.id.value].on_partial_frame(from, replica.group->term(), now, heartbeat_interval());
     if (heartbeat) receive_raft(replica, std::move(*heartbeat), now);
   }
   if (context.abandoned || context.has_left) return;
@@ -97,9 +112,12 @@ void ClusterManager::dispatch(ShardRunner& shard, PeerId from, port::PeerWord& m
     for (LeaderContact& contact : contacts_) contact.on_report(from);
     return status_.on_report(shard, from, *report);
   }
-  if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver_.on_chunk(replica, from, *chunk);
-  if (const auto* offer = std::get_if<port::StateOffer>(&message.what)) return receiver_.on_offer(replica, from, *offer);
-  if (const auto* wanted = std::get_if<port::StateWanted>(&message.what)) return sender_.on_wanted(shard, from, *wanted);
+  if (auto* chunk = std::get_if<port::StateChunk>(&message.what))
+    return receiver_.on_chunk(replica, from, *chunk);
+  if (const auto* offer = std::get_if<port::StateOffer>(&message.what))
+    return receiver_.on_offer(replica, from, *offer);
+  if (const auto* wanted = std::get_if<port::StateWanted>(&message.what))
+    return sender_.on_wanted(shard, from, *wanted);
 
   auto& raft = std::get<port::PeerMessage>(message.what);
   if (auto* append = std::get_if<port::AppendEntries>(&raft.body)) {
@@ -114,24 +132,28 @@ void ClusterManager::dispatch(ShardRunner& shard, PeerId from, port::PeerWord& m
 
 void ClusterManager::receive_raft(Replica& replica, port::PeerMessage&& message, SteadyTime now) {
   const PeerId from = message.peer;
-  const auto received = replica.drive([&](auto& update) { return replica.group->receive(now, std::move(message), update); });
+  const auto received =
+      replica.drive([&](auto& update) { return replica.group->receive(now, std::move(message), update); });
   if (received) return;
   services_.context.observer->log(LogLevel::error, replica.name + " shard: rejected a message from peer " +
-                                                       std::to_string(from.value) + ": " + received.error().text());
+                                                       std::to_string(from.value) + ": " +
+                                                       received.error().text());
 }
 
 /// A follower whose disk does not keep up drops new entries and takes the message as a heartbeat; the leader
 /// sends them again later. It must accept them if its own entries only wait to be committed.
 bool ClusterManager::is_overloaded(const Replica& replica) const {
   if (replica.log.bytes() <= limits::unapplied_shard_bytes_max) return false;
-  return services_.writer.has_work() || !services_.writer.idle() || replica.log.entries().front().index <= replica.committed;
+  return services_.writer.has_work() || !services_.writer.idle() ||
+         replica.log.entries().front().index <= replica.committed;
 }
 
-/// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so reads
-/// wait for an entry, which commits only if this peer still leads.
+/// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so
+/// reads wait for an entry, which commits only if this peer still leads.
 void ClusterManager::note_step(SteadyTime previous) {
   if (services_.context.now - previous < services_.context.election_timeout / 2) return;
-  for (ShardRunner& shard : shards_.replicated()) shard.replica.raft.read_barrier = next(shard.replica.group->last());
+  for (ShardRunner& shard : shards_.replicated())
+    shard.replica.raft.read_barrier = next(shard.replica.group->last());
 }
 
 void ClusterManager::poll() {
@@ -183,14 +205,15 @@ void ClusterManager::flush() {
   context.outgoing.clear();
 }
 
-/// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so that the
-/// winner knows the wall clocks of a majority before it stamps its first entry.
+/// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so
+/// that the winner knows the wall clocks of a majority before it stamps its first entry.
 void ClusterManager::filter_votes(std::vector<port::PeerWord>& messages) const {
   for (auto at = messages.begin(); at != messages.end();) {
     const Replica& replica = shards_[at->shard].replica;
     const auto* raft = std::get_if<port::PeerMessage>(&at->what);
     const auto* vote = raft != nullptr ? std::get_if<port::VoteResult>(&raft->body) : nullptr;
-    if (raft != nullptr && std::holds_alternative<port::RequestVote>(raft->body) && !leadership_.may_campaign(replica)) {
+    if (raft != nullptr && std::holds_alternative<port::RequestVote>(raft->body) &&
+        !leadership_.may_campaign(replica)) {
       at = messages.erase(at);
     } else if (vote != nullptr && vote->granted && !vote->is_trial) {
       at = messages.insert(at + 1, {replica.id, status_.own_report(replica)});
@@ -200,30 +223,36 @@ void ClusterManager::filter_votes(std::vector<port::PeerWord>& messages) const {
   }
 }
 
-/// A leader that cannot read what a follower needs would keep it behind for ever. It truncates nothing in its term,
-/// so all that was wanted must be there.
+/// A leader that cannot read what a follower needs would keep it behind for ever. It truncates nothing in its
+/// term, so all that was wanted must be there.
 void ClusterManager::read_records(ShardRunner& shard, const port::RecordsWanted& wanted) {
   services_.strand.offload(
       port::Lane::helper,
-      [log = &services_.context.store->log(), id = shard.replica.id, wanted] { return read_wanted(*log, id, wanted); },
+      [log = &services_.context.store->log(), id = shard.replica.id, wanted] {
+        return read_wanted(*log, id, wanted);
+      },
       [&context = services_.context, &shard, wanted](ReadRecords read) {
         Replica& replica = shard.replica;
         if (!replica.takes_part()) return;
         const bool still_leads = replica.group->leading() && replica.group->term() == wanted.term;
         if (still_leads && read.corruption != errc::ok) return shard.stop(std::move(read.corruption));
-        replica.drive([&](auto& update) { replica.group->provide(context.now, wanted, std::move(read.records), update); });
+        replica.drive([&](auto& update) {
+          replica.group->provide(context.now, wanted, std::move(read.records), update);
+        });
       });
 }
 
 /// All shards send their heartbeats at the same instant, so that those for one peer travel in one frame.
 SteadyTime ClusterManager::next_deadline() {
   const Context& context = services_.context;
-  SteadyTime at = context.is_running() ? std::min(sender_.next_deadline(), repair_.next_deadline()) : SteadyTime::never();
+  SteadyTime at =
+      context.is_running() ? std::min(sender_.next_deadline(), repair_.next_deadline()) : SteadyTime::never();
   for (const ShardRunner& shard : shards_.replicated()) {
     if (!shard.replica.takes_part()) continue;
     at = std::min(at, shard.replica.group->wake_at());
     const std::int64_t interval = heartbeat_interval().count();
-    if (shard.replica.group->leading()) heartbeat_at_ = SteadyTime{(context.now.ns / interval + 1) * interval};
+    if (shard.replica.group->leading())
+      heartbeat_at_ = SteadyTime{(context.now.ns / interval + 1) * interval};
   }
   return std::min(at, heartbeat_at_);
 }

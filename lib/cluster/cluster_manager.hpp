@@ -1,6 +1,16 @@
 #pragma once
-// This peer's part in a cluster: passes peer messages to the Raft groups and to the components of this folder, and
-// sends the heartbeats (docs/raft.md). On a single node it has no shards to manage.
+// This peer's part in a cluster: passes peer messages to the Raft groups and to the components of this
+// folder, and sends the heartbeats (docs/internals/replication.md). On a single node it has no shards to
+// manage.
+
+#include <chrono>
+#include <memory>
+#include <vector>
+
+#include "cluster/leader_contact.hpp"
+#include "cluster/membership_reconciler.hpp"
+#include "cluster/shard_repair.hpp"
+#include "cluster/status_exchange.hpp"
 
 namespace peerq::node {
 

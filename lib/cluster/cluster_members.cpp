@@ -1,3 +1,7 @@
+#include "cluster/cluster_members.hpp"
+
+#include <string>
+
 namespace peerq::node {
 
 bool votes_on(const Replica& replica, PeerId peer) {
@@ -10,7 +14,9 @@ std::vector<port::Server> desired_servers(const std::vector<engine::MemberInfo>&
   std::vector<port::Server> out;
   for (const auto& [address, row] : members) {
     const auto role = row.votes ? port::ServerRole::voter : port::ServerRole::standby;
-    const auto is_replaced = [replaced = row.replaces](const auto& other) { return other.row.peer == replaced; };
+    const auto is_replaced = [replaced = row.replaces](const auto& other) {
+      return other.row.peer == replaced;
+    };
     if (row.peer != PeerId(0)) {
       out.push_back({row.peer, address, role});
     } else if (row.replaces != PeerId(0) && std::none_of(members.begin(), members.end(), is_replaced)) {
@@ -38,7 +44,8 @@ void ClusterMembers::connect() {
 }
 
 bool ClusterMembers::is_drained(PeerId peer) const {
-  return std::ranges::any_of(desired_, [peer](const auto& member) { return member.row.peer == peer && member.row.drained; });
+  return std::ranges::any_of(
+      desired_, [peer](const auto& member) { return member.row.peer == peer && member.row.drained; });
 }
 
 bool ClusterMembers::votes_on_all(PeerId peer) const {

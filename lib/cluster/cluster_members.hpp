@@ -1,6 +1,12 @@
 #pragma once
-// The members of the cluster: the desired ones, which the catalog names, and the actual ones, which the shards' logs
-// name (docs/raft.md, members).
+// The members of the cluster: the desired ones, which the catalog names, and the actual ones, which the
+// shards' logs name (docs/internals/replication.md, membership).
+
+#include <algorithm>
+#include <vector>
+
+#include "cluster/peer_reports.hpp"
+#include "shard/shard_set.hpp"
 
 namespace peerq::node {
 
@@ -14,8 +20,8 @@ inline bool is_voter(const port::Server& server) noexcept { return server.role =
 /// Whether the shard's newest configuration makes the peer a voter.
 bool votes_on(const Replica& replica, PeerId peer);
 
-/// The servers that the logs should name. A peer that has yet to connect is not among them; the one that it replaces
-/// still is.
+/// The servers that the logs should name. A peer that has yet to connect is not among them; the one that it
+/// replaces still is.
 std::vector<port::Server> desired_servers(const std::vector<engine::MemberInfo>& members);
 
 /// **Thread** the strand.

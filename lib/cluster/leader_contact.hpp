@@ -1,6 +1,6 @@
 #pragma once
 // Keeps a follower from timing out while its leader's heartbeats are queued behind a large frame
-// (docs/raft.md, slow links).
+// (docs/internals/replication.md, slow links).
 //
 // The bytes of that frame prove that the leader is alive. While they arrive, the follower gives itself the
 // heartbeats that it is missing. That restarts its election timer, and its answers satisfy the leader's
@@ -9,7 +9,6 @@
 #include <chrono>
 #include <optional>
 
-#include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/port/peer_message.hpp"
 

@@ -1,3 +1,10 @@
+#include "cluster/leader_placement.hpp"
+
+#include <algorithm>
+#include <string>
+#include <tuple>
+#include <utility>
+
 namespace peerq::node {
 namespace {
 
@@ -7,8 +14,8 @@ constexpr int leaderless_timeouts = 5;
 
 }  // namespace
 
-/// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have the
-/// newest entries. It transfers leadership as soon as another peer has them.
+/// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have
+/// the newest entries. It transfers leadership as soon as another peer has them.
 bool LeaderPlacement::may_campaign(const Replica& replica) const {
   return (shards_.can_lead() && members_.votes_on_all(context_.self)) || is_leaderless(replica);
 }
@@ -36,22 +43,29 @@ PeerId LeaderPlacement::find_target(Candidates candidates) const {
     const bool is_desired = !members_.is_drained(server.id) && members_.votes_on_all(server.id) &&
                             members_.stage_of(server) != port::PeerStage::leaving;
     const bool has_space = !reports_.last(replica.id, server.id)->status.is_full;
-    if ((candidates == Candidates::with_space && !has_space) || (candidates != Candidates::any && !is_desired)) continue;
-    best = std::max(best, {can_take_over(replica, server.id), is_desired, has_space, replica.group->match(server.id), server.id});
+    if ((candidates == Candidates::with_space && !has_space) ||
+        (candidates != Candidates::any && !is_desired))
+      continue;
+    best = std::max(best, {can_take_over(replica, server.id), is_desired, has_space,
+                           replica.group->match(server.id), server.id});
   }
   return std::get<PeerId>(best);
 }
 
 void LeaderPlacement::transfer_to(PeerId target) {
   if (target == PeerId(0) || target == context_.self) return;
-  const auto is_led = [](const Replica& replica) { return replica.takes_part() && replica.group->takes_entries(); };
+  const auto is_led = [](const Replica& replica) {
+    return replica.takes_part() && replica.group->takes_entries();
+  };
   for (const ShardRunner& shard : shards_.replicated()) {
     if (is_led(shard.replica) && !can_take_over(shard.replica, target)) return;
   }
   for (ShardRunner& shard : shards_.replicated()) {
     Replica& replica = shard.replica;
     // If it fails, the next heartbeat tries again.
-    if (is_led(replica)) (void)replica.drive([&](auto& update) { return replica.group->transfer(context_.now, target, update); });
+    if (is_led(replica))
+      (void)replica.drive(
+          [&](auto& update) { return replica.group->transfer(context_.now, target, update); });
   }
 }
 
@@ -60,9 +74,9 @@ void LeaderPlacement::leave_if_stopped() {
   if (running.takes_part() && running.group->takes_entries()) transfer_to(find_target(Candidates::any));
 }
 
-/// The leader of the data gives it to the leader of the catalog. That one gives the catalog away instead if it lacks
-/// much of the data, which can take long to arrive. So does one that does not vote on the data or hears of no leader
-/// for it: it may not know the leader, and any other peer is closer.
+/// The leader of the data gives it to the leader of the catalog. That one gives the catalog away instead if
+/// it lacks much of the data, which can take long to arrive. So does one that does not vote on the data or
+/// hears of no leader for it: it may not know the leader, and any other peer is closer.
 void LeaderPlacement::align() {
   const bool has_data = shards_.data().group->leading();
   const Replica& own = has_data ? shards_.data() : shards_.catalog();
@@ -77,7 +91,8 @@ void LeaderPlacement::align() {
   transfer_to(target);
 }
 
-/// A full leader would stop the whole cluster. It chooses only a peer with space, or two full ones would alternate.
+/// A full leader would stop the whole cluster. It chooses only a peer with space, or two full ones would
+/// alternate.
 void LeaderPlacement::leave_if_unfit() {
   const bool is_drained = members_.is_drained(context_.self);
   if (context_.now < leave_at_ || !(is_drained || storage_.is_full_or_stalled())) return;
@@ -87,7 +102,8 @@ void LeaderPlacement::leave_if_unfit() {
 
 Error LeaderPlacement::check_target(PeerId target) const {
   const std::string name = "peer " + std::to_string(target.value);
-  if (!members_.votes_on_all(target)) return {errc::invalid_argument, name + " cannot lead: it is not a voter of every shard"};
+  if (!members_.votes_on_all(target))
+    return {errc::invalid_argument, name + " cannot lead: it is not a voter of every shard"};
   if (members_.is_drained(target)) return {errc::invalid_argument, name + " cannot lead while it is drained"};
   if (!members_.has_lost_shard(target)) return {};
   return {errc::invalid_argument, name + " has lost a shard and cannot lead until the shard is rebuilt"};
@@ -96,7 +112,8 @@ Error LeaderPlacement::check_target(PeerId target) const {
 void LeaderPlacement::request_transfer(const RequestPointer& request, PeerId target) {
   if (context_.results.refuse(request, check_target(target))) return;
   // It may be about to come back, but membership changes wait meanwhile.
-  if (!reports_.is_heard(target)) request->deadline = std::min(request->deadline, context_.now + member_patience);
+  if (!reports_.is_heard(target))
+    request->deadline = std::min(request->deadline, context_.now + member_patience);
   transfers_.push_back({request, target});
   transfer_to(target);
 }
@@ -114,7 +131,8 @@ void LeaderPlacement::poll_transfers() {
     } else if (request->cancelled) {
       context_.results.finish(request, errc::cancelled);
     } else if (request->deadline <= context_.now) {
-      const char* const why = reports_.is_heard(target) ? " did not become the leader in time; check its lag" : " is unreachable";
+      const char* const why =
+          reports_.is_heard(target) ? " did not become the leader in time; check its lag" : " is unreachable";
       context_.results.finish(request, Error(errc::timeout, "peer " + std::to_string(target.value) + why));
     } else {
       context_.note_deadline(request->deadline);
@@ -125,7 +143,8 @@ void LeaderPlacement::poll_transfers() {
 }
 
 void LeaderPlacement::end_transfers() {
-  for (const auto& transfer : std::exchange(transfers_, {})) context_.results.finish(transfer.request, errc::closed);
+  for (const auto& transfer : std::exchange(transfers_, {}))
+    context_.results.finish(transfer.request, errc::closed);
 }
 
 bool LeaderPlacement::resign() {
@@ -138,7 +157,9 @@ bool LeaderPlacement::resign() {
   for (ShardRunner& shard : shards_.replicated()) {
     Replica& replica = shard.replica;
     if (!replica.is_raft_leader()) continue;
-    const auto transfer = [&](auto& update) { return replica.group->transfer(context_.now, find_target(Candidates::any), update); };
+    const auto transfer = [&](auto& update) {
+      return replica.group->transfer(context_.now, find_target(Candidates::any), update);
+    };
     if (!replica.group->takes_entries() || replica.drive(transfer)) awaits_successor = true;
   }
   if (awaits_successor) resign_by_ = std::min(resign_by_, context_.now + context_.election_timeout);

@@ -1,6 +1,12 @@
 #pragma once
-// Decides which peer should lead, and transfers leadership to it. One peer leads all replicated shards, because
-// queues can be neither created nor found while two peers lead.
+// Decides which peer should lead, and transfers leadership to it. One peer leads all replicated shards,
+// because queues can be neither created nor found while two peers lead.
+
+#include <chrono>
+#include <cstdint>
+#include <vector>
+
+#include "cluster/cluster_members.hpp"
 
 namespace peerq::node {
 
@@ -16,7 +22,11 @@ class LeaderPlacement {
 
   LeaderPlacement(const ShardServices& services, const ShardSet& shards, const PeerReports& reports,
                   const ClusterMembers& members) noexcept
-      : context_(services.context), storage_(services.storage), shards_(shards), reports_(reports), members_(members) {}
+      : context_(services.context),
+        storage_(services.storage),
+        shards_(shards),
+        reports_(reports),
+        members_(members) {}
 
   /// Whether this peer asks for votes for the shard, and accepts its leadership.
   bool may_campaign(const Replica& replica) const;

@@ -1,27 +1,39 @@
+#include "cluster/membership_reconciler.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "peerq/engine/catalog/members.hpp"
+
 namespace peerq::node {
 namespace {
 
 using engine::MemberVerb;
 
-/// A peer that the catalog's log does not name is not let in. So a leaving peer is first removed from the data
-/// shard, which may need its vote. The exception is the leader, which transfers both shards at once; before that, a
-/// remaining peer must vote on the data.
-bool data_goes_first(const Replica& catalog, const Replica& data, const std::vector<port::Server>& desired, PeerId self) {
+/// A peer that the catalog's log does not name is not let in. So a leaving peer is first removed from the
+/// data shard, which may need its vote. The exception is the leader, which transfers both shards at once;
+/// before that, a remaining peer must vote on the data.
+bool data_goes_first(const Replica& catalog, const Replica& data, const std::vector<port::Server>& desired,
+                     PeerId self) {
   const auto in_catalog = catalog.group->members();
   const auto in_data = data.group->settled_members().servers;
   const auto has_joined = [&](const port::Server& server) {
     const port::Server* const found = find_server(in_catalog, server.id);
     return found != nullptr && found->role == server.role;
   };
-  const auto stays = [&](const port::Server& server) { return server.id == self || find_server(desired, server.id) != nullptr; };
-  const auto can_succeed = [&](const port::Server& server) { return server.id != self && is_voter(server) && stays(server); };
+  const auto stays = [&](const port::Server& server) {
+    return server.id == self || find_server(desired, server.id) != nullptr;
+  };
+  const auto can_succeed = [&](const port::Server& server) {
+    return server.id != self && is_voter(server) && stays(server);
+  };
   if (!std::ranges::all_of(desired, has_joined)) return false;
   if (find_server(desired, self) == nullptr && std::ranges::none_of(in_data, can_succeed)) return true;
   return !std::ranges::all_of(in_data, stays);
 }
 
-/// A joining peer votes only once it has caught up. But one that is replaced at its own address must stop before
-/// that, and a drained one is about to stop.
+/// A joining peer votes only once it has caught up. But one that is replaced at its own address must stop
+/// before that, and a drained one is about to stop.
 bool can_cost_majority(const engine::ChangeMembers& change, const port::Server* peer) {
   switch (change.verb) {
     case MemberVerb::remove: return true;
@@ -47,10 +59,12 @@ void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request)
   std::vector<engine::PresentMember> present;
   for (const port::Server& server : actual) present.push_back({server.id, server.address, is_voter(server)});
   change.present = request->keep(std::move(present));
-  if (!context_.results.refuse(request, check(change, actual))) shards_[catalog_shard].intake.push(request, 8 * 1024);
+  if (!context_.results.refuse(request, check(change, actual)))
+    shards_[catalog_shard].intake.push(request, 8 * 1024);
 }
 
-/// Checks only what the catalog cannot. The rest goes through its log, because a deposed leader's copy may be old.
+/// Checks only what the catalog cannot. The rest goes through its log, because a deposed leader's copy may be
+/// old.
 Error MembershipReconciler::check(const engine::ChangeMembers& change, const Servers& actual) const {
   const port::Server* const peer = find_server(actual, change.peer);
   // Only a peer without a catalog log asks to be let in. One that had a log has forgotten its promises (S51).
@@ -65,11 +79,13 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   }
   if (!can_cost_majority(change, peer)) return {};
   auto after = members_.desired();
-  return engine::apply_change(change, after) == errc::ok ? check_majority(change, actual, desired_servers(after)) : Error();
+  return engine::apply_change(change, after) == errc::ok
+             ? check_majority(change, actual, desired_servers(after))
+             : Error();
 }
 
-/// The voters after the change must have a reachable majority. A peer that has lost a shard does not vote on it until
-/// it is rebuilt, which takes a majority of the others.
+/// The voters after the change must have a reachable majority. A peer that has lost a shard does not vote on
+/// it until it is rebuilt, which takes a majority of the others.
 Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, const Servers& actual,
                                            const Servers& desired) const {
   const bool drains = change.verb == MemberVerb::drain;
@@ -97,7 +113,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
   if (situation.empty() || able > voters / 2) return {};
   if (voters == 0) return {errc::invalid_argument, "the last voter of a cluster cannot be removed"};
   return {errc::no_quorum,
-          situation + " there would be " + std::to_string(voters) + " voters, of which " + std::to_string(able) +
+          situation + " there would be " + std::to_string(voters) + " voters, of which " +
+              std::to_string(able) +
               " can be reached and have all shards, which is not a majority; first restart or "
               "remove the unreachable peers, wait for corrupt ones to be rebuilt, or add a peer"};
 }
@@ -107,12 +124,15 @@ void MembershipReconciler::poll() {
   if (!members_.is_reconciled) {
     Servers desired = desired_servers(members_.desired());
     const bool leaves = find_server(desired, context_.self) == nullptr;
-    const PeerId successor = leaves ? leadership_.find_target(LeaderPlacement::Candidates::desired) : PeerId();
+    const PeerId successor =
+        leaves ? leadership_.find_target(LeaderPlacement::Candidates::desired) : PeerId();
     if (successor != PeerId(0)) return leadership_.transfer_to(successor);
-    const bool is_catalog_done = !data_goes_first(shards_.catalog(), shards_.data(), desired, context_.self) &&
-                                 reconcile(shards_.catalog(), desired);
+    const bool is_catalog_done =
+        !data_goes_first(shards_.catalog(), shards_.data(), desired, context_.self) &&
+        reconcile(shards_.catalog(), desired);
     // Otherwise the data shard alone would transfer its leadership to any of its voters.
-    if (leaves && std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
+    if (leaves &&
+        std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
       desired.push_back({context_.self, {}, port::ServerRole::voter});
     members_.is_reconciled = reconcile(shards_.data(), desired) && is_catalog_done;
     if (members_.is_reconciled) trouble_.clear();
@@ -123,7 +143,8 @@ void MembershipReconciler::poll() {
 /// Returns whether the shard's log names the desired members.
 bool MembershipReconciler::reconcile(Replica& replica, const Servers& desired) {
   if (!replica.is_raft_leader()) return false;
-  const auto step = replica.drive([&](auto& update) { return replica.group->pursue(context_.now, desired, update); });
+  const auto step =
+      replica.drive([&](auto& update) { return replica.group->pursue(context_.now, desired, update); });
   auto& since = waiting_since_[replica.id.value];
   const bool waits = step && (*step == port::MemberStep::settling || *step == port::MemberStep::catching_up);
   since = waits ? std::optional(since.value_or(context_.now)) : std::nullopt;

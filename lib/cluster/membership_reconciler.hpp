@@ -1,15 +1,28 @@
 #pragma once
-// Changes the membership (docs/raft.md, members). A change only writes the desired members to the catalog. The leader
-// then takes the logs there, one step per heartbeat, so that another leader can continue.
+// Changes the membership (docs/internals/replication.md, membership). A change only writes the desired
+// members to the catalog. The leader then takes the logs there, one step per heartbeat, so that another
+// leader can continue.
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/leader_placement.hpp"
 
 namespace peerq::node {
 
 /// **Thread** the strand.
 class MembershipReconciler {
  public:
-  MembershipReconciler(Context& context, ShardSet& shards, const PeerReports& reports, ClusterMembers& members,
-                       LeaderPlacement& leadership)
-      : context_(context), shards_(shards), reports_(reports), members_(members), leadership_(leadership), waiting_since_(shards.size()) {}
+  MembershipReconciler(Context& context, ShardSet& shards, const PeerReports& reports,
+                       ClusterMembers& members, LeaderPlacement& leadership)
+      : context_(context),
+        shards_(shards),
+        reports_(reports),
+        members_(members),
+        leadership_(leadership),
+        waiting_since_(shards.size()) {}
 
   /// Checks and proposes an `engine::ChangeMembers`.
   void admit(const std::shared_ptr<CommandRequest>& request);
@@ -20,7 +33,8 @@ class MembershipReconciler {
   using Servers = std::vector<port::Server>;
 
   Error check(const engine::ChangeMembers& change, const Servers& actual) const;
-  Error check_majority(const engine::ChangeMembers& change, const Servers& actual, const Servers& desired) const;
+  Error check_majority(const engine::ChangeMembers& change, const Servers& actual,
+                       const Servers& desired) const;
   bool reconcile(Replica& replica, const Servers& desired);
   void report_unreachable(const Replica& replica, const Servers& desired);
   void report(const std::string& trouble);

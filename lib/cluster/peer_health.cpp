@@ -1,3 +1,12 @@
+#include "cluster/peer_health.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "cluster/peer_problems.hpp"
+
 namespace peerq::node {
 
 using port::PeerProblem;
@@ -14,13 +23,15 @@ constexpr auto progress_patience = std::chrono::seconds(5);
 constexpr auto view_interval = std::chrono::milliseconds(250);
 
 /// A follower hears only from the leader. It takes the members from its own logs.
-void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self, port::PeerView& peer) {
+void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
+                       port::PeerView& peer) {
   peer.has = told.has;
   peer.lacks_bytes = told.lacks_bytes;
   if (peer.problem == PeerProblem::none) peer.problem = told.problem;
   if (peer.server.id == self) return;
   peer.progress = told.progress;
-  if (peer.stage == port::PeerStage::member && told.stage == port::PeerStage::damaged) peer.stage = told.stage;
+  if (peer.stage == port::PeerStage::member && told.stage == port::PeerStage::damaged)
+    peer.stage = told.stage;
   if (peer.server.id == leaders.self) return;
   peer.silent_for = told.silent_for;
   peer.reachability = told.reachability;
@@ -29,7 +40,8 @@ void merge_leaders_row(const port::PeerView& told, const port::ClusterView& lead
 }  // namespace
 
 const port::PeerView* row_of(const port::ClusterView& view, PeerId peer) {
-  const auto found = std::ranges::find_if(view.peers, [peer](const port::PeerView& row) { return row.server.id == peer; });
+  const auto found =
+      std::ranges::find_if(view.peers, [peer](const port::PeerView& row) { return row.server.id == peer; });
   return found == view.peers.end() ? nullptr : &*found;
 }
 
@@ -50,13 +62,17 @@ void PeerHealth::poll() {
 
 PeerProblem PeerHealth::own_problem() const {
   const auto any_shard = [this](auto has) {
-    return std::ranges::any_of(shards_.replicated(), [&has](const ShardRunner& shard) { return has(shard.replica); });
+    return std::ranges::any_of(shards_.replicated(),
+                               [&has](const ShardRunner& shard) { return has(shard.replica); });
   };
-  if (any_shard([](const Replica& one) { return one.stopped == errc::version_mismatch; })) return PeerProblem::version_too_old;
+  if (any_shard([](const Replica& one) { return one.stopped == errc::version_mismatch; }))
+    return PeerProblem::version_too_old;
   // Before the rest, because a rebuild needs space too.
-  if (!services_.storage.accepts_sends() || services_.writer.is_retrying() || receiver_.lacks_space()) return PeerProblem::disk_full;
+  if (!services_.storage.accepts_sends() || services_.writer.is_retrying() || receiver_.lacks_space())
+    return PeerProblem::disk_full;
   if (services_.storage.is_full_or_stalled()) return PeerProblem::disk_stalled;
-  if (any_shard([](const Replica& one) { return one.raft.lost_through.has_value(); })) return PeerProblem::old_copy;
+  if (any_shard([](const Replica& one) { return one.raft.lost_through.has_value(); }))
+    return PeerProblem::old_copy;
   if (!shards_.can_lead()) return PeerProblem::shard_stopped;
   const bool receives = any_shard([this](const Replica& one) { return receiver_.is_receiving(one); });
   return receives ? PeerProblem::receiving_snapshot : PeerProblem::none;
@@ -97,7 +113,8 @@ void PeerHealth::track_progress(const port::PeerView& peer) {
   }
   const Progress now{peer.progress->applied, services_.context.now};
   Progress& known = progress_.try_emplace(peer.server.id, now).first->second;
-  const bool is_excused = now.applied >= shards_.data().machine->applied() || reported_by(peer.server.id) != PeerProblem::none;
+  const bool is_excused =
+      now.applied >= shards_.data().machine->applied() || reported_by(peer.server.id) != PeerProblem::none;
   if (now.applied != known.applied || is_excused) known = now;
 }
 
@@ -112,7 +129,8 @@ PeerProblem PeerHealth::reported_by(PeerId peer) const {
   const port::Standing& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
   // An older version names no problem.
-  if (report.entry_version != 0 && report.entry_version < shards_.data().raft.entry_version) return PeerProblem::version_too_old;
+  if (report.entry_version != 0 && report.entry_version < shards_.data().raft.entry_version)
+    return PeerProblem::version_too_old;
   if (!report.may_lead) return PeerProblem::shard_stopped;
   return report.is_full ? PeerProblem::disk_full_or_stalled : PeerProblem::none;
 }
@@ -186,7 +204,8 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
   peer.server = server;
   peer.stage = members_.stage_of(server);
   if (peer.stage == port::PeerStage::catching_up) peer.server.role = port::ServerRole::standby;
-  if (peer.stage == port::PeerStage::member && members_.has_lost_shard(server.id)) peer.stage = port::PeerStage::damaged;
+  if (peer.stage == port::PeerStage::member && members_.has_lost_shard(server.id))
+    peer.stage = port::PeerStage::damaged;
   peer.drained = members_.is_drained(server.id);
   if (const auto heard = reports_.heard_at(server.id))
     peer.silent_for = std::chrono::duration_cast<Milliseconds>(services_.context.now - *heard);
@@ -196,7 +215,8 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
   } else if (data.group->leading()) {
     peer.has = data.group->match(server.id);
     peer.lacks_bytes = data.group->bytes_behind(*peer.has);
-    if (const auto* snapshot = sender_.in_progress(data, server.id)) peer.lacks_bytes += snapshot->bytes_to_send();
+    if (const auto* snapshot = sender_.in_progress(data, server.id))
+      peer.lacks_bytes += snapshot->bytes_to_send();
     const auto* report = reports_.last(data.id, server.id);
     if (report != nullptr && report->status.view) peer.progress = report->status.view->progress;
   }
@@ -209,10 +229,12 @@ port::ClusterView PeerHealth::view() const {
   const Replica& data = shards_.data();
   const port::ClusterView& leaders = leaders_view_;
   const bool leads = !data.is_stopped() && data.group->leading();
-  const bool was_told = !leads && leaders.self != view.self && !leaders.peers.empty() && reports_.is_recent(leaders_view_at_) &&
+  const bool was_told = !leads && leaders.self != view.self && !leaders.peers.empty() &&
+                        reports_.is_recent(leaders_view_at_) &&
                         (data.is_stopped() || leaders.self == data.group->leader());
   if (was_told && data.is_stopped()) view.serving = leaders.serving;
-  if (view.serving != PeerId(0) && reachability_of(view.serving, true) != Reachability::reachable) view.serving = PeerId(0);
+  if (view.serving != PeerId(0) && reachability_of(view.serving, true) != Reachability::reachable)
+    view.serving = PeerId(0);
   if (!leads && view.serving == PeerId(0)) {
     complete_without_leader(view);
     return view;
@@ -239,7 +261,8 @@ void PeerHealth::complete_without_leader(port::ClusterView& view) const {
   for (port::PeerView& peer : view.peers) {
     const PeerId id = peer.server.id;
     if (id == PeerId(0)) continue;
-    peer.reachability = reachability_of(id, (campaigns && is_voter(peer.server)) || id == data.group->leader());
+    peer.reachability =
+        reachability_of(id, (campaigns && is_voter(peer.server)) || id == data.group->leader());
     if (id == view.self) peer.problem = own_problem();
   }
 }

@@ -1,14 +1,27 @@
 #pragma once
 // Finds out which peers are reachable and why one does not keep up, for the log and the cluster status.
 
+#include <cstdint>
+#include <map>
+
+#include "cluster/cluster_members.hpp"
+#include "cluster/snapshot_receiver.hpp"
+#include "cluster/snapshot_sender.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
 class PeerHealth {
  public:
-  PeerHealth(const ShardServices& services, const ShardSet& shards, const PeerReports& reports, const ClusterMembers& members,
-             const SnapshotSender& sender, const SnapshotReceiver& receiver) noexcept
-      : services_(services), shards_(shards), reports_(reports), members_(members), sender_(sender), receiver_(receiver) {}
+  PeerHealth(const ShardServices& services, const ShardSet& shards, const PeerReports& reports,
+             const ClusterMembers& members, const SnapshotSender& sender,
+             const SnapshotReceiver& receiver) noexcept
+      : services_(services),
+        shards_(shards),
+        reports_(reports),
+        members_(members),
+        sender_(sender),
+        receiver_(receiver) {}
 
   /// Logs a change of this peer's own problem.
   void poll();

@@ -1,5 +1,12 @@
 #pragma once
-// What this peer has heard from the others: when each last sent something, and its last status report per shard.
+// What this peer has heard from the others: when each last sent something, and its last status report per
+// shard.
+
+#include <algorithm>
+#include <map>
+#include <optional>
+
+#include "node/context.hpp"
 
 namespace peerq::node {
 

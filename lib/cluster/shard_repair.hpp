@@ -1,9 +1,17 @@
 #pragma once
-// Replaces a shard's state with a snapshot, and rebuilds a corrupt shard that way (S55; docs/raft.md, damage).
+// Replaces a shard's state with a snapshot, and rebuilds a corrupt shard that way (S55;
+// docs/internals/replication.md, corruption).
 //
-// The corrupt shard's log may be corrupt too, but the group remembers what it acknowledged. So this peer keeps its id,
-// and neither votes nor acknowledges for the shard until it has a snapshot beyond all that it ever stored. Then it
-// continues as after a restart. Nothing is replaced before it has been copied to a quarantine directory.
+// The corrupt shard's log may be corrupt too, but the group remembers what it acknowledged. So this peer
+// keeps its id, and neither votes nor acknowledges for the shard until it has a snapshot beyond all that it
+// ever stored. Then it continues as after a restart. Nothing is replaced before it has been copied to a
+// quarantine directory.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cluster/snapshot_receiver.hpp"
 
 namespace peerq::node {
 
@@ -11,7 +19,11 @@ namespace peerq::node {
 class ShardRepair {
  public:
   ShardRepair(const ShardServices& services, ShardSet& shards, SnapshotReceiver& receiver, ReopenShard reopen)
-      : services_(services), shards_(shards), receiver_(receiver), reopen_(std::move(reopen)), repairs_(shards.size()) {}
+      : services_(services),
+        shards_(shards),
+        receiver_(receiver),
+        reopen_(std::move(reopen)),
+        repairs_(shards.size()) {}
 
   /// Copies the files if a shard waits for that. One copy covers all shards.
   void poll_quarantine();
@@ -23,9 +35,9 @@ class ShardRepair {
 
  private:
   enum class Phase : std::uint8_t {
-    none,         ///< The shard runs, or no other peer can help it.
-    quarantine,   ///< Its files must be copied first.
-    requesting,   ///< It asks the leader for a snapshot.
+    none,        ///< The shard runs, or no other peer can help it.
+    quarantine,  ///< Its files must be copied first.
+    requesting,  ///< It asks the leader for a snapshot.
   };
   struct Repair {
     bool is_quarantined = false;

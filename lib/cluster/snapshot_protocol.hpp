@@ -1,13 +1,19 @@
 #pragma once
-// How a follower that lacks trimmed entries gets a snapshot while the shard keeps running (docs/raft.md, state).
+// How a follower that lacks trimmed entries gets a snapshot while the shard keeps running
+// (docs/internals/replication.md, snapshots).
 //
 //   leader    offer ------------------------------>  follower
 //             <------------- wanted 0, wanted 1, ...
 //             chunk 0, chunk 1, ... ------------->   stored in staging tables
 //             an empty chunk -------------------->   complete: the log names it, then it replaces the state
 //
-// Nothing waits for an answer. A loss shows as silence: the leader then offers again, and the follower asks for what
-// it lacks. The leader keeps every chunk that the follower may still lack. Each side holds a few MiB at most.
+// Nothing waits for an answer. A loss shows as silence: the leader then offers again, and the follower asks
+// for what it lacks. The leader keeps every chunk that the follower may still lack. Each side holds a few MiB
+// at most.
+
+#include <chrono>
+#include <cstdint>
+#include <limits>
 
 namespace peerq::node {
 

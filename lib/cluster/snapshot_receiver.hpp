@@ -1,12 +1,20 @@
 #pragma once
 // The follower's side of a snapshot transfer; see snapshot_protocol.hpp.
 
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "shard/shard_set.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
 class SnapshotReceiver {
  public:
-  SnapshotReceiver(const ShardServices& services, ShardSet& shards) : services_(services), shards_(shards), slots_(shards.size()) {}
+  SnapshotReceiver(const ShardServices& services, ShardSet& shards)
+      : services_(services), shards_(shards), slots_(shards.size()) {}
 
   void on_offer(Replica& replica, PeerId from, const port::StateOffer& offer);
   void on_chunk(const Replica& replica, PeerId from, port::StateChunk& chunk);

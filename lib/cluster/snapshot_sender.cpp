@@ -1,3 +1,12 @@
+#include "cluster/snapshot_sender.hpp"
+
+#include <chrono>
+#include <iterator>
+#include <string>
+#include <utility>
+
+#include "cluster/snapshot_protocol.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -6,9 +15,11 @@ constexpr std::size_t unsent_max = 512 * 1024;
 constexpr auto unsent_pause = std::chrono::milliseconds(10);
 /// This much of a late timer is made up for.
 constexpr auto pace_slack = std::chrono::milliseconds(10);
-/// Between offers that get no answer. It is short, because the cluster may have no majority without the peer (I16).
+/// Between offers that get no answer. It is short, because the cluster may have no majority without the peer
+/// (I16).
 constexpr auto offer_pause = std::chrono::milliseconds(100);
-/// A snapshot that nobody asks for keeps disk pages and log entries. A follower that returns sooner continues it.
+/// A snapshot that nobody asks for keeps disk pages and log entries. A follower that returns sooner continues
+/// it.
 constexpr auto snapshot_idle_max = std::chrono::seconds(60);
 /// A follower's turn to be rebuilt lasts this long after its last request.
 constexpr auto rebuild_turn = std::chrono::seconds(5);
@@ -22,7 +33,8 @@ void SnapshotSender::reset(Replica& replica) {
 
 void SnapshotSender::poll(ShardRunner& shard) {
   Replica& replica = shard.replica;
-  if (replica.is_stopped() || !replica.group->leading() || services_.context.is_closing()) return reset(replica);
+  if (replica.is_stopped() || !replica.group->leading() || services_.context.is_closing())
+    return reset(replica);
   OutgoingSnapshots& outgoing = outgoing_[replica.id.value];
   const std::size_t before = outgoing.size();
   for (auto at = outgoing.begin(); at != outgoing.end();) {
@@ -32,7 +44,8 @@ void SnapshotSender::poll(ShardRunner& shard) {
     at = goes_on ? std::next(at) : outgoing.erase(at);
   }
   if (outgoing.size() < before && replica.serves) trim_log(replica);
-  if (!replica.raft.behind.empty() && !replica.raft.installing && services_.storage.tables.idle()) start(replica);
+  if (!replica.raft.behind.empty() && !replica.raft.installing && services_.storage.tables.idle())
+    start(replica);
 }
 
 /// Also before this peer serves: it may have no majority without these followers.
@@ -46,7 +59,8 @@ void SnapshotSender::start(Replica& replica) {
       continue;
     }
     if (outgoing.contains(peer) || replica.group->match(peer) >= index) continue;
-    last_stream_ = std::max(last_stream_ + 1, static_cast<std::uint64_t>(context.now.ns));  // unique across restarts
+    last_stream_ =
+        std::max(last_stream_ + 1, static_cast<std::uint64_t>(context.now.ns));  // unique across restarts
     OutgoingSnapshot& snapshot = outgoing[peer];
     snapshot.offer = {.stream = last_stream_,
                       .term = replica.group->term(),
@@ -55,8 +69,9 @@ void SnapshotSender::start(Replica& replica) {
     snapshot.index = index;
     snapshot.stream = replica.machine->stream(limits::state_chunk_size);
     snapshot.progress_at = context.now;
-    context.observer->log(LogLevel::info, replica.name + " shard: sending peer " + std::to_string(peer.value) +
-                                              " a snapshot up to entry " + std::to_string(index.value));
+    context.observer->log(LogLevel::info, replica.name + " shard: sending peer " +
+                                              std::to_string(peer.value) + " a snapshot up to entry " +
+                                              std::to_string(index.value));
     offer(replica.id, peer, snapshot);
   }
 }
@@ -81,8 +96,10 @@ bool SnapshotSender::advance(ShardRunner& shard, PeerId peer, OutgoingSnapshot& 
   }
   send_chunks(replica.id, peer, snapshot);
   read_chunk(shard, peer, snapshot);
-  const bool is_stalled = snapshot.wanted_end == 0 || (!snapshot.is_reading && now - snapshot.progress_at >= snapshot_silence_max);
-  // A busy link explains the silence. An offer would make the follower ask again for chunks that are on their way.
+  const bool is_stalled = snapshot.wanted_end == 0 ||
+                          (!snapshot.is_reading && now - snapshot.progress_at >= snapshot_silence_max);
+  // A busy link explains the silence. An offer would make the follower ask again for chunks that are on their
+  // way.
   const bool is_busy = services_.context.network->unsent_bytes(peer).value_or(0) > unsent_max;
   if (is_stalled && !is_busy && now - snapshot.offered_at >= offer_pause) offer(replica.id, peer, snapshot);
   return now - snapshot.progress_at < snapshot_idle_max;
@@ -106,7 +123,8 @@ void SnapshotSender::send_chunks(ShardId shard, PeerId peer, OutgoingSnapshot& s
 }
 
 void SnapshotSender::read_chunk(ShardRunner& shard, PeerId peer, OutgoingSnapshot& snapshot) {
-  const bool is_wanted = snapshot.read_end() < snapshot.wanted_end && snapshot.bytes < limits::state_kept_bytes_max;
+  const bool is_wanted =
+      snapshot.read_end() < snapshot.wanted_end && snapshot.bytes < limits::state_kept_bytes_max;
   if (snapshot.stream == nullptr || snapshot.is_reading || !is_wanted) return;
   snapshot.is_reading = true;
   services_.strand.offload(
@@ -114,7 +132,8 @@ void SnapshotSender::read_chunk(ShardRunner& shard, PeerId peer, OutgoingSnapsho
       [this, &shard, peer, id = snapshot.offer.stream](Result<SharedBytes> chunk) {
         OutgoingSnapshots& outgoing = outgoing_[shard.replica.id.value];
         const auto found = outgoing.find(peer);
-        if (found == outgoing.end() || found->second.offer.stream != id || found->second.stream == nullptr) return;
+        if (found == outgoing.end() || found->second.offer.stream != id || found->second.stream == nullptr)
+          return;
         if (!chunk) return shard.stop(chunk.error());
         OutgoingSnapshot& current = found->second;
         current.is_reading = false;
@@ -141,16 +160,18 @@ void SnapshotSender::on_wanted(ShardRunner& shard, PeerId from, const port::Stat
   OutgoingSnapshot& snapshot = found->second;
   snapshot.progress_at = services_.context.now;
   snapshot.wanted_end = std::min(wanted.chunk + 1, snapshot.read_end() + limits::state_chunks_ahead);
-  while (!snapshot.chunks.empty() && snapshot.first_chunk + limits::state_chunks_ahead < snapshot.wanted_end) {
+  while (!snapshot.chunks.empty() &&
+         snapshot.first_chunk + limits::state_chunks_ahead < snapshot.wanted_end) {
     snapshot.bytes -= snapshot.chunks.front().size();
     snapshot.chunks.pop_front();
     ++snapshot.first_chunk;
   }
-  snapshot.next_chunk = std::max(std::min(snapshot.next_chunk, wanted.chunk), snapshot.first_chunk);  // resends after a loss
+  snapshot.next_chunk =
+      std::max(std::min(snapshot.next_chunk, wanted.chunk), snapshot.first_chunk);  // resends after a loss
 }
 
-/// A follower with a stopped shard needs a snapshot beyond all that it may have acknowledged. If no checkpoint reaches
-/// that far, one is made, after a tick if necessary.
+/// A follower with a stopped shard needs a snapshot beyond all that it may have acknowledged. If no
+/// checkpoint reaches that far, one is made, after a tick if necessary.
 void SnapshotSender::serve_rebuild(ShardRunner& shard, PeerId from, LogIndex promised) {
   Replica& replica = shard.replica;
   const SteadyTime now = services_.context.now;
@@ -178,9 +199,11 @@ void SnapshotSender::serve_rebuild(ShardRunner& shard, PeerId from, LogIndex pro
 void SnapshotSender::trim_log(Replica& replica) {
   if (replica.is_stopped()) return;
   OutgoingSnapshots& outgoing = outgoing_[replica.id.value];
-  const bool is_long = !outgoing.empty() && services_.context.store->log().usage().live_bytes > log_bytes_kept_for(outgoing);
+  const bool is_long =
+      !outgoing.empty() && services_.context.store->log().usage().live_bytes > log_bytes_kept_for(outgoing);
   if (is_long || !services_.storage.accepts_sends()) {
-    for (const auto& [peer, snapshot] : std::exchange(outgoing, {})) replica.raft.behind.insert(peer);  // they start again
+    for (const auto& [peer, snapshot] : std::exchange(outgoing, {}))
+      replica.raft.behind.insert(peer);  // they start again
   }
   port::SnapshotMeta up_to = replica.saved;
   for (const auto& [peer, snapshot] : outgoing) up_to.index = std::min(up_to.index, snapshot.index);
@@ -190,7 +213,8 @@ void SnapshotSender::trim_log(Replica& replica) {
 const OutgoingSnapshot* SnapshotSender::in_progress(const Replica& replica, PeerId peer) const {
   const OutgoingSnapshots& outgoing = outgoing_[replica.id.value];
   const auto found = outgoing.find(peer);
-  return found != outgoing.end() && replica.group->match(peer) < found->second.index ? &found->second : nullptr;
+  return found != outgoing.end() && replica.group->match(peer) < found->second.index ? &found->second
+                                                                                     : nullptr;
 }
 
 }  // namespace peerq::node

@@ -1,6 +1,16 @@
 #pragma once
 // The leader's side of a snapshot transfer; see snapshot_protocol.hpp.
 
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "cluster/peer_reports.hpp"
+#include "shard/shard_set.hpp"
+
 namespace peerq::node {
 
 /// A snapshot on its way to one follower.
@@ -11,7 +21,8 @@ struct OutgoingSnapshot {
   /// Null once it was read to its end. It keeps disk pages from being reused.
   std::shared_ptr<port::StateStream> stream;
   bool is_reading = false;
-  /// Read, and not known to be stored by the follower: the chunks from number `first_chunk` on, and their size.
+  /// Read, and not known to be stored by the follower: the chunks from number `first_chunk` on, and their
+  /// size.
   std::deque<SharedBytes> chunks;
   std::uint64_t first_chunk = 0;
   std::size_t bytes = 0;

@@ -1,3 +1,12 @@
+#include "cluster/status_exchange.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include "cluster/peer_problems.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -8,7 +17,8 @@ constexpr auto hearsay_max = std::chrono::seconds(1);
 
 Error state_differs(const DigestCheck& check) {
   return {errc::corrupt, "the state of this peer differs from that of the majority at entry " +
-                             std::to_string(check.index.value) + "; keep the directory and replace this peer"};
+                             std::to_string(check.index.value) +
+                             "; keep the directory and replace this peer"};
 }
 
 void rebuild_beyond(ShardRunner& shard, LogIndex index, const std::string& evidence) {
@@ -32,13 +42,15 @@ port::Standing StatusExchange::own_report(const Replica& replica) const {
   return own;
 }
 
-/// A report may have taken up to a second, by which its clock seems behind. That is little beside the allowed lead.
+/// A report may have taken up to a second, by which its clock seems behind. That is little beside the allowed
+/// lead.
 void StatusExchange::compare_clocks(Replica& replica) const {
   std::vector<WallTime> clocks{context_.clock->wall()};
   for (const port::Server& server : replica.group->members()) {
     const auto* report = reports_.recent(replica.id, server.id);
     if (!is_voter(server) || report == nullptr || report->status.wall <= WallTime()) continue;
-    clocks.push_back(report->status.wall + std::chrono::duration_cast<Milliseconds>(context_.now - report->at));
+    clocks.push_back(report->status.wall +
+                     std::chrono::duration_cast<Milliseconds>(context_.now - report->at));
   }
   replica.stamper->take_median(median(std::move(clocks)));
 }
@@ -58,7 +70,8 @@ std::optional<StateDigest> StatusExchange::agreed_digest(const Replica& replica)
       digests.push_back(report->status.digest);
     }
   }
-  const auto found = std::ranges::find_if(digests, [&](const auto& one) { return 2 * std::ranges::count(digests, one) > voters; });
+  const auto found = std::ranges::find_if(
+      digests, [&](const auto& one) { return 2 * std::ranges::count(digests, one) > voters; });
   return found == digests.end() ? std::nullopt : std::optional(*found);
 }
 
@@ -82,7 +95,8 @@ void StatusExchange::send_reports(ShardRunner& shard) {
     own.acknowledged = replica.group->match(server.id);
     context_.send(server.id, {replica.id, own});
     const auto* report = reports_.last(replica.id, server.id);
-    common_version = std::min(common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);
+    common_version = std::min(
+        common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);
   }
   replica.raft.entry_version = std::max(replica.raft.entry_version, common_version);
 }
@@ -104,12 +118,14 @@ void StatusExchange::on_report(ShardRunner& shard, PeerId from, const port::Stan
     check = {.index = report.compared_at};
     check.observe(*replica.machine);
   }
-  if (report.is_agreed && check.digest && *check.digest != report.digest) return shard.stop(state_differs(check));
+  if (report.is_agreed && check.digest && *check.digest != report.digest)
+    return shard.stop(state_differs(check));
   context_.send(from, {replica.id, own_report(replica)});
 }
 
 /// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
-/// silent until the others have committed an entry that is newer than the report (docs/raft.md, old copies).
+/// silent until the others have committed an entry that is newer than the report
+/// (docs/internals/replication.md, old copies).
 bool StatusExchange::detect_old_copy(ShardRunner& shard, const port::Standing& report) {
   const port::Consensus& group = *shard.replica.group;
   Term term = report.term;
@@ -123,15 +139,18 @@ bool StatusExchange::detect_old_copy(ShardRunner& shard, const port::Standing& r
   }
   if (term != group.term() || acknowledged <= group.last() || shard.replica.raft.installing) return false;
   rebuild_beyond(shard, last,
-                 "the log ends at entry " + std::to_string(group.last().value) + " instead of " + std::to_string(acknowledged.value));
+                 "the log ends at entry " + std::to_string(group.last().value) + " instead of " +
+                     std::to_string(acknowledged.value));
   // An older leader would never get the catalog going again either, and does not say what it lacks.
   const Replica& catalog = shards_.catalog();
   if (report.term == Term(0) && !catalog.is_stopped() && !catalog.raft.installing)
-    rebuild_beyond(shards_[catalog_shard], catalog.raft.digest_check.index, "the catalog log is as old as the data log");
+    rebuild_beyond(shards_[catalog_shard], catalog.raft.digest_check.index,
+                   "the catalog log is as old as the data log");
   return true;
 }
 
-void StatusExchange::on_report_while_stopped(const Replica& replica, PeerId from, const port::Standing& report) {
+void StatusExchange::on_report_while_stopped(const Replica& replica, PeerId from,
+                                             const port::Standing& report) {
   health_.take_view(report);
   if (report.term == Term(0)) return;  // an answer itself, or from an older leader
   context_.send(from, {replica.id, port::Standing{.entry_version = context_.entry_versions.newest,
@@ -144,10 +163,11 @@ port::Freshness StatusExchange::freshness() const {
   if (!catalog.knows_access()) return port::Freshness::unknown;
   if (catalog.is_stopped()) return port::Freshness::stale;
   const auto* leader = reports_.recent(catalog_shard, catalog.group->leader());
-  const bool is_current = catalog.group->leading()
-                              ? catalog.serves
-                              : leader != nullptr && catalog.log.empty() &&
-                                    catalog.machine->applied() >= std::max(leader->status.last, leader->status.compared_at);
+  const bool is_current =
+      catalog.group->leading()
+          ? catalog.serves
+          : leader != nullptr && catalog.log.empty() &&
+                catalog.machine->applied() >= std::max(leader->status.last, leader->status.compared_at);
   return is_current ? port::Freshness::current : port::Freshness::stale;
 }
 

@@ -1,13 +1,10 @@
 #pragma once
 // A batch that takes several log entries and is answered once.
 
-#include <cstddef>
 #include <utility>
 #include <vector>
 
-#include "peerq/base/errc.hpp"
-#include "peerq/base/result.hpp"
-#include "peerq/engine/reply.hpp"
+#include "peerq/engine/commands/reply.hpp"
 
 namespace peerq::node {
 

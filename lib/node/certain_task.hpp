@@ -1,6 +1,8 @@
 #pragma once
 // A task that runs even if its executor is stopped first.
 
+#include <optional>
+
 namespace peerq::node {
 
 /// Calls `function(false)` when it is run, or `function(true)` when it is destroyed without having run.
@@ -8,7 +10,9 @@ template <class Function>
 class CertainTask {
  public:
   explicit CertainTask(Function function) noexcept : function_(std::move(function)) {}
-  CertainTask(CertainTask&& other) noexcept : function_(std::move(other.function_)) { other.function_.reset(); }
+  CertainTask(CertainTask&& other) noexcept : function_(std::move(other.function_)) {
+    other.function_.reset();
+  }
   CertainTask& operator=(CertainTask&&) = delete;
   ~CertainTask() { run(true); }
 

@@ -1,3 +1,9 @@
+#include "node/completion.hpp"
+
+#include <utility>
+
+#include "node/certain_task.hpp"
+
 namespace peerq::node {
 namespace {
 

@@ -1,6 +1,12 @@
 #pragma once
 // How a finished request reaches its caller: by waking a blocked thread, or by a call of `on_done`.
 
+#include <cstdint>
+#include <vector>
+
+#include "node/request.hpp"
+#include "peerq/port/executor.hpp"
+
 namespace peerq::node {
 
 using Done = std::vector<RequestPointer>;

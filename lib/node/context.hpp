@@ -1,11 +1,20 @@
 #pragma once
 // What all components of a node share: the ports, the time of the current step and the node's life cycle.
 
+#include <algorithm>
+#include <atomic>
+#include <map>
+#include <vector>
+
+#include "node/node_parts.hpp"
+#include "node/results.hpp"
+
 namespace peerq::node {
 
 /// It refers to no component. **Thread** the strand, except for the atomic fields.
 struct Context : NodeResources {
-  explicit Context(NodeResources resources) : NodeResources(std::move(resources)), self(store->identity().peer) {}
+  explicit Context(NodeResources resources)
+      : NodeResources(std::move(resources)), self(store->identity().peer) {}
 
   bool is_clustered() const noexcept { return network != nullptr; }
   bool is_closing() const noexcept { return closing.load(std::memory_order_relaxed); }

@@ -1,8 +1,14 @@
+#include "node/local_node.hpp"
+
+#include "node/recovery.hpp"
+#include "node/step_loop.hpp"
+
 namespace peerq::node {
 
 LocalNode::LocalNode(NodeResources resources, std::vector<ShardParts> shards, ReopenShard reopen)
     : Service(resources),
-      components_(std::make_unique<Components>(*this, std::move(resources), std::move(shards), std::move(reopen))),
+      components_(
+          std::make_unique<Components>(*this, std::move(resources), std::move(shards), std::move(reopen))),
       loop_(std::make_unique<StepLoop>(*components_)) {}
 
 LocalNode::~LocalNode() = default;
@@ -12,7 +18,8 @@ void LocalNode::set_forwarder(std::weak_ptr<Forwarder> forwarder) {
 }
 
 Result<void> LocalNode::recover() {
-  if (auto recovered = recover_shards(components_->services, components_->shards); !recovered) return recovered;
+  if (auto recovered = recover_shards(components_->services, components_->shards); !recovered)
+    return recovered;
   loop_->start();
   observer().event(NodeEvent::opened, "", 1);
   return {};
@@ -47,14 +54,17 @@ bool LocalNode::quiet(SteadyTime deadline) { return components_->strand.await_cl
 
 void LocalNode::shut() { components_->strand.stop(); }
 
-std::shared_ptr<const port::Permissions> LocalNode::permissions() const { return components_->access.snapshot(); }
+std::shared_ptr<const port::Permissions> LocalNode::permissions() const {
+  return components_->access.snapshot();
+}
 
 void LocalNode::confirm_clock() {
   components_->strand.post(Task([this] { loop_->confirm_clock(); }));
 }
 
 void LocalNode::report_damage(ShardId shard, Error damage) {
-  components_->strand.post(Task([this, shard, damage = std::move(damage)] { components_->shards[shard].stop(damage); }));
+  components_->strand.post(
+      Task([this, shard, damage = std::move(damage)] { components_->shards[shard].stop(damage); }));
 }
 
 void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {

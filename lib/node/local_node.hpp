@@ -1,6 +1,13 @@
 #pragma once
 // The node in this process: owns its components, and takes requests and peer messages from any thread.
 
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "node/strand.hpp"
+
 namespace peerq::node {
 
 struct Components;

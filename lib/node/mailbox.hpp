@@ -1,6 +1,12 @@
 #pragma once
 // Requests and tasks on their way to one consumer, first in first out.
 
+#include <atomic>
+#include <memory>
+#include <utility>
+
+#include "node/request.hpp"
+
 namespace peerq::node {
 
 /// Lock-free. **Thread** `push` any; `drain` one at a time.
@@ -44,7 +50,8 @@ class Mailbox {
  private:
   void link(Mail& mail) noexcept {
     mail.next = head_.load(std::memory_order_relaxed);
-    while (!head_.compare_exchange_weak(mail.next, &mail, std::memory_order_release, std::memory_order_relaxed)) {
+    while (!head_.compare_exchange_weak(mail.next, &mail, std::memory_order_release,
+                                        std::memory_order_relaxed)) {
     }
   }
 

@@ -1,6 +1,14 @@
 #pragma once
 // What the composition root gives a node.
 
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "node/service.hpp"
+#include "peerq/port/consensus.hpp"
+
 namespace peerq::node {
 
 /// The settings and resources of a node, apart from its shards.
@@ -34,6 +42,7 @@ struct ShardParts {
 };
 
 /// Opens a replicated shard from the log as it is now. Blocks on the disk.
-using ReopenShard = std::function<Result<void>(const NodeResources& resources, ShardId id, ShardParts& parts)>;
+using ReopenShard =
+    std::function<Result<void>(const NodeResources& resources, ShardId id, ShardParts& parts)>;
 
 }  // namespace peerq::node

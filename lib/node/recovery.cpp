@@ -1,3 +1,12 @@
+#include "node/recovery.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "peerq/base/plant.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -12,14 +21,16 @@ bool changes_access(Replica& replica, const InFlightEntry& entry) {
   if (replica.id != catalog_shard) return false;
   if (entry.type != port::EntryType::command) return entry.type == port::EntryType::change;
   const auto view = replica.decode(entry.bytes);
-  return !view || std::any_of(view->commands.begin(), view->commands.end(), [](const engine::Command& command) {
-    const Scope scope = scope_of(command.body);
-    return scope == Scope::users || scope == Scope::members;
-  });
+  return !view ||
+         std::any_of(view->commands.begin(), view->commands.end(), [](const engine::Command& command) {
+           const Scope scope = scope_of(command.body);
+           return scope == Scope::users || scope == Scope::members;
+         });
 }
 
 Result<void> replay_record(Replica& replica, const port::LogRecord& record) {
-  const InFlightEntry entry{.index = record.index, .term = record.term, .type = record.type, .bytes = record.body};
+  const InFlightEntry entry{
+      .index = record.index, .term = record.term, .type = record.type, .bytes = record.body};
   replica.unsaved.log_bytes += record.body.size();
   if (record.type != port::EntryType::command) return replica.apply(entry, nullptr);
   const auto view = replica.decode(record.body);
@@ -60,12 +71,14 @@ void find_horizon(Replica& replica, const std::optional<CloseMark>& mark) {
   }
 }
 
-/// A shard that may have forgotten what it acknowledged must never issue a number or an attempt twice (S58, S82).
-/// Its numbers continue where no earlier run can have been, and the receipts of earlier runs become stale.
+/// A shard that may have forgotten what it acknowledged must never issue a number or an attempt twice (S58,
+/// S82). Its numbers continue where no earlier run can have been, and the receipts of earlier runs become
+/// stale.
 void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms) {
   Replica& replica = shard.replica;
   const bool is_interval = replica.persistence == Persistence::interval;
-  const bool is_complete = is_interval && (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
+  const bool is_complete =
+      is_interval && (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
   // 65,536 numbers for each millisecond: no queue issues them that fast.
   const engine::NewEpoch epoch{static_cast<std::uint64_t>(now_ms) << 16};
   shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
@@ -89,10 +102,13 @@ Result<void> recover_shards(const ShardServices& services, ShardSet& shards) {
   for (ShardRunner& shard : shards) {
     Replica& replica = shard.replica;
     if (replica.persistence == Persistence::memory) continue;
-    auto loaded = replica.group != nullptr ? replica.load_log() : replay(context.store->log(), replica, last[replica.id.value]);
+    auto loaded = replica.group != nullptr ? replica.load_log()
+                                           : replay(context.store->log(), replica, last[replica.id.value]);
+    replica.effects.clear();  // a grant keeps a read snapshot of the tables
     if (loaded) continue;
     // A sole voter leads at once, and has no peer that could rebuild the shard.
-    if (loaded.error() != errc::corrupt || replica.group == nullptr || replica.group->leading()) return loaded;
+    if (loaded.error() != errc::corrupt || replica.group == nullptr || replica.group->leading())
+      return loaded;
     shard.stop(std::move(loaded).error());
   }
   std::int64_t now_ms = 0;
@@ -108,7 +124,8 @@ Result<void> recover_shards(const ShardServices& services, ShardSet& shards) {
     if (replica.group != nullptr) find_horizon(replica, last[interval_shard.value].close_mark);
   }
   for (ShardRunner& shard : shards) {
-    if (shard.replica.persistence != Persistence::durable) begin_epoch(shard, last[shard.replica.id.value], now_ms);
+    if (shard.replica.persistence != Persistence::durable)
+      begin_epoch(shard, last[shard.replica.id.value], now_ms);
   }
   services.writer.hurry();
   return {};

@@ -1,6 +1,8 @@
 #pragma once
 // Brings the shards of a node that is opening to the end of their logs.
 
+#include "shard/shard_set.hpp"
+
 namespace peerq::node {
 
 /// A shard that only this peer has applies what its log holds beyond its tables. A replicated one loads those

@@ -1,3 +1,10 @@
+#include "node/replies.hpp"
+
+#include <array>
+#include <string_view>
+
+#include "peerq/engine/wording.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -43,8 +50,9 @@ Error result_of_reply(const Request& request) {
   if (request.origin.session.value == 0) return {};
   if (reply.items.size() == items_of(request) && are_asked_for(request, reply.grants)) return {};
   if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
-  return {errc::invalid_argument, "request " + std::to_string(request.origin.sequence) +
-                                      " of this session was already used for a different call; use a new number"};
+  return {errc::invalid_argument,
+          "request " + std::to_string(request.origin.sequence) +
+              " of this session was already used for a different call; use a new number"};
 }
 
 }  // namespace peerq::node

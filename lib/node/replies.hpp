@@ -1,6 +1,10 @@
 #pragma once
 // Turns the engine's replies into results for callers.
 
+#include <string>
+
+#include "node/request.hpp"
+
 namespace peerq::node {
 
 /// The error for a reply with this code and detail. Sessions store replies, so the engine's details are

@@ -1,3 +1,10 @@
+#include "node/request.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <type_traits>
+
 namespace peerq::node {
 namespace {
 
@@ -49,8 +56,8 @@ class ViewCopier {
   }
   void operator()(OneOf<engine::Tick, engine::Purge, engine::StopRedrive, engine::Moved, engine::Configure,
                         engine::Configured, engine::NewEpoch> auto&) {}
-  void operator()(OneOf<engine::Send, engine::Receive, engine::ReceiveSeveral, engine::Settle, engine::Transact,
-                        engine::OpenSession, engine::CloseSession> auto&) {
+  void operator()(OneOf<engine::Send, engine::Receive, engine::ReceiveSeveral, engine::Settle,
+                        engine::Transact, engine::OpenSession, engine::CloseSession> auto&) {
     PEERQ_ASSERT(false);  // these have request classes of their own
   }
 
@@ -91,14 +98,17 @@ Scope scope_of(const engine::CommandBody& body) {
 CommandRequest::CommandRequest(engine::CommandBody command)
     : Request(own_kind, scope_of(command)), body(std::move(command)) {
   const auto adopt = [this](auto& held) {
-    ViewCopier(*this)(held);
+    ViewCopier (*this)(held);
     if constexpr (requires { held.queue; }) queue = held.queue;
   };
   std::visit(adopt, body);
 }
 
 QueryRequest::QueryRequest(const port::Ask& asked)
-    : Request(own_kind, scope_of_question(asked.question)), ask(asked), name_(asked.name), after_(asked.after) {
+    : Request(own_kind, scope_of_question(asked.question)),
+      ask(asked),
+      name_(asked.name),
+      after_(asked.after) {
   ask.name = name_;
   ask.after = after_;
   queue = asked.queue;
@@ -181,7 +191,8 @@ bool are_asked_for(const Request& request, const std::vector<engine::Grant>& gra
   const auto* receive = request.as<ReceiveRequest>();
   return std::all_of(grants.begin(), grants.end(), [receive](const engine::Grant& grant) {
     bool found = false;
-    if (receive != nullptr) receive->visit_queues([&](QueueId queue) { found = found || queue == grant.queue; });
+    if (receive != nullptr)
+      receive->visit_queues([&](QueueId queue) { found = found || queue == grant.queue; });
     return found;
   });
 }

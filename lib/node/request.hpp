@@ -2,6 +2,19 @@
 // What a caller asks of a node, and where the answer goes. The caller and the node share a request. Between
 // `submit` and the moment `done` becomes `ended`, only the node touches it.
 
+#include <atomic>
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "node/batch_parts.hpp"
+#include "peerq/port/digest.hpp"
+#include "peerq/port/protocol.hpp"
+
 namespace peerq::node {
 
 /// The class of a request: each value belongs to exactly one struct below.
@@ -71,7 +84,8 @@ struct Mail {
 };
 
 struct Request {
-  explicit Request(Kind own_kind, Scope own_scope = Scope::queue) noexcept : kind(own_kind), scope(own_scope) {}
+  explicit Request(Kind own_kind, Scope own_scope = Scope::queue) noexcept
+      : kind(own_kind), scope(own_scope) {}
   virtual ~Request() = default;
   Request(const Request&) = delete;
   Request& operator=(const Request&) = delete;
@@ -223,7 +237,8 @@ struct SendRequest final : Request, Outgoing {
 
   // For `BlockedSenders`.
 
-  /// The capacity that it needs, and the bytes of its first message that needs any. Duplicates need none (S17).
+  /// The capacity that it needs, and the bytes of its first message that needs any. Duplicates need none
+  /// (S17).
   engine::Depth needs;
   std::uint64_t first_bytes = 0;
   /// The capacity that is reserved for it while it is pending or proposed.

@@ -1,7 +1,14 @@
 #pragma once
 // Where components put a request that they are done with. Nothing is called from here: the strand completes
-// finished requests after the step, and the router takes the others. This is how a shard reaches the components
-// above it without knowing them.
+// finished requests after the step, and the router takes the others. This is how a shard reaches the
+// components above it without knowing them.
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "node/completion.hpp"
+#include "node/retries.hpp"
 
 namespace peerq::node {
 
@@ -23,7 +30,8 @@ class Results {
   void finish(const RequestPointer& request, Error error = {}) {
     if (request == nullptr || request->stage == Stage::finished) return;
     if (request->may_have_happened) error = result_of_both_attempts(*request, std::move(error));
-    if (auto* send = request->as<SendRequest>()) error = send->parts.join(send->items, send->reply, std::move(error));
+    if (auto* send = request->as<SendRequest>())
+      error = send->parts.join(send->items, send->reply, std::move(error));
     if (auto* settle = request->as<SettleRequest>())
       error = settle->parts.join(settle->items, settle->reply, std::move(error));
     request->stage = Stage::finished;

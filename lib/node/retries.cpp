@@ -1,3 +1,7 @@
+#include "node/retries.hpp"
+
+#include <string>
+
 namespace peerq::node {
 
 bool may_change(const Request& request) {

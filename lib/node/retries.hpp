@@ -1,5 +1,8 @@
 #pragma once
-// A call whose answer was lost is repeated: by a client, or by a peer that forwarded it and is now the leader.
+// A call whose answer was lost is repeated: by a client, or by a peer that forwarded it and is now the
+// leader.
+
+#include "node/request.hpp"
 
 namespace peerq::node {
 

@@ -1,6 +1,18 @@
 #pragma once
 // What takes the requests of the public API: the node in this process, or a client of a server (lib/remote).
 
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "node/request.hpp"
+#include "peerq/port/calendar.hpp"
+#include "peerq/port/clock.hpp"
+#include "peerq/port/codec.hpp"
+#include "peerq/port/executor.hpp"
+#include "peerq/port/permissions.hpp"
+
 namespace peerq::node {
 
 /// The ports that every service uses.
@@ -35,7 +47,8 @@ class Service {
   virtual Result<void> close(SteadyTime deadline) = 0;
   /// Refuses everything at once.
   virtual void abandon() = 0;
-  /// After `abandon`: waits until no task is running, so that the executor can be stopped. False at `deadline`.
+  /// After `abandon`: waits until no task is running, so that the executor can be stopped. False at
+  /// `deadline`.
   virtual bool quiet(SteadyTime deadline) = 0;
   /// After the executor was stopped: from now on every request ends with `closed`.
   virtual void shut() = 0;

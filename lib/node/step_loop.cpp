@@ -1,8 +1,16 @@
+#include "node/step_loop.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "peerq/base/plant.hpp"
+
 namespace peerq::node {
 namespace {
 
-/// After a search for late requests that examined more than this many, the next one waits. Otherwise an overloaded
-/// node would search in every step.
+/// After a search for late requests that examined more than this many, the next one waits. Otherwise an
+/// overloaded node would search in every step.
 constexpr std::size_t examined_max = 4'096;
 constexpr auto expiry_pause = std::chrono::milliseconds(10);
 
@@ -30,7 +38,8 @@ Components::Components(Stepper& stepper, NodeResources&& resources, std::vector<
       sequencer(services, shards),
       sessions(context, shards, access),
       admission(context, shards, access, sessions, sequencer),
-      router(services, shards, {sequencer, sessions, admission, catalog, configurator, cluster, access, guard, placement}),
+      router(services, shards,
+             {sequencer, sessions, admission, catalog, configurator, cluster, access, guard, placement}),
       shutdown(services, shards, cluster, commit, checkpointer) {}
 
 void StepLoop::start() {
@@ -53,7 +62,8 @@ void StepLoop::step(bool executor_stopped) {
   if (executor_stopped && !is_shut_) shut_down();
   if (is_shut_) {
     return node_.strand.mailbox().drain(
-        [&context](const RequestPointer& request) { context.results.finish(request, errc::closed); }, [](Task&) {});
+        [&context](const RequestPointer& request) { context.results.finish(request, errc::closed); },
+        [](Task&) {});
   }
   node_.cluster.note_step(previous);
   if (node_.commit.take_outcome()) {
@@ -105,7 +115,8 @@ void StepLoop::expire() {
     for (ShardRunner& shard : node_.shards) examined += shard.expire_admitted();
     node_.configurator.expire();
     examined += node_.sequencer.expire();
-    if (examined > examined_max) context.next_deadline = std::max(context.next_deadline, context.now + expiry_pause);
+    if (examined > examined_max)
+      context.next_deadline = std::max(context.next_deadline, context.now + expiry_pause);
   }
   while (!timers_.empty() && timers_.begin()->first <= context.now)
     context.results.finish(timers_.extract(timers_.begin()).mapped());
@@ -195,7 +206,8 @@ void StepLoop::entry_applied(const Replica& replica, port::EntryType type) {
   }
   if (type != port::EntryType::command) return;
   const engine::Effects& effects = replica.effects;
-  if (const auto changed = node_.access.reload(effects.users); !changed.empty() && !PEERQ_PLANTED(removed_right_still_waits)) {
+  if (const auto changed = node_.access.reload(effects.users);
+      !changed.empty() && !PEERQ_PLANTED(removed_right_still_waits)) {
     for (ShardRunner& shard : node_.shards) shard.receivers.check_rights_of(changed);
   }
   if (is_clustered) {
@@ -223,7 +235,8 @@ void StepLoop::update_role(ShardRunner& shard) {
     node_.router.drain();
     node_.mover.reset(replica.id);
     node_.resolver.reset(replica.id);
-  } else if (!replica.serves && leads && replica.log.empty() && replica.machine->applied() == replica.group->last()) {
+  } else if (!replica.serves && leads && replica.log.empty() &&
+             replica.machine->applied() == replica.group->last()) {
     shard.begin_serving();
     node_.cluster.compare_clocks(shard.replica);
     if (node_.shards.serves_both()) {
@@ -253,11 +266,13 @@ void StepLoop::resume_as_home() {
 
 void StepLoop::arm_timer() {
   const Context& context = node_.context;
-  SteadyTime at = std::min({context.next_deadline, node_.storage.tables.retry_at, node_.commit.next_deadline()});
+  SteadyTime at =
+      std::min({context.next_deadline, node_.storage.tables.retry_at, node_.commit.next_deadline()});
   if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
   if (context.is_clustered()) at = std::min(at, node_.cluster.next_deadline());
   if (context.is_running())
-    at = std::min({at, node_.collector.next_deadline(), node_.resolver.next_deadline(), node_.mover.next_deadline()});
+    at = std::min(
+        {at, node_.collector.next_deadline(), node_.resolver.next_deadline(), node_.mover.next_deadline()});
   for (ShardRunner& shard : node_.shards) at = std::min(at, shard.next_deadline());
   node_.strand.arm(at);
 }
@@ -265,14 +280,18 @@ void StepLoop::arm_timer() {
 /// Ends every request and releases the store. The executor has stopped, so no task is running.
 void StepLoop::shut_down() {
   node_.context.closing.store(true, std::memory_order_relaxed);
-  for (ShardRunner& shard : node_.shards) shard.end_all(errc::closed);
+  for (ShardRunner& shard : node_.shards) {
+    shard.end_all(errc::closed);
+    shard.replica.effects.clear();  // a grant keeps a read snapshot of the tables
+  }
   node_.sequencer.end_all(errc::closed);
   node_.cluster.shut_down();
   node_.router.drain();
   timers_.clear();
   // Tasks can own parts of the store.
   node_.strand.mailbox().drain(
-      [this](const RequestPointer& request) { node_.context.results.finish(request, errc::closed); }, [](Task&) {});
+      [this](const RequestPointer& request) { node_.context.results.finish(request, errc::closed); },
+      [](Task&) {});
   is_shut_ = true;
   node_.context.closed.store(true, std::memory_order_release);
   node_.context.store.reset();

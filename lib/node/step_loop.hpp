@@ -1,12 +1,21 @@
 #pragma once
-// One step of a node: takes what has arrived, polls every component in a fixed order, and arms the timer. It is the
-// only place that carries an effect from one component to another that does not know it.
+// One step of a node: takes what has arrived, polls every component in a fixed order, and arms the timer. It
+// is the only place that carries an effect from one component to another that does not know it.
+
+#include <map>
+#include <vector>
+
+#include "node/disk/table_collector.hpp"
+#include "node/routing/router.hpp"
+#include "node/shutdown.hpp"
+#include "shard/message_mover.hpp"
 
 namespace peerq::node {
 
 /// The components of a node. Each refers only to those above it.
 struct Components {
-  Components(Stepper& stepper, NodeResources&& resources, std::vector<ShardParts>&& shard_parts, ReopenShard reopen);
+  Components(Stepper& stepper, NodeResources&& resources, std::vector<ShardParts>&& shard_parts,
+             ReopenShard reopen);
 
   Context context;
   LogWriter writer;

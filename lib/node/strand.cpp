@@ -1,3 +1,10 @@
+#include "node/strand.hpp"
+
+#include <thread>
+#include <utility>
+
+#include "node/certain_task.hpp"
+
 namespace peerq::node {
 namespace {
 

@@ -1,9 +1,18 @@
 #pragma once
 // Runs a node's steps one at a time, without a thread of its own.
 //
-// Whoever raises `arrivals_` from 0 holds the strand, and runs steps until nothing new has arrived. User code and
-// blocking calls never run on the strand: requests are completed and forwarded after it is released. A blocked
-// caller may also commit the log, so that a lone send needs no thread switch.
+// Whoever raises `arrivals_` from 0 holds the strand, and runs steps until nothing new has arrived. User code
+// and blocking calls never run on the strand: requests are completed and forwarded after it is released. A
+// blocked caller may also commit the log, so that a lone send needs no thread switch.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "node/context.hpp"
+#include "node/disk/log_writer.hpp"
+#include "node/routing/forward_queue.hpp"
 
 namespace peerq::node {
 

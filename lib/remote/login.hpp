@@ -1,5 +1,5 @@
 #pragma once
-// How the dialling side proves its identity (docs/protocol.md, login).
+// How the dialling side proves its identity (docs/internals/protocol.md, login).
 
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"

@@ -1,6 +1,6 @@
 #pragma once
-// The pending and proposed receives that have an attempt id. A repeat under that id is answered with what they
-// get (S21). Every receive that finds nothing looks here, so it must not cost a walk over all entries.
+// The pending and proposed receives that have an attempt id. A repeat under that id is answered with what
+// they get (S21). Every receive that finds nothing looks here, so it must not cost a walk over all entries.
 
 #include <algorithm>
 #include <map>

@@ -1,3 +1,7 @@
+#include "shard/batcher.hpp"
+
+#include <algorithm>
+
 namespace peerq::node {
 namespace {
 
@@ -7,7 +11,8 @@ constexpr std::size_t entries_in_flight_max = 4;
 }  // namespace
 
 bool Batcher::may_propose() const {
-  if (!replica_.serves || replica_.is_stopped() || intake_.yields || services_.context.abandoned) return false;
+  if (!replica_.serves || replica_.is_stopped() || intake_.yields || services_.context.abandoned)
+    return false;
   if (intake_.pending.empty() && !ticker_.wants_tick && !receivers_.has_woken()) return false;
   if (replica_.persistence == Persistence::memory) return true;
   if (services_.writer.is_retrying() || replica_.machine->over_budget()) return false;
@@ -58,7 +63,8 @@ bool Batcher::propose() {
 void Batcher::take_pending(InFlightEntry& entry) {
   Pending& pending = intake_.pending;
   std::size_t bytes = 0;
-  while (!pending.empty() && (bytes == 0 || bytes + pending.first().pending_bytes <= limits::entry_size_aim)) {
+  while (!pending.empty() &&
+         (bytes == 0 || bytes + pending.first().pending_bytes <= limits::entry_size_aim)) {
     auto request = pending.take_first();
     bytes += request->pending_bytes;
     request->stage = Stage::proposed;

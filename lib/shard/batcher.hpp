@@ -1,6 +1,13 @@
 #pragma once
 // Builds a shard's entries: what arrived while the last commit was in progress becomes the next entry.
 
+#include <span>
+#include <vector>
+
+#include "catalog/change_guard.hpp"
+#include "shard/receive_waiters.hpp"
+#include "shard/send_fence.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
@@ -9,7 +16,12 @@ class Batcher {
   /// `guard` is null for a shard of queues.
   Batcher(const ShardServices& services, Replica& replica, Intake& intake, Ticker& ticker,
           ReceiveWaiters& receivers, const ChangeGuard* guard) noexcept
-      : services_(services), replica_(replica), intake_(intake), ticker_(ticker), receivers_(receivers), guard_(guard) {}
+      : services_(services),
+        replica_(replica),
+        intake_(intake),
+        ticker_(ticker),
+        receivers_(receivers),
+        guard_(guard) {}
 
   /// Whether there is something to propose and nothing holds it back.
   bool may_propose() const;

@@ -1,3 +1,12 @@
+#include "shard/blocked_senders.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <string_view>
+
+#include "peerq/engine/wording.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -96,7 +105,8 @@ bool BlockedSenders::fits(const WaitQueue& queue, const SendRequest& send) const
 
 /// For the first waiting send. Since it was counted, its messages may have become duplicates or ceased to be.
 bool BlockedSenders::may_go(const WaitQueue& queue, SendRequest& send) const {
-  if (!fits(queue, send) && (queue.reserved.messages != 0 || std::exchange(send.counted_alone, true))) return false;
+  if (!fits(queue, send) && (queue.reserved.messages != 0 || std::exchange(send.counted_alone, true)))
+    return false;
   count_needs(send);
   return fits(queue, send);
 }
@@ -123,9 +133,8 @@ void BlockedSenders::wait(Send send) {
     // The observer must be called off the strand, like a completion handler.
     const auto note = std::make_shared<TimerRequest>();
     note->inline_done = true;
-    note->on_done = [observer = std::exchange(send->wait_observer, nullptr), number = send->call_number](Request&) {
-      observer->waits(number, false);
-    };
+    note->on_done = [observer = std::exchange(send->wait_observer, nullptr),
+                     number = send->call_number](Request&) { observer->waits(number, false); };
     context_.results.finish(note);
   }
   WaitQueue& queue = queues_[send->queue];
@@ -178,7 +187,8 @@ bool BlockedSenders::wait_again(const Send& send) {
   const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
   if (send->answered || !blocks(send->queue) || context_.is_closing()) return false;
   if (send->deadline <= context_.now || send->cancelled || (!all_refused && goes_whole(*send))) return false;
-  if (reply.code != errc::queue_full && !all_refused) send->parts.keep(send->items, reply.items, found_queue_full);
+  if (reply.code != errc::queue_full && !all_refused)
+    send->parts.keep(send->items, reply.items, found_queue_full);
   if (!replica_.serves) {
     context_.results.hand_back(Results::Next::forward, send);  // it waits at the next leader (S81)
     return true;
@@ -212,7 +222,8 @@ void BlockedSenders::end(const SendRequest& send, Error error) {
 }
 
 void BlockedSenders::expire() {
-  while (!by_deadline_.empty() && next_deadline() <= context_.now) end(*by_deadline_.begin()->second, errc::queue_full);
+  while (!by_deadline_.empty() && next_deadline() <= context_.now)
+    end(*by_deadline_.begin()->second, errc::queue_full);
 }
 
 void BlockedSenders::queue_deleted(QueueId queue) {

@@ -1,9 +1,19 @@
 #pragma once
-// Sends that wait for capacity in a queue with `Overflow::block` (S15), first come, first served. They wait in
-// memory, not in the log (S81).
+// Sends that wait for capacity in a queue with `Overflow::block` (S15), first come, first served. They wait
+// in memory, not in the log (S81).
 //
 // A send is proposed when it fits beside the sends ahead of it that are not applied yet. A duplicate needs no
-// capacity (S17) and does not wait. The engine decides in the end: a send that it refuses returns to its position.
+// capacity (S17) and does not wait. The engine decides in the end: a send that it refuses returns to its
+// position.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "shard/intake.hpp"
 
 namespace peerq::node {
 

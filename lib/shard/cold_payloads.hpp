@@ -1,6 +1,11 @@
 #pragma once
 // Payloads that are still on disk. `Rows` is a range of structs with a field `payload`.
 
+#include <algorithm>
+#include <utility>
+
+#include "peerq/base/result.hpp"
+
 namespace peerq::node {
 
 template <class Rows>

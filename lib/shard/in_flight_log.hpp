@@ -1,6 +1,13 @@
 #pragma once
 // The entries of a shard that are in its log and not applied yet, with the requests that wait for them.
 
+#include <deque>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "node/request.hpp"
+
 namespace peerq::node {
 
 struct InFlightEntry {
@@ -37,7 +44,8 @@ class InFlightLog {
   void append(const port::LogRecord& record) {
     if (!entries_.empty() && record.index <= entries_.back().index) return;
     auto found = truncated_.extract({record.term, record.index});
-    InFlightEntry entry = found.empty() ? InFlightEntry{record.index, record.term} : std::move(found.mapped());
+    InFlightEntry entry =
+        found.empty() ? InFlightEntry{record.index, record.term} : std::move(found.mapped());
     entry.type = record.type;
     entry.bytes = record.body;
     push(std::move(entry));
@@ -50,7 +58,8 @@ class InFlightLog {
     return entry;
   }
 
-  /// The leader's log lacks the entries from `from` on. A later leader's may have them, so their requests wait.
+  /// The leader's log lacks the entries from `from` on. A later leader's may have them, so their requests
+  /// wait.
   void truncate(LogIndex from) {
     for (; !entries_.empty() && entries_.back().index >= from; entries_.pop_back()) {
       InFlightEntry& entry = entries_.back();
@@ -96,7 +105,8 @@ class InFlightLog {
   }
 
   std::deque<InFlightEntry> entries_;
-  /// Entries of this peer that another leader has truncated. Their outcome is known once a later term commits.
+  /// Entries of this peer that another leader has truncated. Their outcome is known once a later term
+  /// commits.
   std::map<std::pair<Term, LogIndex>, InFlightEntry> truncated_;
   std::size_t bytes_ = 0;
   std::size_t& node_bytes_;

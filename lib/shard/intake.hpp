@@ -1,13 +1,17 @@
 #pragma once
 // The admitted requests of a shard, on their way into its next entry.
 
+#include "shard/attempts_in_flight.hpp"
+#include "shard/replica.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
 struct Intake {
   Intake(const Replica& replica, Results& results) noexcept : replica_(replica), results_(results) {}
 
-  /// `bytes` is the request's approximate size in an entry. It is handed back if the shard is not served here.
+  /// `bytes` is the request's approximate size in an entry. It is handed back if the shard is not served
+  /// here.
   void push(RequestPointer request, std::size_t bytes = command_bytes) {
     if (request->scope == Scope::internal) request->shard = replica_.id;
     if (!replica_.serves) return results_.hand_back(Results::Next::forward, request);

@@ -1,10 +1,22 @@
+#include "shard/message_mover.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "node/replies.hpp"
+#include "shard/cold_payloads.hpp"
+
 namespace peerq::node {
 namespace {
 
 /// The approximate size of a move in an entry, without its payload.
 constexpr std::size_t move_bytes = 512;
 
-/// How many of the first messages the target takes now. A redrive obeys its limits (S39); dead letters do not (S38).
+/// How many of the first messages the target takes now. A redrive obeys its limits (S39); dead letters do not
+/// (S38).
 std::size_t count_fitting(port::QueueMachine& target, const std::vector<engine::MovingMessage>& messages) {
   const QueueId queue = messages.front().key.target;
   const engine::QueueConfig* config = target.config(queue);
@@ -17,7 +29,8 @@ std::size_t count_fitting(port::QueueMachine& target, const std::vector<engine::
     return message.row.redriven && ((options.max_messages && depth.messages > *options.max_messages) ||
                                     (options.max_bytes && depth.bytes > *options.max_bytes));
   };
-  return static_cast<std::size_t>(std::find_if(messages.begin(), messages.end(), overflows) - messages.begin());
+  return static_cast<std::size_t>(std::find_if(messages.begin(), messages.end(), overflows) -
+                                  messages.begin());
 }
 
 /// How many of the first `count` make a batch. Their payloads stay in memory until the target has them.
@@ -60,6 +73,7 @@ std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message
 }  // namespace
 
 void MessageMover::note(ShardId shard, const std::vector<QueueId>& queues) {
+  is_active_ = is_active_ || !queues.empty();
   sources_[shard.value].queues.insert(queues.begin(), queues.end());
 }
 
@@ -72,29 +86,36 @@ void MessageMover::resume() {
 
 void MessageMover::poll() {
   const Context& context = services_.context;
-  if (!context.is_running()) return;
+  if (!is_active_ || !context.is_running()) return;
   for (ShardRunner& shard : shards_) {
     const Replica& replica = shard.replica;
     Source& source = source_of(shard);
     if (!replica.serves || replica.is_stopped()) continue;
     for (; !source.queues.empty(); source.queues.erase(source.queues.begin())) {
       const QueueId queue = *source.queues.begin();
-      for (const QueueId target : replica.queues->targets_moving(queue)) source.chains.add({queue, target}, context.now);
+      for (const QueueId target : replica.queues->targets_moving(queue))
+        source.chains.add({queue, target}, context.now);
     }
     while (source.idle()) {
       const auto chain = source.chains.next(context.now);
       if (!chain || shard.has_stopped()) break;
       prepare(shard, *chain);
     }
-    if (!replica.is_stopped() && !source.held.empty() && replica.durable >= source.held_until) fetch_and_offer(shard);
+    if (!replica.is_stopped() && !source.held.empty() && replica.durable >= source.held_until)
+      fetch_and_offer(shard);
   }
+  is_active_ = std::ranges::any_of(sources_, [](const Source& source) {
+    return !source.idle() || !source.queues.empty() || source.chains.next_at() != SteadyTime::never();
+  });
 }
 
 SteadyTime MessageMover::next_deadline() const {
   SteadyTime at = SteadyTime::never();
+  if (!is_active_) return at;
   for (const ShardRunner& shard : shards_) {
     const Source& source = sources_[shard.replica.id.value];
-    if (shard.replica.serves && !shard.replica.is_stopped() && source.idle()) at = std::min(at, source.chains.next_at());
+    if (shard.replica.serves && !shard.replica.is_stopped() && source.idle())
+      at = std::min(at, source.chains.next_at());
   }
   return at;
 }
@@ -120,10 +141,12 @@ void MessageMover::prepare(ShardRunner& shard, MoveChain chain) {
   source.returning.reset();
   if (takes_moves(target) && count == 0 && is_of_stopped_redrive(*replica.queues, messages.front())) {
     count = 1;  // if the target lacks the first, it lacks the others too
-    const auto is_of_another = [redrive = messages.front().row.redrive](const engine::MovingMessage& message) {
+    const auto is_of_another = [redrive =
+                                    messages.front().row.redrive](const engine::MovingMessage& message) {
       return message.row.redrive != redrive;
     };
-    source.returning.emplace(messages.begin() + 1, std::find_if(messages.begin() + 1, messages.end(), is_of_another));
+    source.returning.emplace(messages.begin() + 1,
+                             std::find_if(messages.begin() + 1, messages.end(), is_of_another));
   }
   if (count == 0) return source.chains.put_off(chain, now + limits::redrive_pause);
   messages.resize(count_in_batch(messages, count));
@@ -168,12 +191,15 @@ void MessageMover::offer(ShardRunner& shard, ShardRunner& target, const Messages
       continue;
     }
     const auto arrive = make_arrive(message, std::exchange(previous, message.key.transfer));
-    arrive->on_outcome = [this, &shard, key = message.key](const CommandRequest& ended) { answered(shard, key, ended); };
+    arrive->on_outcome = [this, &shard, key = message.key](const CommandRequest& ended) {
+      answered(shard, key, ended);
+    };
     target.intake.push(arrive, bytes);
   }
 }
 
-void MessageMover::answered(ShardRunner& shard, const engine::MovingRow::Key& key, const CommandRequest& arrive) {
+void MessageMover::answered(ShardRunner& shard, const engine::MovingRow::Key& key,
+                            const CommandRequest& arrive) {
   if (!was_applied(arrive)) return retry(shard, key);
   const errc code = arrive.reply.code;
   const auto returning = std::exchange(source_of(shard).returning, std::nullopt);
@@ -182,7 +208,8 @@ void MessageMover::answered(ShardRunner& shard, const engine::MovingRow::Key& ke
     return refuse(shard, *returning, code);
   }
   if (code == errc::ok) return confirm(shard, key, code);
-  const bool is_final = code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported;
+  const bool is_final =
+      code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported;
   is_final ? confirm(shard, key, errc::queue_deleted) : retry(shard, key);
 }
 
@@ -201,6 +228,7 @@ void MessageMover::confirm(ShardRunner& shard, const engine::MovingRow::Key& key
 
 /// The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
 void MessageMover::retry(const ShardRunner& shard, const engine::MovingRow::Key& key) {
+  is_active_ = true;
   source_of(shard).chains.put_off({key.queue, key.target}, services_.context.now + limits::redrive_pause);
   ended(shard);
 }

@@ -1,9 +1,16 @@
 #pragma once
-// Moves messages between shards (S41). What a shard has set aside is proposed to the target as `Arrive`, and the
-// answer to the source as `Moved`. Both can be repeated, so a crash in between does no harm.
+// Moves messages between shards (S41). What a shard has set aside is proposed to the target as `Arrive`, and
+// the answer to the source as `Moved`. Both can be repeated, so a crash in between does no harm.
 //
-// Each shard has one batch of one chain in flight, and the chains take turns. The messages of a stopped redrive
-// return only after the target has said that it does not have them: after a crash it might.
+// Each shard has one batch of one chain in flight, and the chains take turns. The messages of a stopped
+// redrive return only after the target has said that it does not have them: after a crash it might.
+
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "catalog/placement.hpp"
+#include "shard/move_chains.hpp"
 
 namespace peerq::node {
 
@@ -57,6 +64,8 @@ class MessageMover {
   const Placement& placement_;
   /// By shard id.
   std::vector<Source> sources_;
+  /// False only if no source has anything to move, which spares most steps a look at each.
+  bool is_active_ = false;
 };
 
 }  // namespace peerq::node

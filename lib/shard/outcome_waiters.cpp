@@ -1,3 +1,7 @@
+#include "shard/outcome_waiters.hpp"
+
+#include "peerq/engine/wording.hpp"
+
 namespace peerq::node {
 
 void OutcomeWaiters::admit(const Query& query) {
@@ -23,7 +27,8 @@ std::optional<Error> OutcomeWaiters::answer(QueryRequest& query) const {
 }
 
 void OutcomeWaiters::wake(MessageId message) {
-  for (auto at = by_message_.lower_bound({message, 0}); at != by_message_.end() && at->first.first == message;) {
+  for (auto at = by_message_.lower_bound({message, 0});
+       at != by_message_.end() && at->first.first == message;) {
     QueryRequest& query = *(at++)->second;
     if (auto result = answer(query)) end(query, std::move(*result));
   }
@@ -31,11 +36,13 @@ void OutcomeWaiters::wake(MessageId message) {
 
 void OutcomeWaiters::end(const QueryRequest& query, Error error) {
   by_deadline_.erase({query.deadline, query.wait_position});
-  context_.results.finish(by_message_.extract({query.ask.id, query.wait_position}).mapped(), std::move(error));
+  context_.results.finish(by_message_.extract({query.ask.id, query.wait_position}).mapped(),
+                          std::move(error));
 }
 
 void OutcomeWaiters::expire() {
-  while (!by_deadline_.empty() && next_deadline() <= context_.now) end(*by_deadline_.begin()->second, errc::timeout);
+  while (!by_deadline_.empty() && next_deadline() <= context_.now)
+    end(*by_deadline_.begin()->second, errc::timeout);
 }
 
 std::vector<OutcomeWaiters::Query> OutcomeWaiters::take_all() {

@@ -1,6 +1,15 @@
 #pragma once
 // Calls that wait for the outcome of a message (S77). The outcome is durable; the waiting is not.
 
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "shard/replica.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.

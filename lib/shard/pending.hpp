@@ -2,14 +2,11 @@
 // The requests that wait to become part of an entry, in order of arrival. A removed request leaves an empty
 // slot, so that a cancellation takes constant time.
 
-#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <memory>
-#include <utility>
 
 #include "node/request.hpp"
-#include "peerq/base/assert.hpp"
 
 namespace peerq::node {
 

@@ -1,3 +1,12 @@
+#include "shard/receive_waiters.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string_view>
+
+#include "peerq/engine/wording.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -101,7 +110,8 @@ void ReceiveWaiters::piggyback(std::vector<RequestPointer>& requests) {
   }
   if (woken_.empty()) return;
 
-  std::sort(arriving_.begin(), arriving_.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
+  std::sort(arriving_.begin(), arriving_.end(),
+            [](const auto& a, const auto& b) { return a.first < b.first; });
   std::vector<QueueId> queues(woken_.begin(), woken_.end());
   std::sort(queues.begin(), queues.end());
   auto sent = arriving_.begin();
@@ -146,8 +156,8 @@ Available ReceiveWaiters::promised_on(QueueId queue) const {
   return promised == promised_.end() ? Available{} : promised->second;
 }
 
-/// What this many receivers can get beyond the promises, if `sent` arrives too. Groups limit only a FIFO queue:
-/// a long backlog in one group must not wake all receivers (S22).
+/// What this many receivers can get beyond the promises, if `sent` arrives too. Groups limit only a FIFO
+/// queue: a long backlog in one group must not wake all receivers (S22).
 Available ReceiveWaiters::available(QueueId queue, Available sent, std::size_t receivers) const {
   const Available promised = promised_on(queue);
   const std::uint64_t messages =
@@ -167,8 +177,8 @@ void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
   promised->second.groups -= had.groups;
   if (promised->second.messages == 0) promised_.erase(promised);
   if (!waiters_.waiting(queue)) return;
-  // It may have left messages or an open group, or taken from another queue. One that found nothing wakes nobody,
-  // or all waiters would take turns at finding nothing.
+  // It may have left messages or an open group, or taken from another queue. One that found nothing wakes
+  // nobody, or all waiters would take turns at finding nothing.
   const bool has_ended = !receive.reply.grants.empty() || receive.reply.code != errc::ok;
   const auto leaves_some = [&] {
     return is_fifo(queue) || replica_.queues->deliverable(queue) > promised_on(queue).messages;
@@ -217,9 +227,12 @@ void ReceiveWaiters::queue_deleted(QueueId queue) {
 }
 
 void ReceiveWaiters::check_rights_of(const std::vector<PrincipalId>& users) {
-  const auto refusal = [this](const ReceiveRequest& waiter) { return access_.check(*replica_.queues, waiter); };
+  const auto refusal = [this](const ReceiveRequest& waiter) {
+    return access_.check(*replica_.queues, waiter);
+  };
   const auto is_refused = [&](const ReceiveRequest& waiter) {
-    return std::count(users.begin(), users.end(), waiter.origin.principal) != 0 && refusal(waiter) != errc::ok;
+    return std::count(users.begin(), users.end(), waiter.origin.principal) != 0 &&
+           refusal(waiter) != errc::ok;
   };
   for (const auto& waiter : waiters_.take_if(is_refused)) context_.results.finish(waiter, refusal(*waiter));
 }

@@ -1,8 +1,21 @@
 #pragma once
-// The receives of a shard: which are proposed at once, which wait for a message (S22), and when those are woken.
+// The receives of a shard: which are proposed at once, which wait for a message (S22), and when those are
+// woken.
 //
-// A waiting receive is piggybacked on the entry that brings its messages, so one commit covers both the send and
-// the delivery. It is either waiting or in exactly one unapplied entry.
+// A waiting receive is piggybacked on the entry that brings its messages, so one commit covers both the send
+// and the delivery. It is either waiting or in exactly one unapplied entry.
+
+#include <memory>
+#include <optional>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+#include <vector>
+
+#include "catalog/access_control.hpp"
+#include "shard/intake.hpp"
+#include "shard/ticker.hpp"
+#include "shard/waiters.hpp"
 
 namespace peerq::node {
 
@@ -15,7 +28,8 @@ class ReceiveWaiters {
                  Ticker& ticker) noexcept
       : context_(context), access_(access), replica_(replica), intake_(intake), ticker_(ticker) {}
 
-  /// Proposes the receive or lets it wait. If it ends at once instead, returns its result without finishing it.
+  /// Proposes the receive or lets it wait. If it ends at once instead, returns its result without finishing
+  /// it.
   std::optional<Error> admit(const Receive& receive);
 
   /// The queue may have messages for its waiters.

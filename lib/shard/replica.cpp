@@ -1,3 +1,5 @@
+#include "shard/replica.hpp"
+
 namespace peerq::node {
 
 Replica::Replica(ShardId shard, ShardParts&& parts, const ShardServices& services)
@@ -114,8 +116,9 @@ Result<void> Replica::apply(const InFlightEntry& entry, const engine::EntryView*
   }
   effects.clear();
   unsaved.has_changed = true;
-  auto applied = view != nullptr ? machine->apply(entry.index, entry.term, *view, effects)
-                                 : machine->pass(entry.index, entry.term, is_configuration, entry.bytes.bytes());
+  auto applied = view != nullptr
+                     ? machine->apply(entry.index, entry.term, *view, effects)
+                     : machine->pass(entry.index, entry.term, is_configuration, entry.bytes.bytes());
   if (applied && view != nullptr) unsaved.reclaims = effects.reclaims;
   if (!applied || group == nullptr) return applied;
   raft.digest_check.observe(*machine);

@@ -3,6 +3,21 @@
 //
 // Entries are applied in the order of their indices, each once, and only when committed.
 
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <type_traits>
+#include <vector>
+
+#include "node/disk/storage_monitor.hpp"
+#include "node/strand.hpp"
+#include "shard/in_flight_log.hpp"
+#include "shard/restart_horizon.hpp"
+#include "shard/stamper.hpp"
+#include "shard/sync_intervals.hpp"
+
 namespace peerq::node {
 
 /// The parts of a node that every shard uses. None of them knows a shard.
@@ -70,7 +85,8 @@ class Replica {
   void attach_machine();
   /// Takes the replicator out of `parts`.
   void adopt(ShardParts&& parts);
-  /// For a replicated shard: loads the entries beyond the checkpoint. They are applied once a leader commits them.
+  /// For a replicated shard: loads the entries beyond the checkpoint. They are applied once a leader commits
+  /// them.
   Result<void> load_log();
   /// Starts to take part in Raft.
   void start_group();
@@ -104,17 +120,22 @@ class Replica {
   /// Whether it is replicated and still sends and receives Raft messages.
   bool takes_part() const noexcept;
   bool is_raft_leader() const noexcept { return takes_part() && group->leading(); }
-  /// Whether the state may answer `request` without an entry. One that was in an entry has passed the barrier.
+  /// Whether the state may answer `request` without an entry. One that was in an entry has passed the
+  /// barrier.
   bool may_read_for(const Request& request) const noexcept;
   /// For the catalog: whether logins and rights can be checked here.
   bool knows_access() const { return raft.horizon.covers_access(machine->applied()); }
   /// The last entry that this peer may have acknowledged to a leader.
-  LogIndex promised_through() const { return std::max(group->last(), raft.lost_through.value_or(LogIndex())); }
+  LogIndex promised_through() const {
+    return std::max(group->last(), raft.lost_through.value_or(LogIndex()));
+  }
   port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
   /// Whether the first entry of this run is not durable yet.
   bool is_opening() const noexcept { return durable < opened_at; }
   /// Whether reclaiming pauses so that a running checkpoint can end first.
-  bool reclaim_yields() const { return services_.storage.tables.checkpoint && machine->small_checkpoint_due(); }
+  bool reclaim_yields() const {
+    return services_.storage.tables.checkpoint && machine->small_checkpoint_due();
+  }
   /// As `StorageMonitor::check_room`; a memory shard always has room.
   Error check_room(std::size_t bytes) const;
 

@@ -1,8 +1,8 @@
-#include "node/restart_horizon.hpp"
+#include "shard/restart_horizon.hpp"
 
 #include <string>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::node {
 

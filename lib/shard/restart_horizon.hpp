@@ -1,7 +1,7 @@
 #pragma once
 // The log does not record which of its entries are committed, so a restarted peer begins at its last
 // checkpoint and reapplies the rest when a leader confirms it. Until then its tables may lack changes that it
-// had already applied, and it must not answer from them (docs/raft.md, restart).
+// had already applied, and it must not answer from them (docs/internals/replication.md, restart).
 
 #include <algorithm>
 #include <cstdint>

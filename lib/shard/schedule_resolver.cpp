@@ -1,3 +1,9 @@
+#include "shard/schedule_resolver.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
 namespace peerq::node {
 namespace {
 
@@ -29,9 +35,11 @@ void ScheduleResolver::note(const Replica& replica) {
   Items& due = work_[replica.id.value].due;
   for (const QueueId queue : replica.effects.calendars) due.windows.insert(queue);
   for (const auto& key : replica.effects.schedules) due.schedules.insert(key);
+  is_active_ = is_active_ || !due.empty();
 }
 
 void ScheduleResolver::resume() {
+  is_active_ = true;
   for (const ShardRunner& shard : shards_) {
     const Replica& replica = shard.replica;
     if (replica.queues == nullptr || !replica.serves) continue;
@@ -44,7 +52,7 @@ void ScheduleResolver::resume() {
 }
 
 void ScheduleResolver::poll() {
-  if (!context_.is_running()) return;
+  if ((!is_active_ && context_.now < retry_at_) || !context_.is_running()) return;
   if (context_.now >= retry_at_) {
     retry_at_ = SteadyTime::never();
     for (Work& work : work_) {
@@ -55,13 +63,15 @@ void ScheduleResolver::poll() {
   for (ShardRunner& shard : shards_) {
     if (shard.replica.serves && !shard.replica.is_stopped()) resolve(shard, work_[shard.replica.id.value]);
   }
+  is_active_ = std::ranges::any_of(work_, [](const Work& work) { return !work.due.empty(); });
 }
 
 SteadyTime ScheduleResolver::next_deadline() const {
+  if (!is_active_) return retry_at_;
   for (const ShardRunner& shard : shards_) {
-    const Items& due = work_[shard.replica.id.value].due;
-    const bool has_work = !due.windows.empty() || !due.schedules.empty();
-    if (has_work && shard.replica.serves && !shard.replica.is_stopped()) return std::min(retry_at_, resume_at_);
+    const bool has_work = !work_[shard.replica.id.value].due.empty();
+    if (has_work && shard.replica.serves && !shard.replica.is_stopped())
+      return std::min(retry_at_, resume_at_);
   }
   return retry_at_;
 }
@@ -90,7 +100,8 @@ std::shared_ptr<CommandRequest> ScheduleResolver::take_windows(const Replica& re
 }
 
 /// Null if the queue has no windows.
-Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(const Replica& replica, QueueId queue) {
+Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(const Replica& replica,
+                                                                          QueueId queue) {
   const engine::QueueConfig* config = replica.queues->config(queue);
   if (config == nullptr || config->options.windows.empty()) return std::shared_ptr<CommandRequest>();
   const auto turns =
@@ -106,19 +117,19 @@ Error ScheduleResolver::extend_schedule(ShardRunner& shard, const engine::Schedu
   std::uint64_t missed = 0;
   const auto after = skip_missed(shard.replica, row, missed);
   if (!after) return failed("schedule " + key.name, after.error());
-  const auto runs =
-      context_.calendar->runs(row.specification, row.zone, row.anchor, *after, limits::schedule_runs - row.runs.size());
+  const auto runs = context_.calendar->runs(row.specification, row.zone, row.anchor, *after,
+                                            limits::schedule_runs - row.runs.size());
   if (!runs) return failed("schedule " + key.name, runs.error());
   if (runs->empty()) return {};
-  shard.intake.push(make_command(engine::ExtendSchedule{key.queue, key.name, row.version, milliseconds_of(*runs),
-                                                        missed, row.last_known().ms}),
+  shard.intake.push(make_command(engine::ExtendSchedule{key.queue, key.name, row.version,
+                                                        milliseconds_of(*runs), missed, row.last_known().ms}),
                     1024);
   return {};
 }
 
-/// The time after which runs are listed. Missed runs that would only be counted are added to `missed` instead, so
-/// that a short interval catches up with a long outage at once. The last of them is listed: the message for all of
-/// them is sent when the engine reaches it.
+/// The time after which runs are listed. Missed runs that would only be counted are added to `missed`
+/// instead, so that a short interval catches up with a long outage at once. The last of them is listed: the
+/// message for all of them is sent when the engine reaches it.
 Result<WallTime> ScheduleResolver::skip_missed(const Replica& replica, const engine::ScheduleRow& row,
                                                std::uint64_t& missed) {
   WallTime after = row.last_known();

@@ -1,6 +1,15 @@
 #pragma once
-// Turns delivery windows and recurring schedules into wall clock times ahead of need, and proposes those (S78,
-// S79). The engine knows no time zones; it only reports when its list of times runs short.
+// Turns delivery windows and recurring schedules into wall clock times ahead of need, and proposes those
+// (S78, S79). The engine knows no time zones; it only reports when its list of times runs short.
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <unordered_set>
+#include <vector>
+
+#include "shard/shard_set.hpp"
 
 namespace peerq::node {
 
@@ -10,7 +19,8 @@ std::vector<std::int64_t> milliseconds_of(const std::vector<WallTime>& times);
 /// **Thread** the strand.
 class ScheduleResolver {
  public:
-  ScheduleResolver(Context& context, ShardSet& shards) : context_(context), shards_(shards), work_(shards.size()) {}
+  ScheduleResolver(Context& context, ShardSet& shards)
+      : context_(context), shards_(shards), work_(shards.size()) {}
 
   /// Takes what the shard's last entry reported.
   void note(const Replica& replica);
@@ -28,6 +38,8 @@ class ScheduleResolver {
   struct Items {
     std::unordered_set<QueueId> windows;
     std::set<engine::ScheduleKey> schedules;
+
+    bool empty() const noexcept { return windows.empty() && schedules.empty(); }
   };
   struct Work {
     Items due;
@@ -45,6 +57,8 @@ class ScheduleResolver {
   ShardSet& shards_;
   /// By shard id.
   std::vector<Work> work_;
+  /// False only if nothing is due on any shard, which spares most steps a look at each.
+  bool is_active_ = false;
   /// Nothing is resolved before this time.
   SteadyTime resume_at_;
   SteadyTime retry_at_ = SteadyTime::never();

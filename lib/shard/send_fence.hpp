@@ -6,7 +6,6 @@
 // the dropped one afterwards. The leader proposes such a send as a tick under its session number: the engine
 // then repeats the earlier reply if the send was applied before, and otherwise uses the number up.
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <utility>

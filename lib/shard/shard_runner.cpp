@@ -1,11 +1,23 @@
+#include "shard/shard_runner.hpp"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "node/certain_task.hpp"
+#include "node/replies.hpp"
+#include "shard/cold_payloads.hpp"
+
 namespace peerq::node {
 namespace {
 
 void report_events(const Replica& replica, Observer& observer) {
   for (const auto& event : replica.effects.events) {
-    const engine::QueueConfig* config = replica.queues != nullptr ? replica.queues->config(event.queue) : nullptr;
+    const engine::QueueConfig* config =
+        replica.queues != nullptr ? replica.queues->config(event.queue) : nullptr;
     const auto report = [&](NodeEvent kind) {
-      observer.event(kind, config != nullptr ? std::string_view(config->name) : std::string_view(), event.count);
+      observer.event(kind, config != nullptr ? std::string_view(config->name) : std::string_view(),
+                     event.count);
     };
     switch (event.kind) {
       case engine::EventKind::expired: report(NodeEvent::message_expired); break;
@@ -21,7 +33,8 @@ void report_events(const Replica& replica, Observer& observer) {
 template <class Use>
 auto with_payload_rows(Request& request, Use use) {
   auto* query = request.as<QueryRequest>();
-  return query != nullptr && query->answer.page ? use(query->answer.page->messages) : use(request.reply.grants);
+  return query != nullptr && query->answer.page ? use(query->answer.page->messages)
+                                                : use(request.reply.grants);
 }
 
 }  // namespace
@@ -68,7 +81,8 @@ port::EntryType ShardRunner::apply_next() {
     const RequestPointer& request = entry.requests[i];
     if (request == nullptr) continue;
     // A settle that takes several entries counts its extensions from the first, so no lease seems too long.
-    if (request->stage != Stage::finished && !(request->kind == Kind::settle && is_partly_applied(*request))) {
+    if (request->stage != Stage::finished &&
+        !(request->kind == Kind::settle && is_partly_applied(*request))) {
       request->stamped_at = entry.stamped_at;
       request->stamped_lease = entry.header.stamps.lease;
     }
@@ -103,7 +117,8 @@ void ShardRunner::wake_after_entry() {
 
 void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
   if (auto* send = request->as<SendRequest>()) senders.release(*send);
-  // Its deadline has passed, and another thread may be reading it. Nobody reads the reply of a failed receive.
+  // Its deadline has passed, and another thread may be reading it. Nobody reads the reply of a failed
+  // receive.
   if (request->stage == Stage::finished && request->kind != Kind::receive) return;
   // The replies of the catalog are read again from the effects.
   request->reply = replica.queues == nullptr ? reply : std::move(reply);
@@ -111,8 +126,13 @@ void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
     case Kind::send: return deliver_send(pointer_as<SendRequest>(request));
     case Kind::receive: return deliver_receive(pointer_as<ReceiveRequest>(request));
     case Kind::settle: return deliver_settle(pointer_as<SettleRequest>(request));
-    default: return context_.results.hand_back(Results::Next::applied, request);
+    case Kind::session:
+    case Kind::query: return context_.results.hand_back(Results::Next::applied, request);
+    default: break;
   }
+  // Finishing here keeps the completions of a shard of queues in the order of its log.
+  if (replica.queues != nullptr) return context_.results.finish(request, result_of_reply(*request));
+  context_.results.hand_back(Results::Next::applied, request);
 }
 
 void ShardRunner::deliver_send(const std::shared_ptr<SendRequest>& send) {
@@ -130,7 +150,8 @@ void ShardRunner::deliver_settle(const std::shared_ptr<SettleRequest>& settle) {
   const auto& items = settle->reply.items;
   if (std::none_of(items.begin(), items.end(), is_deferred))
     return context_.results.finish(settle, result_of_reply(*settle));
-  if (!std::all_of(items.begin(), items.end(), is_deferred)) settle->parts.keep(settle->items, items, is_deferred);
+  if (!std::all_of(items.begin(), items.end(), is_deferred))
+    settle->parts.keep(settle->items, items, is_deferred);
   intake.push(settle, settle->pending_bytes);
   intake.yields = true;
 }
@@ -155,7 +176,8 @@ void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive
   finish_with_payloads(receive);
 }
 
-/// Payloads on disk are read on the helper lane, which also completes the request. The strand does not touch it.
+/// Payloads on disk are read on the helper lane, which also completes the request. The strand does not touch
+/// it.
 void ShardRunner::finish_with_payloads(const RequestPointer& request) {
   if (!with_payload_rows(*request, [](const auto& rows) { return has_cold_payload(rows); }))
     return context_.results.finish(request);
@@ -166,7 +188,8 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
     if (error != errc::ok && error != errc::closed) strand_.post(Task([this, error] { stop(error); }));
     const auto* receive = request->as<ReceiveRequest>();
     if (error != errc::ok && receive != nullptr && receive->erase)
-      error = {errc::outcome_unknown, "the messages were deleted, but could not be returned: " + error.text()};
+      error = {errc::outcome_unknown,
+               "the messages were deleted, but could not be returned: " + error.text()};
     request->error = std::move(error);
     Done done{request};
     complete(*context_.executor, done);
@@ -251,7 +274,8 @@ void ShardRunner::stop(Error error) {
   replica.stopped = std::move(error);
   replica.machine->stop();
   std::string why = replica.raft.lost_through ? replica.stopped.detail : replica.stopped.text();
-  if (replica.stopped == errc::corrupt && replica.group == nullptr && replica.persistence != Persistence::memory)
+  if (replica.stopped == errc::corrupt && replica.group == nullptr &&
+      replica.persistence != Persistence::memory)
     why += "; nothing was deleted. Keep the directory, check the disk and restore a backup";
   context_.observer->log(LogLevel::error, replica.name + " shard stopped: " + why);
   context_.observer->event(NodeEvent::shard_stopped, replica.name, 1);
@@ -276,10 +300,11 @@ void ShardRunner::end_waiting(const Error& error) {
 
 void ShardRunner::end_all(const Error& error) {
   Results& results = context_.results;
-  const Error unknown = context_.has_failed()
-                            ? Error(errc::node_failed, error.detail)
-                            : Error(errc::outcome_unknown,
-                                    "the operation was interrupted and may have taken effect: " + error.text());
+  const Error unknown =
+      context_.has_failed()
+          ? Error(errc::node_failed, error.detail)
+          : Error(errc::outcome_unknown,
+                  "the operation was interrupted and may have taken effect: " + error.text());
   replica.log.visit_open([&](const RequestPointer& request) { results.finish(request, unknown); });
   replica.log.clear();
   for (const auto& request : intake.pending) {

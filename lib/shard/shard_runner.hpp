@@ -4,6 +4,13 @@
 // A runner knows no other shard. What it cannot finish by itself it hands back through `Results`. Each of its
 // requests is in exactly one place: pending, waiting, or in an unapplied entry.
 
+#include <memory>
+#include <vector>
+
+#include "shard/batcher.hpp"
+#include "shard/blocked_senders.hpp"
+#include "shard/outcome_waiters.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
@@ -13,7 +20,8 @@ class ShardRunner {
   ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& services, const AccessControl& access,
               ChangeGuard* guard);
 
-  /// Applies the next entry, which `Replica::can_apply` must allow, and answers its requests. Returns its type.
+  /// Applies the next entry, which `Replica::can_apply` must allow, and answers its requests. Returns its
+  /// type.
   port::EntryType apply_next();
   /// Completes the request once its payloads are in memory.
   void finish_with_payloads(const RequestPointer& request);

@@ -1,12 +1,16 @@
+#include "shard/shard_set.hpp"
+
+#include <cstdint>
+
 namespace peerq::node {
 
-ShardSet::ShardSet(std::vector<ShardParts>&& parts, const ShardServices& services, const AccessControl& access,
-                   ChangeGuard& guard)
+ShardSet::ShardSet(std::vector<ShardParts>&& parts, const ShardServices& services,
+                   const AccessControl& access, ChangeGuard& guard)
     : context_(services.context) {
   for (ShardParts& part : parts) {
     const ShardId id(static_cast<std::uint32_t>(runners_.size()));
-    ShardRunner& runner = *runners_.emplace_back(
-        std::make_unique<ShardRunner>(id, std::move(part), services, access, id == catalog_shard ? &guard : nullptr));
+    ShardRunner& runner = *runners_.emplace_back(std::make_unique<ShardRunner>(
+        id, std::move(part), services, access, id == catalog_shard ? &guard : nullptr));
     all_.emplace_back(runner);
     if (runner.replica.group != nullptr) replicated_.emplace_back(runner);
   }

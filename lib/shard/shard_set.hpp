@@ -1,6 +1,13 @@
 #pragma once
 // The shards of a node, for the components that work across shards.
 
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "shard/shard_runner.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.

@@ -1,18 +1,18 @@
 #pragma once
 // The time stamps of a shard's entries (S1, S2, S64). A stamp can never be taken back.
 //
-// Lease time continues from the newest stamp of the log, at the speed of the monotonic clock. Wall time follows
-// the wall clock, but never goes back: while the clock is behind, it advances at half speed. A wall clock that
-// jumps far ahead is not trusted until somebody confirms it; wall time then follows the monotonic clock. One that
-// is far ahead of the other peers' is replaced by the median of all.
+// Lease time continues from the newest stamp of the log, at the speed of the monotonic clock. Wall time
+// follows the wall clock, but never goes back: while the clock is behind, it advances at half speed. A wall
+// clock that jumps far ahead is not trusted until somebody confirms it; wall time then follows the monotonic
+// clock. One that is far ahead of the other peers' is replaced by the median of all.
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <vector>
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/limits.hpp"
-#include "peerq/base/time.hpp"
 #include "peerq/port/clock.hpp"
 
 namespace peerq::node {
@@ -66,8 +66,8 @@ class Stamper {
     return steady_base_ + std::chrono::nanoseconds(time - lease_base_);
   }
 
-  /// Whether the wall clock has run more than a day ahead of the monotonic clock. It stays true until `confirm`,
-  /// even if the clock is set back (S64).
+  /// Whether the wall clock has run more than a day ahead of the monotonic clock. It stays true until
+  /// `confirm`, even if the clock is set back (S64).
   bool suspect() noexcept {
     suspect_ = suspect_ || jumped();
     return suspect_;
@@ -82,8 +82,8 @@ class Stamper {
     suspect_ = false;
   }
 
-  /// Sets the median of the voters' wall clocks. It advances with the monotonic clock until the next call, so that
-  /// a jump in between is noticed at once.
+  /// Sets the median of the voters' wall clocks. It advances with the monotonic clock until the next call, so
+  /// that a jump in between is noticed at once.
   void take_median(WallTime wall) noexcept {
     median_ = wall;
     median_at_ = clock_->steady();
@@ -122,8 +122,8 @@ class Stamper {
   std::optional<WallTime> median_;
   SteadyTime median_at_;
   Stamps newest_;
-  /// The last stamps at which the wall clock was not behind. Slowed wall time counts from here, so that stamps in
-  /// quick succession do not each round their step to zero.
+  /// The last stamps at which the wall clock was not behind. Slowed wall time counts from here, so that
+  /// stamps in quick succession do not each round their step to zero.
   Stamps anchor_;
 };
 

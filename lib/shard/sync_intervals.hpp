@@ -1,13 +1,10 @@
 #pragma once
 // How often an interval shard must be written: as often as its most demanding queue asks.
 
-#include <chrono>
 #include <map>
 #include <set>
 
-#include "peerq/base/ids.hpp"
-#include "peerq/base/limits.hpp"
-#include "peerq/base/time.hpp"
+#include "peerq/engine/commands/config.hpp"
 
 namespace peerq::node {
 

@@ -1,3 +1,8 @@
+#include "shard/ticker.hpp"
+
+#include <algorithm>
+#include <chrono>
+
 namespace peerq::node {
 namespace {
 
@@ -22,7 +27,8 @@ SteadyTime Ticker::due_at() {
     at = std::min(at, is_halted || left > wall_clock_poll ? now + wall_clock_poll : now + left);
   }
   const bool waits_for_checkpoint = due.only_reclaims && replica_.reclaim_yields();
-  due_at_ = (due.more && !waits_for_checkpoint) || has_more_due ? now : std::max(at, stamped_at + tick_spacing);
+  due_at_ =
+      (due.more && !waits_for_checkpoint) || has_more_due ? now : std::max(at, stamped_at + tick_spacing);
   return *due_at_;
 }
 

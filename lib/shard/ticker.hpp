@@ -1,6 +1,10 @@
 #pragma once
 // Decides when a shard needs an entry although it has no request: a tick makes due what is due (S2, S3).
 
+#include <optional>
+
+#include "shard/replica.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.

@@ -13,8 +13,6 @@
 #include <vector>
 
 #include "node/request.hpp"
-#include "peerq/base/ids.hpp"
-#include "peerq/base/time.hpp"
 
 namespace peerq::node {
 

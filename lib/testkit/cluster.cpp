@@ -5,12 +5,12 @@
 #include <random>
 #include <string>
 
-#include "api/node_state.hpp"
+#include "api/calls.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
-#include "node/core.hpp"
+#include "node/local_node.hpp"
 #include "peerq/base/assert.hpp"
 #include "remote/peer/peer_certificate.hpp"
 #include "replication/configuration.hpp"
@@ -97,7 +97,7 @@ struct SimCluster::Machine {
   std::shared_ptr<SimTransport> transport;
   std::optional<Node> node;
   /// Valid while there is a `node`.
-  const node::Core* core = nullptr;
+  const node::LocalNode* core = nullptr;
   /// Of the process that ended: something of it may stand still on the stack until the next one starts.
   std::optional<Node> ended;
   std::weak_ptr<port::PeerListener> listener;
@@ -184,7 +184,7 @@ class SimCluster::Network final : public port::PeerNetwork {
 
   void deliver(std::size_t to, std::uint64_t life, std::vector<port::PeerWord>&& words) {
     const Machine& machine = *cluster_->machines_.at(to);
-    if (machine.life != life || cluster_->network_->is_cut(from_, to)) return;
+    if (machine.life != life || cluster_->network_->is_broken(from_, to)) return;
     if (const auto listener = machine.listener.lock()) listener->heard(PeerId(from_ + 1), std::move(words));
   }
 
@@ -244,10 +244,10 @@ SharedBytes SimCluster::damaged(const SharedBytes& chunk) {
 }
 
 Result<std::unique_ptr<port::Store>> SimCluster::open_store(Machine& machine) {
-  std::vector<port::Server> founders;
+  std::vector<port::Server> initial_members;
   const std::size_t count = options_.founders == 0 ? machines_.size() : options_.founders;
   for (std::size_t i = 0; i < count; ++i)
-    founders.push_back({PeerId(i + 1), address(i), port::ServerRole::voter});
+    initial_members.push_back({PeerId(i + 1), address(i), port::ServerRole::voter});
   const bool is_founder = machine.number < count;
   SeededEntropy shared(options_.seed);
   port::Identity identity = port::new_identity(shared);
@@ -256,7 +256,8 @@ Result<std::unique_ptr<port::Store>> SimCluster::open_store(Machine& machine) {
       {.directory = "simulated",
        .memory_budget = options_.node.memory_budget,
        .opens_damaged = true,
-       .initial_configuration = is_founder ? replication::encode_configuration(founders) : SharedBytes(),
+       .initial_configuration =
+           is_founder ? replication::encode_configuration(initial_members) : SharedBytes(),
        .identity = identity},
       *machine.entropy);
 }
@@ -280,12 +281,12 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.entry_versions = machine.versions;
   const auto decorate = [&](detail::NodeDependencies& own) {
     own.network = std::make_shared<Network>(*this, peer, std::move(own.network));
-    own.make_service =
-        [&machine, router = std::move(own.make_service)](const std::shared_ptr<node::Core>& core) mutable {
-          machine.listener = core;
-          machine.core = core.get();
-          return router ? router(core) : core;
-        };
+    own.make_service = [&machine, router = std::move(own.make_service)](
+                           const std::shared_ptr<node::LocalNode>& core) mutable {
+      machine.listener = core;
+      machine.core = core.get();
+      return router ? router(core) : core;
+    };
   };
   const auto open = [&] {
     if (!options_.full_stack) {
@@ -453,13 +454,10 @@ port::Store* SimCluster::store(std::size_t peer) const {
 Result<void> SimCluster::admit(std::size_t peer) {
   const auto leader = this->leader();
   if (!leader) return errc::no_quorum;
-  auto request = std::make_shared<node::MembersRequest>();
-  request->verb = engine::MemberVerb::claim;
-  request->peer = PeerId(peer + 1);
-  request->address = address(peer);
-  detail::NodeState& state = *detail::Access::state(node(*leader));
-  state.call(request, state.call_timeout());
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
+  const std::string at = address(peer);
+  const engine::ChangeMembers claim{
+      .verb = engine::MemberVerb::claim, .peer = PeerId(peer + 1), .address = at};
+  return detail::without_reply(detail::execute(*detail::Access::state(node(*leader)), claim));
 }
 
 std::optional<std::size_t> SimCluster::leader(std::chrono::nanoseconds give_up) {

@@ -197,7 +197,7 @@ void create(SimDisk::State& disk, const port::StoreOptions& options, port::Entro
   const port::Identity identity = options.identity ? *options.identity : port::new_identity(entropy);
   std::vector<port::LogWrite> writes;
   for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
-    if (options.initial_configuration.empty()) break;  // a newcomer to a cluster: the others fill its log
+    if (options.initial_configuration.empty()) break;  // a joining peer: the leader fills its log
     auto& write = writes.emplace_back();
     write.shard = shard;
     write.records.push_back({LogIndex(1), Term(1), port::EntryType::change, options.initial_configuration});

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "checksum/checksum.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::testkit {
 

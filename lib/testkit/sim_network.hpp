@@ -30,7 +30,7 @@ class SimNetwork {
   std::shared_ptr<SimTransport> attach(std::size_t host, port::PeerIdentity certificate);
 
   void cut(std::size_t from, std::size_t to) { cuts_.insert({from, to}); }
-  bool is_cut(std::size_t from, std::size_t to) const { return cuts_.contains({from, to}); }
+  bool is_broken(std::size_t from, std::size_t to) const { return cuts_.contains({from, to}); }
   /// Removes all cuts. What waited behind them is sent now.
   void heal();
   /// Limits each link to and from `host`; 0 removes the limit.

@@ -81,7 +81,7 @@ void SimSocket::transmit() {
 
 bool SimSocket::may_transmit() {
   if (is_blocked_ || outgoing_.empty()) return false;
-  if (network_.is_cut(from_, to_)) {
+  if (network_.is_broken(from_, to_)) {
     is_blocked_ = true;
     network_.stalled_.push_back(shared_from_this());
     return false;
@@ -126,7 +126,7 @@ void SimSocket::arrive(std::size_t bytes, std::optional<Packet> packet) {
     // The host resets a connection that it does not know. A socket that has ended is sending its own reset.
     const bool is_unknown =
         other == nullptr || (other->outgoing_.empty() && other->last_arrival_ < network_.scheduler_.now());
-    if (!is_unknown || end_ || network_.is_cut(to_, from_)) return;
+    if (!is_unknown || end_ || network_.is_broken(to_, from_)) return;
     incoming_.push_back({Packet::Kind::reset});
     return notify();
   }
@@ -143,7 +143,7 @@ void SimSocket::reach_listener() {
   const auto server = network_.hosts_[to_].transport.lock();
   const auto port = server == nullptr || server->is_dead_ ? nullptr : server->port_.lock();
   if (port == nullptr) {
-    if (network_.hosts_[to_].has_power && !network_.is_cut(to_, from_)) return end(errc::unreachable);
+    if (network_.hosts_[to_].has_power && !network_.is_broken(to_, from_)) return end(errc::unreachable);
     return network_.scheduler_.after(connect_retry, [self = shared_from_this()] {
       self->outgoing_.push_front({Packet::Kind::connect});
       self->transmit();

@@ -8,7 +8,7 @@
 #include <stdexcept>
 #include <string>
 
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/tables/row_list.hpp"
 
 namespace peerq::test {

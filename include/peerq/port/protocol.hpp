@@ -1,6 +1,6 @@
 #pragma once
 // The messages between clients, servers and peers as plain data, and the codec that turns them into frames.
-// The codec is in lib/wire, the bytes in docs/formats_protocol.md and the rules in docs/protocol.md.
+// The codec is in lib/wire; see docs/internals/protocol.md and docs/internals/wire_formats.md.
 //
 // Input is untrusted: the decoder checks views against frame and limits, and the server checks the meaning.
 
@@ -20,8 +20,8 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/time.hpp"
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/query.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/state_machine.hpp"
 #include "peerq/port/store.hpp"
@@ -60,7 +60,7 @@ struct Greeting {
 enum class LoginMethod : std::uint8_t {
   none,      ///< the transport's word on who the client is will do
   password,  ///< `proof` is the password
-  key,       ///< `proof` is an Ed25519 signature over both hellos and the channel (docs/protocol.md)
+  key,       ///< `proof` is an Ed25519 signature over both hellos and the channel
   peer  ///< a peer of the cluster; `proof` is a signature with the cluster's key, where that is asked for
 };
 
@@ -128,13 +128,13 @@ enum class Question : std::uint8_t {
 
 struct Ask {
   Question question = Question::find_queue;
-  QueueId queue;
-  std::string_view name;
-  std::string_view after;
+  QueueId queue{};
+  std::string_view name{};
+  std::string_view after{};
   std::uint32_t max = 0;
   MessageId id{};
   /// Carried with `Question::page` only, its own queue too.
-  engine::PageRequest page;
+  engine::PageRequest page{};
   std::optional<GroupState> group_state{};  ///< groups: only those in this state
   bool stale_ok = false;                    ///< the peer that is asked answers, however old its state is
 };

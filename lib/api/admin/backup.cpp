@@ -31,7 +31,7 @@ Result<BackupSummary> backup(const std::string& from, const std::string& to, con
 Result<BackupSummary> Node::backup(const std::string& directory, const BackupOptions& options) {
   const auto state = state_;
   const detail::NodeState::FileUse file_use(*state);
-  auto request = std::make_shared<node::CopierRequest>();
+  auto request = std::make_shared<node::BackupRequest>();
   state->call(request, state->call_timeout());
   if (request->error == errc::outcome_unknown)
     return Error(errc::timeout, "the backup did not start: pending writes did not reach the disk in time");

@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
-#include "api/node_state.hpp"
-#include "node/peer_problems.hpp"
+#include "api/calls.hpp"
+#include "cluster/peer_problems.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/engine/members.hpp"
+#include "peerq/engine/catalog/members.hpp"
 #include "peerq/queue_service.hpp"
 
 namespace peerq {
@@ -19,15 +19,6 @@ namespace peerq {
 namespace {
 
 using engine::MemberVerb;
-
-std::shared_ptr<node::MembersRequest> members_request(MemberVerb verb, std::uint64_t peer,
-                                                      std::string_view address) {
-  auto request = std::make_shared<node::MembersRequest>();
-  request->verb = verb;
-  request->peer = PeerId(peer);
-  request->address = address;
-  return request;
-}
 
 /// An address without a scheme uses TLS if a member of the cluster does. Version 0.1.0 stored addresses as
 /// they were typed, so a spelling that a member has is kept.
@@ -42,16 +33,15 @@ Result<std::string> member_address(QueueService& service, std::string_view typed
   return std::ranges::any_of(status->peers, uses_tls) ? secure : plain;
 }
 
-Result<void> execute(detail::NodeState& node, const std::shared_ptr<node::MembersRequest>& request) {
-  const bool goes_by_address = request->verb == MemberVerb::add || request->verb == MemberVerb::replace ||
-                               (request->verb == MemberVerb::remove && request->peer == PeerId(0));
+Result<void> change_members(detail::NodeState& node, const engine::ChangeMembers& change) {
+  const bool goes_by_address = change.verb == MemberVerb::add || change.verb == MemberVerb::replace ||
+                               (change.verb == MemberVerb::remove && change.peer == PeerId(0));
   if (goes_by_address) {
-    if (Error error = engine::validate_peer_address(request->address); error.code != errc::ok) return error;
+    if (Error error = engine::validate_peer_address(change.address); error.code != errc::ok) return error;
   }
-  if (request->peer == PeerId(0) && request->verb != MemberVerb::add && request->verb != MemberVerb::remove)
+  if (change.peer == PeerId(0) && change.verb != MemberVerb::add && change.verb != MemberVerb::remove)
     return Error(errc::invalid_argument, "a peer id must not be 0");
-  node.call(request, node.call_timeout());
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
+  return detail::without_reply(detail::execute(node, change));
 }
 
 std::string hex_of(const StateDigest& digest) {
@@ -134,10 +124,9 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
 std::string_view explanation_of(PeerProblem problem) noexcept { return node::explain(problem); }
 
 Result<ClusterStatus> QueueService::cluster_status() {
-  auto request = std::make_shared<node::ClusterRequest>();
-  state_->call(request, state_->call_timeout());
-  if (request->error.code != errc::ok) return request->error;
-  port::ClusterView& cluster = request->view;
+  auto answer = detail::query(*state_, {.question = port::Question::cluster}, state_->call_timeout());
+  if (!answer) return std::move(answer).error();
+  port::ClusterView& cluster = *answer->cluster;
   const auto& [term, applied, digest] = cluster.progress;
   ClusterStatus out{.term = term.value, .applied = applied.value, .digest = hex_of(digest)};
   for (auto& peer : cluster.peers) out.peers.push_back(shown(std::move(peer), cluster));
@@ -148,38 +137,37 @@ Result<ClusterStatus> QueueService::cluster_status() {
 Result<void> QueueService::add_peer(std::string_view address, const AddPeerOptions& options) {
   const auto standard = member_address(*this, address);
   if (!standard) return standard.error();
-  auto request = members_request(MemberVerb::add, 0, *standard);
-  request->votes = options.votes;
-  return execute(*state_, request);
+  return change_members(*state_, {.verb = MemberVerb::add, .address = *standard, .votes = options.votes});
 }
 
 Result<void> QueueService::promote_peer(std::uint64_t peer) {
-  return execute(*state_, members_request(MemberVerb::promote, peer, {}));
+  return change_members(*state_, {.verb = MemberVerb::promote, .peer = PeerId(peer)});
 }
 
 Result<void> QueueService::remove_peer(std::uint64_t peer) {
   if (peer == 0) return Error(errc::invalid_argument, "a peer id must not be 0");
-  return execute(*state_, members_request(MemberVerb::remove, peer, {}));
+  return change_members(*state_, {.verb = MemberVerb::remove, .peer = PeerId(peer)});
 }
 
 Result<void> QueueService::remove_peer(std::string_view address) {
   const auto standard = member_address(*this, address);
   if (!standard) return standard.error();
-  return execute(*state_, members_request(MemberVerb::remove, 0, *standard));
+  return change_members(*state_, {.verb = MemberVerb::remove, .address = *standard});
 }
 
 Result<void> QueueService::replace_peer(std::uint64_t peer, std::string_view address) {
   const auto standard = member_address(*this, address);
   if (!standard) return standard.error();
-  return execute(*state_, members_request(MemberVerb::replace, peer, *standard));
+  return change_members(*state_, {.verb = MemberVerb::replace, .peer = PeerId(peer), .address = *standard});
 }
 
 Result<void> QueueService::transfer_leadership(std::uint64_t peer) {
-  return execute(*state_, members_request(MemberVerb::lead, peer, {}));
+  return change_members(*state_, {.verb = MemberVerb::lead, .peer = PeerId(peer)});
 }
 
 Result<void> QueueService::drain_peer(std::uint64_t peer, bool drained) {
-  return execute(*state_, members_request(drained ? MemberVerb::drain : MemberVerb::resume, peer, {}));
+  return change_members(*state_,
+                        {.verb = drained ? MemberVerb::drain : MemberVerb::resume, .peer = PeerId(peer)});
 }
 
 }  // namespace peerq

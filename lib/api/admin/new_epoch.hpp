@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/log.hpp"

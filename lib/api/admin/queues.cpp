@@ -4,10 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "api/node_state.hpp"
 #include "calendar/spelling.hpp"
-#include "peerq/engine/validate.hpp"
+#include "catalog/reply_queues.hpp"
+#include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -15,30 +16,28 @@ namespace peerq {
 namespace {
 
 using detail::NodeState;
-using node::CatalogRequest;
-using node::Kind;
+using port::Question;
 
-std::shared_ptr<CatalogRequest> named(Kind kind, std::string_view name) {
-  auto request = std::make_shared<CatalogRequest>(kind);
-  request->name = name;
-  return request;
+/// Adds the name to the error about a missing queue.
+template <class T>
+Result<T> naming_queue(std::string_view name, Result<T> result) {
+  if (!result && result.error() == errc::queue_not_found) return engine::no_such_queue(name);
+  return result;
 }
 
-Result<void> called(NodeState& state, const std::shared_ptr<CatalogRequest>& request) {
-  state.call(request, state.call_timeout());
-  if (request->error == errc::queue_not_found) request->error = engine::no_such_queue(request->name);
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
+Result<engine::QueueConfig> config_of(NodeState& state, std::string_view name, bool stale_ok = false) {
+  return naming_queue(name, detail::find_queue(state, name, state.call_timeout(), stale_ok));
 }
 
 /// Returns the id of the queue that has this name now, or 0 if it cannot be opened. The request that follows
 /// then goes by name, and reports the reason.
 Result<QueueId> id_of(NodeState& state, std::string_view name) {
-  const auto request = named(Kind::find_queue, name);
-  if (called(state, request)) return request->configs.front().id;
-  switch (request->error.code) {
+  const auto config = config_of(state, name);
+  if (config) return config->id;
+  switch (config.error().code) {
     case errc::timeout:
     case errc::no_quorum:
-    case errc::unreachable: return request->error;
+    case errc::unreachable: return config.error();
     default: return QueueId();
   }
 }
@@ -53,11 +52,11 @@ Error prepare_options(const NodeState& state, std::string_view name, QueueOption
   return checked ? Error() : std::move(checked).error();
 }
 
-Result<NodeStatistics> node_statistics_of(const node::UsageRequest& finished) {
-  if (finished.error.code != errc::ok) return finished.error;
-  return NodeStatistics{.log_bytes = finished.usage.log_bytes,
-                        .state_bytes = finished.usage.state_bytes,
-                        .accepts_sends = finished.usage.accepts_sends};
+Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
+  if (!answer) return answer.error();
+  const port::StoreUsage& usage = *answer->usage;
+  return NodeStatistics{
+      .log_bytes = usage.log_bytes, .state_bytes = usage.state_bytes, .accepts_sends = usage.accepts_sends};
 }
 
 }  // namespace
@@ -94,11 +93,11 @@ QueueService::~QueueService() {
 }
 
 Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptions& options) {
-  auto request = named(Kind::create_queue, name);
-  request->options = options;
-  if (Error error = prepare_options(*state_, name, request->options); error.code != errc::ok) return error;
-  if (auto result = called(*state_, request); !result) return std::move(result).error();
-  return detail::handle_of(state_, request->configs.front());
+  engine::CreateQueue create{name, options};
+  if (Error error = prepare_options(*state_, name, create.options); error.code != errc::ok) return error;
+  auto created = naming_queue(name, detail::execute(*state_, std::move(create)));
+  if (!created) return std::move(created).error();
+  return detail::handle_of(state_, *created->config);
 }
 
 Result<Queue> QueueService::create_or_update_queue(std::string_view name, const QueueOptions& options) {
@@ -107,14 +106,12 @@ Result<Queue> QueueService::create_or_update_queue(std::string_view name, const 
   const auto& clock = state_->core().clock();
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
-    const auto create = named(Kind::create_queue, name);
-    create->options = wanted;
-    if (called(*state_, create)) {
+    const auto created = naming_queue(name, detail::execute(*state_, engine::CreateQueue{name, wanted}));
+    if (created) {
       // Creating an existing queue does not compare the tags (S6).
-      const engine::QueueConfig& config = create->configs.front();
-      if (config.options.tags == options.tags) return detail::handle_of(state_, config);
-    } else if (create->error != errc::queue_exists) {
-      return create->error;
+      if (created->config->options.tags == options.tags) return detail::handle_of(state_, *created->config);
+    } else if (created.error() != errc::queue_exists) {
+      return created.error();
     }
     const auto updated = update_queue(name, options);
     auto queue = updated ? open_queue(name) : Result<Queue>(updated.error());
@@ -128,33 +125,32 @@ Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOpt
   // Reply queues have reserved names, but a worker may open one in order to reply.
   Error error = node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name);
   if (error.code != errc::ok) return error;
-  auto request = named(Kind::find_queue, name);
-  request->stale_ok = options.stale_ok;
-  if (auto result = called(*state_, request); !result) return std::move(result).error();
-  return detail::handle_of(state_, request->configs.front());
+  auto config = config_of(*state_, name, options.stale_ok);
+  if (!config) return std::move(config).error();
+  return detail::handle_of(state_, *config);
 }
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
   if (options.max_queues < 1 || options.max_queues > limits::page_max) {
     return engine::out_of_range("max_queues", options.max_queues, 1, limits::page_max);
   }
-  auto request = named(Kind::list_queues, {});
-  request->prefix = options.prefix;
-  request->after = options.after;
-  request->max = options.max_queues;
-  if (auto result = called(*state_, request); !result) return std::move(result).error();
+  const port::Ask ask{.question = Question::list_queues,
+                      .name = options.prefix,
+                      .after = options.after,
+                      .max = static_cast<std::uint32_t>(options.max_queues)};
+  auto listed = detail::query(*state_, ask, state_->call_timeout());
+  if (!listed) return std::move(listed).error();
   std::vector<QueueDescription> out;
-  for (auto& config : request->configs) {
+  for (auto& config : listed->configs) {
     out.push_back({std::move(config.name), std::move(config.options), config.paused});
   }
   return out;
 }
 
 Result<void> QueueService::update_queue(std::string_view name, const QueueOptions& options) {
-  auto request = named(Kind::update_queue, name);
-  request->options = options;
-  if (Error error = prepare_options(*state_, name, request->options); error.code != errc::ok) return error;
-  return called(*state_, request);
+  engine::UpdateQueue update{name, QueueId(), options};
+  if (Error error = prepare_options(*state_, name, update.options); error.code != errc::ok) return error;
+  return detail::without_reply(naming_queue(name, detail::execute(*state_, std::move(update))));
 }
 
 Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
@@ -163,16 +159,15 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
   const auto& clock = state_->core().clock();
   const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
   do {
-    const auto find = named(Kind::find_queue, name);
-    if (auto found = called(*state_, find); !found) return found;
-    engine::QueueConfig& current = find->configs.front();
-    const auto update = named(Kind::update_queue, name);
-    update->queue = current.id;
-    update->guard.expected_version = current.version;
-    update->options = std::move(current.options);
-    edit(update->options);
-    if (Error error = prepare_options(*state_, name, update->options); error.code != errc::ok) return error;
-    if (auto updated = called(*state_, update); update->error.code != errc::in_use) return updated;
+    auto current = config_of(*state_, name);
+    if (!current) return std::move(current).error();
+    edit(current->options);
+    if (Error error = prepare_options(*state_, name, current->options); error.code != errc::ok) return error;
+    const auto update =
+        node::make_command(engine::UpdateQueue{name, current->id, std::move(current->options)});
+    update->guard.expected_version = current->version;
+    auto updated = naming_queue(name, detail::execute(*state_, update, state_->call_timeout()));
+    if (updated || updated.error() != errc::in_use) return detail::without_reply(std::move(updated));
   } while (clock.steady() < deadline);
   return Error(errc::timeout,
                fmt::format("queue \"{}\" was not updated because other callers kept changing it", name));
@@ -183,24 +178,19 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
   // Delete by id: a retry after a lost reply must not delete a new queue of the same name.
   const auto id = id_of(*state_, name);
   if (!id) return id.error();
-  auto request = named(Kind::delete_queue, name);
-  request->queue = *id;
-  request->flag = options.force;
-  auto deleted = called(*state_, request);
+  auto deleted = naming_queue(name, detail::execute(*state_, engine::DeleteQueue{name, *id, options.force}));
   if (!deleted && deleted.error() == errc::queue_deleted) return engine::no_such_queue(name);
-  return deleted;
+  return detail::without_reply(std::move(deleted));
 }
 
 Result<NodeStatistics> QueueService::statistics() {
-  auto request = std::make_shared<node::UsageRequest>();
-  state_->call(request, state_->call_timeout());
-  return node_statistics_of(*request);
+  return node_statistics_of(detail::query(*state_, {.question = Question::usage}, state_->call_timeout()));
 }
 
 void QueueService::statistics_async(UniqueFunction<void(Result<NodeStatistics>)> answer, RunOn where) {
-  auto request = std::make_shared<node::UsageRequest>();
+  auto request = node::make_query({.question = Question::usage});
   request->on_done = [answer = std::move(answer)](node::Request& finished) mutable {
-    answer(node_statistics_of(static_cast<const node::UsageRequest&>(finished)));
+    answer(node_statistics_of(detail::take_answer(finished)));
   };
   state_->submit(std::move(request), state_->call_timeout(), where);
 }

@@ -9,7 +9,7 @@
 #include "api/open/peer.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
-#include "peerq/engine/members.hpp"
+#include "peerq/engine/catalog/members.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/closed_store.hpp"
 #include "storage/data_directory.hpp"

@@ -5,8 +5,8 @@
 #include <memory>
 #include <utility>
 
-#include "api/node_state.hpp"
-#include "peerq/engine/validate_users.hpp"
+#include "api/calls.hpp"
+#include "peerq/engine/commands/validate_users.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "security/credentials.hpp"
@@ -15,21 +15,6 @@
 namespace peerq {
 
 namespace {
-
-using node::UserRequest;
-using UserKind = node::Kind;
-
-std::shared_ptr<UserRequest> user_request(UserKind kind, std::string_view name) {
-  auto request = std::make_shared<UserRequest>(kind);
-  request->shard = catalog_shard;
-  request->name = name;
-  return request;
-}
-
-Result<void> execute(detail::NodeState& node, const std::shared_ptr<UserRequest>& request) {
-  node.call(request, node.call_timeout());
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
-}
 
 Result<std::vector<PublicKey>> parse(const std::vector<std::string>& texts) {
   std::vector<PublicKey> out;
@@ -41,33 +26,22 @@ Result<std::vector<PublicKey>> parse(const std::vector<std::string>& texts) {
   return out;
 }
 
-Result<void> put(detail::NodeState& node, std::string_view name, const UserChanges& what, bool create) {
-  auto request = user_request(UserKind::put_user, name);
-  request->create = create;
-  request->administrator = what.administrator;
-  if (what.keys) {
-    auto keys = parse(*what.keys);
-    if (!keys) return std::move(keys).error();
-    request->keys = std::move(*keys);
-  }
-  if (what.password) request->password.emplace();
+Result<void> put(detail::NodeState& node, std::string_view name, const UserChanges& changes, bool create) {
+  engine::PutUser command{.name = name, .create = create};
+  auto keys = changes.keys ? parse(*changes.keys) : std::vector<PublicKey>();
+  if (!keys) return std::move(keys).error();
+  if (changes.keys) command.keys = *keys;
   // Validate before the slow password hash, and before the name is written to a log.
-  const engine::PutUser command{.name = name, .create = create, .keys = request->keys};
   if (Error error = engine::validate(command); error.code != errc::ok) return error;
-  if (what.password && !what.password->empty()) {
-    auto hash = security::make_credentials()->hash(port::Secret(*what.password));
-    if (!hash) return std::move(hash).error();
-    request->password = std::move(*hash);
+  std::string hash;
+  if (changes.password && !changes.password->empty()) {
+    auto hashed = security::make_credentials()->hash(port::Secret(*changes.password));
+    if (!hashed) return std::move(hashed).error();
+    hash = std::move(*hashed);
   }
-  return execute(node, request);
-}
-
-Result<void> change_rights(detail::NodeState& node, UserKind kind, std::string_view user,
-                           std::string_view pattern, Rights rights) {
-  auto request = user_request(kind, user);
-  request->pattern = pattern;
-  request->rights = rights;
-  return execute(node, request);
+  if (changes.password) command.password = hash;
+  command.administrator = changes.administrator;
+  return detail::without_reply(detail::execute(node, command));
 }
 
 UserDescription described(engine::UserSummary&& user) {
@@ -91,27 +65,28 @@ Result<void> QueueService::update_user(std::string_view name, const UserChanges&
 }
 
 Result<void> QueueService::remove_user(std::string_view name) {
-  return execute(*state_, user_request(UserKind::remove_user, name));
+  return detail::without_reply(detail::execute(*state_, engine::RemoveUser{name}));
 }
 
 Result<void> QueueService::grant(std::string_view user, std::string_view pattern, Rights rights) {
-  return change_rights(*state_, UserKind::grant_rights, user, pattern, rights);
+  return detail::without_reply(detail::execute(*state_, engine::GrantRights{user, pattern, rights}));
 }
 
 Result<void> QueueService::revoke(std::string_view user, std::string_view pattern, Rights rights) {
-  return change_rights(*state_, UserKind::revoke_rights, user, pattern, rights);
+  return detail::without_reply(detail::execute(*state_, engine::RevokeRights{user, pattern, rights}));
 }
 
 Result<std::vector<UserDescription>> QueueService::list_users(const ListUsersOptions& options) {
   if (options.max_users < 1 || options.max_users > limits::page_max) {
     return engine::out_of_range("max_users", options.max_users, 1, limits::page_max);
   }
-  auto request = user_request(UserKind::list_users, {});
-  request->after = options.after;
-  request->max = options.max_users;
-  if (auto listed = execute(*state_, request); !listed) return std::move(listed).error();
+  const port::Ask ask{.question = port::Question::list_users,
+                      .after = options.after,
+                      .max = static_cast<std::uint32_t>(options.max_users)};
+  auto listed = detail::query(*state_, ask, state_->call_timeout());
+  if (!listed) return std::move(listed).error();
   std::vector<UserDescription> out;
-  for (auto& user : request->users) out.push_back(described(std::move(user)));
+  for (auto& user : listed->users) out.push_back(described(std::move(user)));
   return out;
 }
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "peerq/engine/retry.hpp"
+#include "peerq/engine/queue/retry.hpp"
 
 namespace peerq::detail {
 
@@ -136,11 +136,10 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
 
 void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer) {
   const QueueHandle& handle = *Access::handle(queue);
-  auto request = std::make_shared<node::CatalogRequest>(node::Kind::find_queue);
-  request->name = handle.name;
+  auto request = node::make_query({.question = port::Question::find_queue, .name = handle.name});
   request->on_done = [id = handle.id, answer = std::move(answer)](node::Request& ended) mutable {
     if (ended.error.code != errc::ok) return answer(ended.error);
-    const auto& config = static_cast<node::CatalogRequest&>(ended).configs.front();
+    const auto& config = ended.get<node::QueryRequest>().answer.configs.front();
     config.id == id ? answer(config.options) : answer(errc::queue_deleted);
   };
   handle.node->submit(std::move(request), handle.timeout, RunOn::any_thread);

@@ -25,7 +25,7 @@ namespace peerq {
 
 Result<Client> detail::assemble_client(ClientDependencies parts, const std::vector<std::string>& addresses,
                                        const ClientOptions& options) {
-  node::Surroundings surroundings{
+  node::Environment environment{
       .clock = std::move(parts.clock),
       .executor = parts.executor,
       .codec = wire::make_codec(),
@@ -33,11 +33,11 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
       .calendar = calendar::make_calendar(),
       .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>()};
   auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
-                                                    .entropy = parts.entropy,
-                                                    .identification = std::move(parts.identification),
-                                                    .transports = options.transports,
-                                                    .addresses = addresses});
+      std::move(environment), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                                                   .entropy = parts.entropy,
+                                                   .identification = std::move(parts.identification),
+                                                   .transports = options.transports,
+                                                   .addresses = addresses});
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = client,
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),

@@ -1,8 +1,8 @@
 // The composition root of a node: chooses the implementation of each port for a real process.
 
-#include <array>
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
@@ -10,7 +10,7 @@
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
 #include "calendar/system_calendar.hpp"
-#include "node/core.hpp"
+#include "node/local_node.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/engine/wording.hpp"
@@ -140,46 +140,57 @@ Error with_recovery_advice(Error error, const std::string& address) {
   return error;
 }
 
-}  // namespace
-
-namespace detail {
-
 /// Opens the replica of a replicated shard. A replica with a corrupt log is kept, so that it can be rebuilt.
-Result<void> open_group(node::CoreParts& core, ShardId id, port::Entropy& entropy, std::size_t cache_bytes) {
+Result<void> open_raft_group(const node::NodeResources& resources, ShardId id, port::Entropy& entropy,
+                             std::size_t cache_bytes, node::ShardParts& shard) {
+  port::Store& store = *resources.store;
   const port::StateMachine& machine =
-      id == catalog_shard ? static_cast<port::StateMachine&>(core.store->catalog()) : core.store->queues(id);
+      id == catalog_shard ? static_cast<port::StateMachine&>(store.catalog()) : store.queues(id);
   const replication::RaftOptions options{.shard = id,
-                                         .self = core.store->identity().peer,
+                                         .self = store.identity().peer,
                                          .seed = static_cast<std::uint32_t>(entropy.number()),
-                                         .election_timeout = core.handover_time,
+                                         .election_timeout = resources.election_timeout,
                                          .cache_bytes_max = cache_bytes,
                                          // Each peer checks logins and rights in its own copy.
                                          .announces_commits = id == catalog_shard,
                                          .applied = machine.applied()};
-  node::GroupPart& group = core.groups[id.value] = {};
-  auto opened = replication::open_raft(core.store->log(), options, core.clock->steady(), group.begun);
-  group.damage = std::move(opened.error);
-  if (opened.replica == nullptr) return group.damage;
-  group.consensus = opened.replica.get();
-  core.replicators[id.value] = std::move(opened.replica);
+  auto opened = replication::open_raft(store.log(), options, resources.clock->steady(), shard.first_update);
+  shard.damage = std::move(opened.error);
+  if (opened.replica == nullptr) return shard.damage;
+  shard.group = opened.replica.get();
+  shard.replicator = std::move(opened.replica);
   return {};
 }
 
-Result<void> make_replicators(node::CoreParts& core) {
+/// Opens all shards, indexed by shard id. In a cluster, the durable ones are replicated.
+Result<std::vector<node::ShardParts>> open_shards(const node::NodeResources& resources,
+                                                  const node::ReopenShard& open_replicated) {
+  using node::Persistence;
+  std::vector<node::ShardParts> shards(shard_count);
+  shards[catalog_shard.value] = {.name = "catalog"};
+  shards[data_shard.value] = {.name = "data"};
+  shards[interval_shard.value] = {.name = "interval", .persistence = Persistence::interval};
+  shards[memory_shard.value] = {.name = "memory", .persistence = Persistence::memory};
   for (const ShardId id : {catalog_shard, data_shard, interval_shard}) {
-    if (core.network != nullptr && id != interval_shard) {
-      if (auto opened = core.open_group(core, id); !opened) return opened;
+    node::ShardParts& shard = shards[id.value];
+    const bool is_durable = shard.persistence == Persistence::durable;
+    if (resources.network != nullptr && is_durable) {
+      if (auto opened = open_replicated(resources, id, shard); !opened) return std::move(opened).error();
       continue;
     }
-    auto found = core.store->log().state(id);
+    auto found = resources.store->log().state(id);
     if (!found) return std::move(found).error();
-    core.replicators[id.value] = replication::make_single_replicator(
-        *found, {.shard = id, .acknowledge_before_durable = id == interval_shard, .volatile_log = false});
+    shard.replicator = replication::make_single_replicator(
+        *found, {.shard = id, .acknowledge_before_durable = !is_durable, .volatile_log = false});
   }
-  core.replicators[memory_shard.value] = replication::make_single_replicator(
+  shards[memory_shard.value].replicator = replication::make_single_replicator(
       {}, {.shard = memory_shard, .acknowledge_before_durable = false, .volatile_log = true});
-  return {};
+  return shards;
 }
+
+}  // namespace
+
+namespace detail {
 
 SharedBytes initial_configuration() {
   return replication::encode_configuration({{.id = PeerId(1),
@@ -190,23 +201,25 @@ SharedBytes initial_configuration() {
 Result<Node> assemble(NodeDependencies parts) {
   const port::Identity identity = parts.store->identity();
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
-  node::CoreParts core_parts;
-  core_parts.clock = std::move(parts.clock);
-  core_parts.executor = parts.executor;
-  core_parts.codec = wire::make_codec();
-  core_parts.digest = security::make_body_digest();
-  core_parts.calendar = parts.calendar ? parts.calendar : calendar::make_calendar();
-  core_parts.observer = std::move(parts.observer);
-  core_parts.store = std::move(parts.store);
-  core_parts.max_waiting_bytes = parts.max_waiting_bytes;
-  core_parts.network = std::move(parts.network);
-  core_parts.handover_time = parts.election_timeout;
-  core_parts.entry_versions = parts.entry_versions;
-  core_parts.open_group = [entropy = parts.entropy, cache = parts.log_cache_bytes](auto& core, ShardId id) {
-    return open_group(core, id, *entropy, cache);
+  node::NodeResources resources;
+  resources.clock = std::move(parts.clock);
+  resources.executor = parts.executor;
+  resources.codec = wire::make_codec();
+  resources.digest = security::make_body_digest();
+  resources.calendar = parts.calendar ? parts.calendar : calendar::make_calendar();
+  resources.observer = std::move(parts.observer);
+  resources.store = std::move(parts.store);
+  resources.max_waiting_bytes = parts.max_waiting_bytes;
+  resources.network = std::move(parts.network);
+  resources.election_timeout = parts.election_timeout;
+  resources.entry_versions = parts.entry_versions;
+  node::ReopenShard reopen = [entropy = parts.entropy, cache = parts.log_cache_bytes](
+                                 const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
+    return open_raft_group(own, id, *entropy, cache, shard);
   };
-  if (auto made = make_replicators(core_parts); !made) return std::move(made).error();
-  auto core = std::make_shared<node::Core>(std::move(core_parts));
+  auto shards = open_shards(resources, reopen);
+  if (!shards) return std::move(shards).error();
+  auto core = std::make_shared<node::LocalNode>(std::move(resources), std::move(*shards), std::move(reopen));
   std::shared_ptr<node::Service> service = core;
   if (parts.make_service) service = parts.make_service(core);
   auto recovered = core->recover();

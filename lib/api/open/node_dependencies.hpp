@@ -6,7 +6,7 @@
 
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/clock.hpp"
@@ -17,7 +17,7 @@
 #include "peerq/port/store.hpp"
 
 namespace peerq::node {
-class Core;
+class LocalNode;
 class Service;
 }  // namespace peerq::node
 
@@ -50,7 +50,7 @@ struct NodeDependencies {
   engine::EntryVersions entry_versions = {};
   /// Called with the core, which receives the peer messages, before any is sent. Returns the service that
   /// this process submits requests to: the core itself, or a router in front of it.
-  UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::Core>&)> make_service = {};
+  UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::LocalNode>&)> make_service = {};
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.

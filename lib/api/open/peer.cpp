@@ -11,6 +11,7 @@
 #include "api/open/bootstrap.hpp"
 #include "api/open/local_transport.hpp"
 #include "calendar/system_calendar.hpp"
+#include "node/local_node.hpp"
 #include "peerq/engine/wording.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_certificate.hpp"
@@ -34,7 +35,7 @@ constexpr Milliseconds election_timeout_max{60'000};
 
 /// The provisional cluster id under which the initial members meet. A peer with a different list of addresses
 /// gets a different id, and is rejected.
-ClusterId founding_id(const std::vector<std::string>& addresses) {
+ClusterId bootstrap_cluster_id(const std::vector<std::string>& addresses) {
   std::string text = "peerq founding 1";
   for (const auto& address : addresses) text.append(1, '\0').append(address);
   const port::Digest::Value digest = security::make_body_digest()->of(as_bytes(text));
@@ -77,11 +78,11 @@ struct PeerOpening::Joined {
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<remote::KnownPeers> known = std::make_shared<remote::KnownPeers>();
   std::shared_ptr<const remote::PeerAuthenticator> authenticator;
-  std::shared_ptr<const remote::BootstrapPeer> founders;
+  std::shared_ptr<const remote::BootstrapPeer> bootstrap;
   std::shared_ptr<const remote::JoinConfig> joining;
   std::shared_ptr<remote::TimerExecutor> links_timer;
   std::shared_ptr<remote::PeerLinks> links;
-  std::shared_ptr<node::Core> core;
+  std::shared_ptr<node::LocalNode> core;
   std::shared_ptr<remote::Router> router;
 };
 
@@ -184,7 +185,7 @@ remote::PeerRules PeerOpening::bootstrap_rules(ClusterId cluster, PeerId place) 
   return out;
 }
 
-std::shared_ptr<const remote::BootstrapPeer> PeerOpening::founders(port::Founding answer) const {
+std::shared_ptr<const remote::BootstrapPeer> PeerOpening::make_bootstrap_peer(port::Founding answer) const {
   const auto addresses = sorted(options_.peers);
   std::vector<port::Server> places;
   PeerId own;
@@ -195,30 +196,30 @@ std::shared_ptr<const remote::BootstrapPeer> PeerOpening::founders(port::Foundin
   auto known = std::make_shared<remote::KnownPeers>();
   known->set_committed(places);
   auto authenticator = std::make_shared<remote::PeerAuthenticator>(
-      bootstrap_rules(founding_id(addresses), own), std::move(known));
+      bootstrap_rules(bootstrap_cluster_id(addresses), own), std::move(known));
   return std::make_shared<remote::BootstrapPeer>(std::move(authenticator), std::move(answer));
 }
 
-remote::BootstrapConfig PeerOpening::founding_parts(
-    const NodeDependencies& parts, std::shared_ptr<const remote::BootstrapPeer> founders) const {
+remote::BootstrapConfig PeerOpening::bootstrap_config(
+    const NodeDependencies& parts, std::shared_ptr<const remote::BootstrapPeer> bootstrap_peer) const {
   return {.clock = parts.clock,
           .executor = parts.executor,
           .entropy = parts.entropy,
           .protocol = protocol_,
           .transports = transports_,
-          .self = std::move(founders)};
+          .self = std::move(bootstrap_peer)};
 }
 
 /// Listens meanwhile, but answers only the other initial members.
 Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependencies& parts,
                                                              PeerId self) const {
-  const auto founders = this->founders({.peer = self});
-  const auto placeholder = std::make_shared<remote::Client>(node::Surroundings{.clock = parts.clock,
-                                                                               .executor = parts.executor,
-                                                                               .codec = wire::make_codec(),
-                                                                               .digest = nullptr,
-                                                                               .calendar = nullptr,
-                                                                               .observer = parts.observer},
+  const auto bootstrap_peer = make_bootstrap_peer({.peer = self});
+  const auto placeholder = std::make_shared<remote::Client>(node::Environment{.clock = parts.clock,
+                                                                              .executor = parts.executor,
+                                                                              .codec = wire::make_codec(),
+                                                                              .digest = nullptr,
+                                                                              .calendar = nullptr,
+                                                                              .observer = parts.observer},
                                                             remote::ClientConfig{.protocol = protocol_,
                                                                                  .entropy = parts.entropy,
                                                                                  .identification = nullptr,
@@ -231,12 +232,12 @@ Result<port::Founding> PeerOpening::discover_initial_members(const NodeDependenc
                                                                             .authenticator = nullptr,
                                                                             .cluster = {},
                                                                             .peer = self,
-                                                                            .bootstrap = founders});
+                                                                            .bootstrap = bootstrap_peer});
   server->retire();
   auto founding = [&]() -> Result<port::Founding> {
     if (auto listening = listen(*server); !listening) return listening.error();
     parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
-    return remote::bootstrap_cluster(founding_parts(parts, founders),
+    return remote::bootstrap_cluster(bootstrap_config(parts, bootstrap_peer),
                                      deadline_after(parts.clock->steady(), options_.forming_timeout));
   }();
   server->abandon();
@@ -253,8 +254,8 @@ Result<port::Founding> PeerOpening::request_join(const NodeDependencies& parts, 
   parts.observer->log(LogLevel::info, "waiting to join the cluster; an administrator must add this peer at " +
                                           options_.address);
   return remote::join_cluster(
-      founding_parts(parts, std::make_shared<remote::BootstrapPeer>(std::move(authenticator),
-                                                                    port::Founding{.peer = self})),
+      bootstrap_config(parts, std::make_shared<remote::BootstrapPeer>(std::move(authenticator),
+                                                                      port::Founding{.peer = self})),
       deadline_after(parts.clock->steady(), options_.forming_timeout));
 }
 
@@ -327,11 +328,12 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   port::Founding answer{.peer = joined.identity.peer,
                         .identity = joined.identity,
                         .members = std::move(members->initial_members)};
-  if (!joins()) joined.founders = founders(std::move(answer));
-  auto newcomers = std::make_shared<remote::KnownPeers>();
+  if (!joins()) joined.bootstrap = make_bootstrap_peer(std::move(answer));
+  auto joining_peers = std::make_shared<remote::KnownPeers>();
   joined.joining = std::make_shared<remote::JoinConfig>(remote::JoinConfig{
       .authenticator = std::make_shared<remote::PeerAuthenticator>(
-          bootstrap_rules(remote::joining_cluster(), remote::provisional_id(options_.address)), newcomers),
+          bootstrap_rules(remote::joining_cluster(), remote::provisional_id(options_.address)),
+          joining_peers),
       .identity = joined.identity});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       rules(joined.identity.cluster, joined.identity.peer), joined.known);
@@ -344,16 +346,16 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
                                        .authenticator = joined.authenticator},
                               .executor = joined.links_timer,
                               .transports = transports_,
-                              .joining_peers = std::move(newcomers)});
+                              .joining_peers = std::move(joining_peers)});
   parts.network = joined.links;
   parts.election_timeout = options_.election_timeout;
-  parts.make_service = [this](const std::shared_ptr<node::Core>& core) { return make_router(core); };
+  parts.make_service = [this](const std::shared_ptr<node::LocalNode>& core) { return make_router(core); };
   return {};
 }
 
 /// Creates the router. It uses clients of its own to forward what the core cannot serve: to the leader, or to
 /// the home peer of a queue that is not replicated.
-std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::Core>& core) {
+std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::LocalNode>& core) {
   Joined& joined = *joined_;
   joined.core = core;
   joined.links_timer->start(core);
@@ -365,14 +367,14 @@ std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<no
                              .addresses = {},
                              .max_waiting_bytes = joined.max_waiting_bytes};
   const auto make_client = [core](remote::ClientConfig own) {
-    node::Surroundings surroundings = core->surroundings();
-    auto timer = std::make_shared<remote::TimerExecutor>(std::move(surroundings.executor));
+    node::Environment environment = core->environment();
+    auto timer = std::make_shared<remote::TimerExecutor>(std::move(environment.executor));
     timer->start(core);
-    surroundings.executor = std::move(timer);
-    return std::make_shared<remote::Client>(std::move(surroundings), std::move(own));
+    environment.executor = std::move(timer);
+    return std::make_shared<remote::Client>(std::move(environment), std::move(own));
   };
-  auto others = make_client(parts);
-  auto make_way = [make_client, parts](PeerId home) {
+  auto leader_client = make_client(parts);
+  auto make_home_client = [make_client, parts](PeerId home) {
     remote::ClientConfig own = parts;
     own.uses_session = false;
     own.no_quorum_detail =
@@ -381,12 +383,12 @@ std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<no
   };
   joined.router =
       std::make_shared<remote::Router>(remote::RouterConfig{.core = core,
-                                                            .leader_client = std::move(others),
-                                                            .make_home_client = std::move(make_way),
+                                                            .leader_client = std::move(leader_client),
+                                                            .make_home_client = std::move(make_home_client),
                                                             .known = joined.known,
                                                             .links = joined.links,
                                                             .transports = transports_});
-  core->set_elsewhere(joined.router);
+  core->set_forwarder(joined.router);
   return joined.router;
 }
 
@@ -404,7 +406,7 @@ Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticat
       .peer = identity.peer,
       .peers = joined.authenticator,
       .peer_listener = joined.core,
-      .bootstrap = joined.founders,
+      .bootstrap = joined.bootstrap,
       .joining = joined.joining});
   joined.router->serve(server);
   return listen(*server);

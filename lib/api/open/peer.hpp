@@ -66,14 +66,14 @@ class PeerOpening {
   /// Whether this peer joins an existing cluster, that is, its address is not in `peers`.
   bool joins() const;
   Result<port::Founding> request_join(const NodeDependencies& parts, PeerId self) const;
-  remote::BootstrapConfig founding_parts(const NodeDependencies& parts,
-                                         std::shared_ptr<const remote::BootstrapPeer> founders) const;
+  remote::BootstrapConfig bootstrap_config(const NodeDependencies& parts,
+                                           std::shared_ptr<const remote::BootstrapPeer> bootstrap_peer) const;
   Result<port::Founding> discover_initial_members(const NodeDependencies& parts, PeerId self) const;
-  std::shared_ptr<const remote::BootstrapPeer> founders(port::Founding answer) const;
+  std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(port::Founding answer) const;
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
   remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;
-  std::shared_ptr<node::Service> make_router(const std::shared_ptr<node::Core>& core);
+  std::shared_ptr<node::Service> make_router(const std::shared_ptr<node::LocalNode>& core);
 
   ClusterOptions options_;
   std::vector<std::shared_ptr<port::Transport>> transports_;

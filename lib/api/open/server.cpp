@@ -53,16 +53,17 @@ Result<Server> Server::start_over(const Node& node, const std::vector<std::strin
   const auto& state = detail::Access::state(node);
   const port::Identity* identity = state->identity();
   if (identity == nullptr) return Error(errc::closed);
-  auto doorkeeper = os::catch_shortage([&]() -> Result<std::shared_ptr<remote::ClientAuthenticator>> {
-    return detail::make_client_authenticator(state->service(), options.insecure);
-  });
-  if (!doorkeeper) return std::move(doorkeeper).error();
+  auto client_authenticator =
+      os::catch_shortage([&]() -> Result<std::shared_ptr<remote::ClientAuthenticator>> {
+        return detail::make_client_authenticator(state->service(), options.insecure);
+      });
+  if (!client_authenticator) return std::move(client_authenticator).error();
   auto server = std::make_shared<remote::Server>(
       remote::ServerConfig{.service = state->service(),
                            .protocol = wire::make_protocol_codec(),
                            .sealer = std::shared_ptr<const port::ReceiptSealer>(state, &state->sealer()),
                            .entropy = security::make_system_entropy(),
-                           .authenticator = std::move(*doorkeeper),
+                           .authenticator = std::move(*client_authenticator),
                            .cluster = identity->cluster,
                            .peer = identity->peer});
   auto started = std::make_shared<detail::ServerState>(state, std::move(server), options.transports);

@@ -47,7 +47,7 @@ void submit(const QueueHandle& queue, Made request, UniqueFunction<void(Result<D
             RunOn where) {
   if (!request) return queue.node->refuse(std::move(answer), std::move(request).error(), where);
   (*request)->on_done = [answer = std::move(answer)](node::Request& ended) mutable {
-    answer(answer_of(static_cast<const node::SettleRequest&>(ended)));
+    answer(answer_of(ended.get<node::SettleRequest>()));
   };
   queue.node->submit(std::move(*request), queue.timeout, where);
 }

@@ -8,7 +8,7 @@
 #include <algorithm>
 
 #include "api/arguments.hpp"
-#include "api/node_state.hpp"
+#include "api/calls.hpp"
 
 namespace peerq {
 
@@ -38,15 +38,15 @@ HoldKind kind_of(engine::HoldKind kind) noexcept {
 }
 
 /// A duration left on the lease clock is converted to a point in time with the current wall clock.
-Hold hold_of(const detail::QueueHandle& queue, const engine::Hold& hold, const node::QueryRequest& answer,
+Hold hold_of(const detail::QueueHandle& queue, const engine::Hold& hold, const port::LeaseProof& proof,
              WallTime now) {
   Hold out{.kind = kind_of(hold.kind), .until = {}, .receipt = {}};
   if (out.kind == HoldKind::in_flight || out.kind == HoldKind::group_leased) {
     out.receipt = queue.node->sealer().seal({.queue = queue.id,
                                              .lease = hold.lease,
-                                             .epoch = answer.epoch,
+                                             .epoch = proof.epoch,
                                              .principal = queue.node->core().principal(),
-                                             .seal = answer.seal});
+                                             .seal = proof.seal});
   }
   if (hold.until.ms != 0) out.until = detail::to_time_point(hold.until);
   if (hold.left_ms != 0) out.until = detail::to_time_point(now + Milliseconds(hold.left_ms));
@@ -110,17 +110,15 @@ std::string to_string(const Explanation& explanation) {
 }
 
 Result<Explanation> Queue::explain(const MessageId& id) const {
-  auto request = std::make_shared<node::QueryRequest>(node::Kind::explain);
-  detail::address(*request, *handle_);
-  request->id = id;
-  handle_->node->call(request, handle_->timeout);
-  if (request->error == errc::message_not_found) return detail::no_such_message(name(), id);
-  if (request->error.code != errc::ok) return request->error;
-  engine::Explanation& found = request->explanation;
+  auto answer = detail::query(*handle_, {.question = port::Question::explain, .id = id});
+  if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(name(), id);
+  if (!answer) return std::move(answer).error();
+  engine::Explanation& found = *answer->explanation;
   Explanation out{
       .status = detail::status_of(found.state), .group_id = std::move(found.group_id), .holds = {}};
   const WallTime now = handle_->node->core().clock().wall();
-  for (const engine::Hold& hold : found.holds) out.holds.push_back(hold_of(*handle_, hold, *request, now));
+  for (const engine::Hold& hold : found.holds)
+    out.holds.push_back(hold_of(*handle_, hold, answer->explained, now));
   return out;
 }
 

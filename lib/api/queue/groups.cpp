@@ -1,8 +1,8 @@
 // Queue: listing, pausing and parking message groups, and cancelling messages.
 
 #include "api/arguments.hpp"
+#include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "api/node_state.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -13,12 +13,8 @@ using detail::QueueHandle;
 
 Result<void> change_group(const QueueHandle& queue, engine::GroupVerb verb, std::string_view group_id) {
   if (Error error = detail::check_group(group_id); error.code != errc::ok) return error;
-  auto request = std::make_shared<node::ChangeGroupRequest>();
-  detail::address_once(*request, queue);
-  request->verb = verb;
-  request->group_id = group_id;
-  queue.node->call(request, queue.timeout);
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
+  return detail::without_reply(
+      detail::execute(queue, engine::ChangeGroup{queue.id, verb, as_bytes(group_id)}));
 }
 
 GroupSummary summary_of(engine::GroupInfo&& info) {
@@ -41,14 +37,11 @@ Result<Deleted> cancelled_of(const engine::ItemReply& item) {
 
 Result<std::vector<Result<Deleted>>> cancel_all(const QueueHandle& queue, std::span<const MessageId> ids) {
   if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
-  auto request = std::make_shared<node::CancelMessagesRequest>();
-  detail::address_once(*request, queue);
-  request->ids.assign(ids.begin(), ids.end());
-  queue.node->call(request, queue.timeout);
-  if (request->error.code != errc::ok) return request->error;
+  auto reply = detail::execute(queue, engine::Cancel{queue.id, ids});
+  if (!reply) return std::move(reply).error();
   std::vector<Result<Deleted>> out;
-  out.reserve(request->reply.items.size());
-  for (const auto& item : request->reply.items) out.push_back(cancelled_of(item));
+  out.reserve(reply->items.size());
+  for (const auto& item : reply->items) out.push_back(cancelled_of(item));
   return out;
 }
 
@@ -94,15 +87,13 @@ Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {
   GroupPage out;
   std::string after = options.after;
   do {
-    auto request = std::make_shared<node::QueryRequest>(node::Kind::groups);
-    detail::address(*request, *handle_);
-    request->after = after;
-    request->max_groups = options.max_groups - out.groups.size();
-    request->group_state = options.state;
-    handle_->node->call(request, handle_->timeout);
-    if (request->error.code != errc::ok) return request->error;
-    for (auto& info : request->groups.groups) out.groups.push_back(summary_of(std::move(info)));
-    out.next = std::move(request->groups.next);
+    const auto wanted = static_cast<std::uint32_t>(options.max_groups - out.groups.size());
+    auto answer = detail::query(
+        *handle_,
+        {.question = port::Question::groups, .after = after, .max = wanted, .group_state = options.state});
+    if (!answer) return std::move(answer).error();
+    for (auto& info : answer->groups->groups) out.groups.push_back(summary_of(std::move(info)));
+    out.next = std::move(answer->groups->next);
     if (out.next) after = *out.next;
   } while (out.next && out.groups.size() < options.max_groups && clock.steady() < until);
   return out;

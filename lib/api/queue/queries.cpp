@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "api/arguments.hpp"
+#include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "api/node_state.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -14,12 +14,7 @@ namespace peerq {
 namespace {
 
 using detail::QueueHandle;
-using node::CatalogRequest;
-using node::Kind;
-using node::QueryRequest;
-
-using detail::address;
-using detail::address_once;
+using port::Question;
 
 /// The engine has two states for a ready message; the API has one.
 std::optional<engine::MessageState> state_of(std::optional<MessageStatus> status) {
@@ -74,23 +69,20 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
   ListPage out;
   out.applied = std::numeric_limits<std::uint64_t>::max();
   do {
-    auto request = std::make_shared<QueryRequest>(Kind::page);
-    address(*request, queue);
-    request->page_request = wanted;
-    request->stale_ok = stale_ok;
-    queue.node->call(request, queue.timeout);
-    if (request->error.code != errc::ok) return request->error;
-    const LogIndex applied = request->page.applied;
+    auto answer = detail::query(queue, {.question = Question::page, .page = wanted, .stale_ok = stale_ok});
+    if (!answer) return std::move(answer).error();
+    const engine::MessagePage& page = *answer->page;
+    const LogIndex applied = page.applied;
     out.applied = std::min(out.applied, applied.value);  // a client may have switched peers meanwhile
-    for (const auto& info : request->page.messages) {
+    for (const auto& info : page.messages) {
       auto summary = summary_of(core.codec(), info, applied, wanted.with_payload);
       if (!summary) return std::move(summary).error();
       out.messages.push_back(std::move(*summary));
     }
     out.next.reset();
-    if (!request->page.next) break;
-    out.next = request->page.next->value;
-    wanted.after = *request->page.next;
+    if (!page.next) break;
+    out.next = page.next->value;
+    wanted.after = *page.next;
     wanted.max_messages = most - out.messages.size();
   } while (wanted.max_messages != 0 && core.clock().steady() < until);
   return out;
@@ -102,18 +94,15 @@ Error check_page(std::size_t max_messages) {
 }
 
 Result<void> set_paused(const QueueHandle& queue, bool paused) {
-  auto request = std::make_shared<CatalogRequest>(Kind::pause_queue);
-  request->name = queue.name;
-  request->queue = queue.id;
-  request->flag = paused;
-  queue.node->call(request, queue.timeout);
-  if (request->error.code == errc::queue_not_found) return errc::queue_deleted;
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
+  const auto request = node::make_command(engine::PauseQueue{queue.name, queue.id, paused});
+  auto reply = detail::execute(*queue.node, request, queue.timeout);
+  if (!reply && reply.error() == errc::queue_not_found) return errc::queue_deleted;
+  return detail::without_reply(std::move(reply));
 }
 
-Result<std::uint64_t> counted(const node::Request& request) {
-  if (request.error.code != errc::ok) return request.error;
-  return request.reply.count;
+Result<std::uint64_t> counted(const Result<engine::Reply>& reply) {
+  if (!reply) return reply.error();
+  return reply->count;
 }
 
 QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now) {
@@ -126,9 +115,9 @@ QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now) {
   return out;
 }
 
-Result<QueueStatistics> statistics_of(const QueueHandle& queue, const QueryRequest& finished) {
-  if (finished.error.code != errc::ok) return finished.error;
-  return statistics_of(finished.facts, queue.node->core().clock().wall());
+Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<port::Answer>& answer) {
+  if (!answer) return answer.error();
+  return statistics_of(*answer->facts, queue.node->core().clock().wall());
 }
 
 }  // namespace
@@ -170,27 +159,20 @@ Queue Queue::within(Milliseconds timeout) const {
 }
 
 Result<QueueOptions> Queue::options() const {
-  auto request = std::make_shared<CatalogRequest>(Kind::find_queue);
-  request->name = handle_->name;
-  handle_->node->call(request, handle_->timeout);
-  if (request->error.code == errc::queue_not_found) return errc::queue_deleted;
-  if (request->error.code != errc::ok) return request->error;
-  if (request->configs.front().id != handle_->id) return errc::queue_deleted;
-  return request->configs.front().options;
+  auto config = detail::find_queue(*handle_->node, handle_->name, handle_->timeout);
+  if (!config && config.error() != errc::queue_not_found) return std::move(config).error();
+  if (!config || config->id != handle_->id) return errc::queue_deleted;
+  return std::move(config->options);
 }
 
 Result<QueueStatistics> Queue::statistics() const {
-  auto request = std::make_shared<QueryRequest>(Kind::facts);
-  address(*request, *handle_);
-  handle_->node->call(request, handle_->timeout);
-  return statistics_of(*handle_, *request);
+  return statistics_of(*handle_, detail::query(*handle_, {.question = Question::facts}));
 }
 
 void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
-  auto request = std::make_shared<QueryRequest>(Kind::facts);
-  address(*request, *handle_);
+  auto request = detail::make_query(*handle_, {.question = Question::facts});
   request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& finished) mutable {
-    answer(statistics_of(*queue, static_cast<const QueryRequest&>(finished)));
+    answer(statistics_of(*queue, detail::take_answer(finished)));
   };
   handle_->node->submit(std::move(request), handle_->timeout, where);
 }
@@ -222,22 +204,15 @@ Result<ListPage> Queue::list(const ListOptions& options) const {
 }
 
 Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
-  auto request = std::make_shared<QueryRequest>(Kind::get);
-  address(*request, *handle_);
-  request->id = id;
-  request->stale_ok = options.stale_ok;
-  handle_->node->call(request, handle_->timeout);
-  if (request->error == errc::message_not_found) return detail::no_such_message(name(), id);
-  if (request->error.code != errc::ok) return request->error;
-  const engine::MessagePage& page = request->page;
+  auto answer = detail::query(*handle_, {.question = Question::get, .id = id, .stale_ok = options.stale_ok});
+  if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(name(), id);
+  if (!answer) return std::move(answer).error();
+  const engine::MessagePage& page = *answer->page;
   return summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);
 }
 
 Result<std::uint64_t> Queue::purge() const {
-  auto request = std::make_shared<node::PurgeRequest>();
-  address_once(*request, *handle_);
-  handle_->node->call(request, handle_->timeout);
-  return counted(*request);
+  return counted(detail::execute(*handle_, engine::Purge{handle_->id}));
 }
 
 Result<void> Queue::pause() const { return set_paused(*handle_, true); }
@@ -245,20 +220,12 @@ Result<void> Queue::resume() const { return set_paused(*handle_, false); }
 
 Result<std::uint64_t> Queue::kick(std::span<const MessageId> ids) const {
   if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
-  auto request = std::make_shared<node::KickRequest>();
-  address_once(*request, *handle_);
-  request->ids.assign(ids.begin(), ids.end());
-  handle_->node->call(request, handle_->timeout);
-  return counted(*request);
+  return counted(detail::execute(*handle_, engine::Kick{handle_->id, ids}));
 }
 
 Result<std::uint64_t> Queue::kick_all(std::uint32_t max_messages) const {
   if (Error error = check_page(max_messages); error.code != errc::ok) return error;
-  auto request = std::make_shared<node::KickRequest>();
-  address_once(*request, *handle_);
-  request->max_messages = max_messages;
-  handle_->node->call(request, handle_->timeout);
-  return counted(*request);
+  return counted(detail::execute(*handle_, engine::Kick{handle_->id, {}, max_messages}));
 }
 
 }  // namespace peerq

@@ -8,7 +8,7 @@
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::detail {
 

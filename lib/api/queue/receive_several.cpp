@@ -255,7 +255,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   /// Collects the result of one request. Its error is ignored if another request has already ended the
   /// receive.
   void take(std::size_t index, node::Request& done) {
-    auto result = detail::deliveries_of(static_cast<ReceiveRequest&>(done), parts_[index].queues);
+    auto result = detail::deliveries_of(done.get<ReceiveRequest>(), parts_[index].queues);
     if (result) {
       for (auto& delivery : *result) got_.push_back(std::move(delivery));
     } else if (error_.code == errc::ok && !ending_) {

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 
 namespace peerq::detail {
 

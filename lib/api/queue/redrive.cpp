@@ -2,22 +2,14 @@
 
 #include <map>
 
-#include "api/node_state.hpp"
-#include "peerq/engine/validate.hpp"
+#include "api/calls.hpp"
+#include "peerq/engine/commands/validate.hpp"
 
 namespace peerq {
 
 namespace {
 
 using detail::QueueHandle;
-
-Result<engine::QueueConfig> find_config(const QueueHandle& queue, const std::string& name) {
-  auto request = std::make_shared<node::CatalogRequest>(node::Kind::find_queue);
-  request->name = name;
-  queue.node->call(request, queue.timeout);
-  if (request->error.code != errc::ok) return request->error;
-  return std::move(request->configs.front());
-}
 
 Error in_field(const char* field, const Error& error) {
   return {error.code, std::string(field) + " " + error.detail};
@@ -27,7 +19,7 @@ Error in_field(const char* field, const Error& error) {
 Result<QueueId> target_of(const QueueHandle& queue, const std::string& name) {
   if (name.empty()) return QueueId(0);
   if (Error error = engine::validate_name(name); error.code != errc::ok) return in_field("target", error);
-  const auto found = find_config(queue, name);
+  const auto found = detail::find_queue(*queue.node, name, queue.timeout);
   if (!found) {
     const bool missing = found.error() == errc::queue_not_found;
     return missing ? in_field("target", engine::no_such_queue(name)) : found.error();
@@ -41,7 +33,7 @@ Result<QueueId> target_of(const QueueHandle& queue, const std::string& name) {
 }
 
 Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveOptions& options) {
-  engine::StartRedrive command;
+  engine::StartRedrive command{.queue = queue.id};
   auto target = target_of(queue, options.target);
   if (!target) return std::move(target).error();
   command.target = *target;
@@ -77,7 +69,7 @@ class RedriveSources {
 
   Result<bool> has(const engine::NoteRow& note) {
     if (const auto known = known_.find(note.source); known != known_.end()) return known->second;
-    const auto found = find_config(*queue_, note.source_name);
+    const auto found = detail::find_queue(*queue_->node, note.source_name, queue_->timeout);
     const errc code = found ? errc::ok : found.error().code;
     // A user who may not see the queue may still redrive to it.
     const bool hidden = code == errc::permission_denied;
@@ -90,25 +82,16 @@ class RedriveSources {
   std::map<QueueId, bool> known_;
 };
 
-Result<void> called(const QueueHandle& queue, const std::shared_ptr<node::RedriveRequest>& request) {
-  detail::address_once(*request, queue);
-  queue.node->call(request, queue.timeout);
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
-}
-
 }  // namespace
 
 Result<void> Queue::redrive(const RedriveOptions& options) const {
   auto command = command_of(*handle_, options);
   if (!command) return std::move(command).error();
-  auto request = std::make_shared<node::RedriveRequest>(node::Kind::start_redrive);
-  request->command = *command;
-  request->source = options.source;
-  return called(*handle_, request);
+  return detail::without_reply(detail::execute(*handle_, *command));
 }
 
 Result<void> Queue::stop_redrive() const {
-  return called(*handle_, std::make_shared<node::RedriveRequest>(node::Kind::stop_redrive));
+  return detail::without_reply(detail::execute(*handle_, engine::StopRedrive{handle_->id}));
 }
 
 Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) const {
@@ -117,34 +100,29 @@ Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) cons
   std::uint64_t count = 0;
   RedriveSources sources(*handle_);
   for (std::optional<Sequence> after = Sequence{0}; after;) {
-    auto request = std::make_shared<node::QueryRequest>(node::Kind::page);
-    request->queue = handle_->id;
-    request->shard = handle_->shard;
-    request->page_request.state = engine::MessageState::ready;
-    request->page_request.after = *after;
-    request->page_request.max_messages = limits::page_max;
-    request->page_request.with_payload = false;
-    handle_->node->call(request, handle_->timeout);
-    if (request->error.code != errc::ok) return request->error;
-    for (const auto& message : request->page.messages) {
+    port::Ask ask{.question = port::Question::page};
+    ask.page.state = engine::MessageState::ready;
+    ask.page.after = *after;
+    ask.page.max_messages = limits::page_max;
+    ask.page.with_payload = false;
+    auto answer = detail::query(*handle_, ask);
+    if (!answer) return std::move(answer).error();
+    for (const auto& message : answer->page->messages) {
       if (!is_selected(*command, message)) continue;
       const auto moves = command->target.value != 0 ? Result(true) : sources.has(message.note);
       if (!moves) return moves.error();
       if (*moves && ++count == options.max_messages) return count;
     }
-    after = request->page.next;
+    after = answer->page->next;
   }
   return count;
 }
 
 Result<std::optional<RedriveStatus>> Queue::redrive_status() const {
-  auto request = std::make_shared<node::QueryRequest>(node::Kind::redrive_status);
-  request->queue = handle_->id;
-  request->shard = handle_->shard;
-  handle_->node->call(request, handle_->timeout);
-  if (request->error.code != errc::ok) return request->error;
-  if (!request->redrive) return std::optional<RedriveStatus>();
-  const auto& row = *request->redrive;
+  auto answer = detail::query(*handle_, {.question = port::Question::redrive_status});
+  if (!answer) return std::move(answer).error();
+  if (!answer->redrive) return std::optional<RedriveStatus>();
+  const auto& row = *answer->redrive;
   return std::optional(RedriveStatus{.moved = row.moved,
                                      .skipped = row.skipped,
                                      .failed = row.failed,

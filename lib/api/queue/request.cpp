@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/arguments.hpp"
+#include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
@@ -15,7 +16,7 @@ namespace peerq {
 namespace {
 
 using detail::QueueHandle;
-using node::OutcomeRequest;
+using node::QueryRequest;
 using node::SendRequest;
 using Handle = std::shared_ptr<const QueueHandle>;
 
@@ -42,11 +43,8 @@ std::shared_ptr<SendRequest> make_send(const QueueHandle& queue, std::string_vie
   return request;
 }
 
-std::shared_ptr<OutcomeRequest> make_wait(const QueueHandle& queue, const MessageId& id) {
-  auto request = std::make_shared<OutcomeRequest>();
-  detail::address(*request, queue);
-  request->id = id;
-  return request;
+std::shared_ptr<QueryRequest> make_wait(const QueueHandle& queue, const MessageId& id) {
+  return detail::make_query(queue, {.question = port::Question::outcome, .id = id});
 }
 
 Milliseconds time_left(const QueueHandle& queue, SteadyTime until) {
@@ -75,10 +73,10 @@ OutcomeKind kind_of(engine::Fate fate) {
   return OutcomeKind::done;
 }
 
-Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& request) {
+Result<RequestOutcome> outcome_of(const QueueHandle& queue, QueryRequest& request) {
   if (request.error.code != errc::ok) return request.error;
-  auto& row = request.outcome;
-  RequestOutcome out{.id = request.id,
+  auto& row = *request.answer.outcome;
+  RequestOutcome out{.id = request.ask.id,
                      .kind = kind_of(row.fate),
                      .result = {},
                      .attributes = {},
@@ -88,7 +86,7 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& requ
   const SharedBytes bytes = SharedBytes::copy(as_bytes(row.result));
   auto view = queue.node->core().codec().read_message(bytes);
   if (!view)
-    return Error(errc::corrupt, "the outcome of message " + to_string(request.id) +
+    return Error(errc::corrupt, "the outcome of message " + to_string(request.ask.id) +
                                     " cannot be decoded: " + view.error().text());
   out.result = as_text(view->body);
   for (const auto& attribute : view->attributes)
@@ -97,10 +95,10 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& requ
 }
 
 /// The message was sent, so a wait that ends early means that its outcome is unknown (S57).
-Result<RequestOutcome> requested(const QueueHandle& queue, OutcomeRequest& request) {
+Result<RequestOutcome> requested(const QueueHandle& queue, QueryRequest& request) {
   const auto open = [&](std::string_view why) {
     return Error(errc::outcome_unknown,
-                 fmt::format("message {} was sent, but {}", to_string(request.id), why));
+                 fmt::format("message {} was sent, but {}", to_string(request.ask.id), why));
   };
   switch (request.error.code) {
     case errc::timeout: return open("it has no outcome yet; ask again with Queue::outcome");
@@ -152,7 +150,7 @@ void Queue::request_async(std::string_view body, const RequestOptions& options,
                until](SendRequest& send) mutable {
     auto id = sent_by(*queue, send, stop);
     if (!id) return answer(std::move(id).error());
-    auto ended = [queue, answer = std::move(answer)](OutcomeRequest& wait) mutable {
+    auto ended = [queue, answer = std::move(answer)](QueryRequest& wait) mutable {
       answer(requested(*queue, wait));
     };
     detail::submit(queue->node, make_wait(*queue, id->id), time_left(*queue, until), stop, where,
@@ -179,7 +177,7 @@ void Queue::outcome_async(const MessageId& id, const OutcomeOptions& options,
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) {
     return handle_->node->refuse(std::move(answer), std::move(error), where);
   }
-  auto ended = [queue = handle_, answer = std::move(answer)](OutcomeRequest& wait) mutable {
+  auto ended = [queue = handle_, answer = std::move(answer)](QueryRequest& wait) mutable {
     answer(outcome_of(*queue, wait));
   };
   detail::submit(handle_->node, make_wait(*handle_, id), options.timeout.value_or(handle_->timeout),

@@ -1,16 +1,16 @@
 // Queue: recurring schedules.
 
 #include "api/arguments.hpp"
+#include "api/calls.hpp"
 #include "api/queue/outgoing.hpp"
 #include "calendar/spelling.hpp"
-#include "peerq/engine/validate.hpp"
+#include "peerq/engine/commands/validate.hpp"
 
 namespace peerq {
 
 namespace {
 
 using detail::QueueHandle;
-using node::ScheduleRequest;
 
 Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptions& options) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
@@ -23,17 +23,6 @@ Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptio
             "a schedule's message cannot have a deduplication_id: each run sends a new message"};
   }
   return detail::check_message(queue, options.body, options.message);
-}
-
-/// A spelling that every version reads is stored as it was given; others are rewritten.
-Result<void> set_timing(const port::Calendar& known, const ScheduleOptions& options,
-                        ScheduleRequest& request) {
-  request.specification = options.specification;
-  request.zone = options.zone;
-  if (known.check_schedule(request.specification, request.zone)) return {};
-  request.specification = calendar::standard_specification(options.specification);
-  request.zone = calendar::standard_zone(options.zone);
-  return known.check_schedule(request.specification, request.zone);
 }
 
 ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
@@ -54,40 +43,45 @@ ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
 
 Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& options) const {
   if (Error error = check(*handle_, name, options); error.code != errc::ok) return error;
-  auto request = std::make_shared<ScheduleRequest>(node::Kind::put_schedule);
-  if (auto timed = set_timing(handle_->node->core().calendar(), options, *request); !timed) return timed;
-  detail::address_once(*request, *handle_);
-  request->name = name;
-  request->missed = options.missed;
-  detail::reserve(*request, 1);
-  detail::add_message(*handle_, options.body, options.message, *request);
-  handle_->node->call(request, handle_->timeout);
-  return request->error.code == errc::ok ? Result<void>() : Result<void>(request->error);
+  // A spelling that every version reads is stored as it was given; others are rewritten.
+  const port::Calendar& known = handle_->node->core().calendar();
+  std::string specification = options.specification;
+  std::string zone = options.zone;
+  if (!known.check_schedule(specification, zone)) {
+    specification = calendar::standard_specification(options.specification);
+    zone = calendar::standard_zone(options.zone);
+    if (auto checked = known.check_schedule(specification, zone); !checked) return checked;
+  }
+  node::Outgoing message;
+  detail::reserve(message, 1);
+  detail::add_message(*handle_, options.body, options.message, message);
+  const engine::PutSchedule put{.queue = handle_->id,
+                                .name = name,
+                                .specification = specification,
+                                .zone = zone,
+                                .missed = options.missed,
+                                .anchor = {},
+                                .item = message.items.front(),
+                                .runs_ms = {}};
+  return detail::without_reply(detail::execute(*handle_, put));
 }
 
 Result<std::vector<ScheduleSummary>> Queue::schedules() const {
   std::vector<ScheduleSummary> out;
   for (std::string after;;) {
-    auto request = std::make_shared<node::QueryRequest>(node::Kind::schedules);
-    request->queue = handle_->id;
-    request->shard = handle_->shard;
-    request->after = after;
-    handle_->node->call(request, handle_->timeout);
-    if (request->error.code != errc::ok) return request->error;
-    if (request->schedules.empty()) return out;
-    for (auto& info : request->schedules) out.push_back(summary_of(std::move(info)));
+    auto answer = detail::query(*handle_, {.question = port::Question::schedules, .after = after});
+    if (!answer) return std::move(answer).error();
+    if (answer->schedules.empty()) return out;
+    for (auto& info : answer->schedules) out.push_back(summary_of(std::move(info)));
     after = out.back().name;
   }
 }
 
 Result<bool> Queue::remove_schedule(std::string_view name) const {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  auto request = std::make_shared<ScheduleRequest>(node::Kind::remove_schedule);
-  detail::address_once(*request, *handle_);
-  request->name = name;
-  handle_->node->call(request, handle_->timeout);
-  if (request->error.code != errc::ok) return request->error;
-  return request->reply.count > 0;
+  auto reply = detail::execute(*handle_, engine::RemoveSchedule{handle_->id, name});
+  if (!reply) return std::move(reply).error();
+  return reply->count > 0;
 }
 
 }  // namespace peerq

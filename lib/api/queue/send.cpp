@@ -97,7 +97,7 @@ Error whole_error(const QueueHandle& queue, const node::Request& request) {
 }
 
 Result<Sent> single_result(const QueueHandle& queue, const node::Request& request) {
-  const auto& send = static_cast<const SendRequest&>(request);
+  const auto& send = request.get<SendRequest>();
   detail::note_options(queue, send);
   if (request.error.code != errc::ok) return whole_error(queue, request);
   PEERQ_ASSERT(request.reply.items.size() == 1);
@@ -179,7 +179,7 @@ void Queue::send_async(std::span<const Message> messages, const BatchOptions& op
     return handle_->node->call_at(SteadyTime{}, std::move(now), where);
   }
   batch->request->on_done = [ended = std::move(ended)](node::Request& r) mutable {
-    ended(static_cast<const SendRequest*>(&r));
+    ended(&r.get<SendRequest>());
   };
   handle_->node->submit(std::move(batch->request), options.timeout.value_or(handle_->timeout), where);
 }

@@ -33,7 +33,7 @@ void submit(const std::shared_ptr<NodeState>& node, const std::shared_ptr<R>& re
   auto on_stop = std::make_shared<std::optional<OnStop>>();
   request->on_done = [ended = std::move(ended), on_stop](node::Request& finished) mutable {
     on_stop->reset();
-    ended(static_cast<R&>(finished));
+    ended(finished.get<R>());
   };
   if (stop.stop_possible()) on_stop->emplace(stop, cancel);
   node->submit(request, timeout, where);

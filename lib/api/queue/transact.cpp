@@ -5,7 +5,7 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
-#include "peerq/engine/validate.hpp"
+#include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -184,7 +184,7 @@ void QueueService::transact_async(const Transaction& transaction, const Transact
   request->on_done = [queues = std::move(made->queues),
                       answer = std::move(answer)](node::Request& r) mutable {
     // A non-owning pointer: the request is alive during its callback, and owning it here would form a cycle.
-    const std::shared_ptr<TransactRequest> same(std::shared_ptr<void>(), static_cast<TransactRequest*>(&r));
+    const std::shared_ptr<TransactRequest> same(std::shared_ptr<void>(), &r.get<TransactRequest>());
     answer(result_of({.request = same, .queues = std::move(queues)}));
   };
   state_->submit(std::move(request), options.timeout.value_or(state_->call_timeout()), where);

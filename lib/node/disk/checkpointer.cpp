@@ -1,3 +1,8 @@
+#include "node/disk/checkpointer.hpp"
+
+#include <chrono>
+#include <utility>
+
 namespace peerq::node {
 namespace {
 
@@ -49,8 +54,10 @@ bool Checkpointer::is_due(Replica& replica) const {
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
   // An interval shard is ahead of its log, so small checkpoints would make the writer sync without a pause.
   const bool may_be_small = unsaved.reclaims && replica.persistence == Persistence::durable;
-  if (replica.machine->checkpoint_due() || (may_be_small && replica.machine->small_checkpoint_due())) return true;
-  if (saves_all_ || unsaved.log_bytes >= unsaved_log_bytes_max || (is_short && unsaved.log_bytes > 0)) return true;
+  if (replica.machine->checkpoint_due() || (may_be_small && replica.machine->small_checkpoint_due()))
+    return true;
+  if (saves_all_ || unsaved.log_bytes >= unsaved_log_bytes_max || (is_short && unsaved.log_bytes > 0))
+    return true;
   unsaved.has_changed = unsaved.is_pressed = false;
   return false;
 }
@@ -63,7 +70,7 @@ bool Checkpointer::start(ShardRunner& shard) {
     services_.writer.hurry();
     return false;
   }
-  replica.unsaved.log_bytes = replica.entries.bytes();  // these belong to the next checkpoint
+  replica.unsaved.log_bytes = replica.log.bytes();  // these belong to the next checkpoint
   replica.unsaved.changes_access = false;
   if (!replica.machine->freeze(replica.durable)) return false;
   services_.storage.tables.checkpoint = replica.id;

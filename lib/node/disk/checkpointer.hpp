@@ -1,8 +1,10 @@
 #pragma once
 // Writes the shards' state to their tables, one shard at a time, and then trims the log.
 //
-// A checkpoint freezes the delta (strand), writes it (checkpoint lane), and switches to it (strand). The log is
-// trimmed only after the state is durable.
+// A checkpoint freezes the delta (strand), writes it (checkpoint lane), and switches to it (strand). The log
+// is trimmed only after the state is durable.
+
+#include "cluster/snapshot_sender.hpp"
 
 namespace peerq::node {
 

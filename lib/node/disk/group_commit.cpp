@@ -1,3 +1,7 @@
+#include "node/disk/group_commit.hpp"
+
+#include <chrono>
+
 namespace peerq::node {
 namespace {
 
@@ -39,7 +43,8 @@ void GroupCommit::poll() {
 SteadyTime GroupCommit::next_deadline() const {
   const Context& context = services_.context;
   const LogWriter& writer = services_.writer;
-  const bool is_over = context.abandoned || context.has_failed() || context.closed.load(std::memory_order_relaxed);
+  const bool is_over =
+      context.abandoned || context.has_failed() || context.closed.load(std::memory_order_relaxed);
   return writer.idle() && writer.has_work() && !is_over ? writer.due_at() : SteadyTime::never();
 }
 

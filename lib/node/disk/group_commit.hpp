@@ -1,12 +1,15 @@
 #pragma once
 // Decides when the log writer commits, and tells the shards what became durable.
 
+#include "shard/shard_set.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
 class GroupCommit {
  public:
-  GroupCommit(const ShardServices& services, ShardSet& shards) noexcept : services_(services), shards_(shards) {}
+  GroupCommit(const ShardServices& services, ShardSet& shards) noexcept
+      : services_(services), shards_(shards) {}
 
   /// Handles a commit that has ended. Returns whether one succeeded.
   bool take_outcome();

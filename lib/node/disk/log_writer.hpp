@@ -1,8 +1,20 @@
 #pragma once
 // The group commit: collects the writes of all shards while a commit is in progress, for the next commit.
 //
-// The strand calls everything but `commit`. After `start`, exactly one thread calls `commit`. The two sides meet
-// in `result_ready_`.
+// The strand calls everything but `commit`. After `start`, exactly one thread calls `commit`. The two sides
+// meet in `result_ready_`.
+
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
+#include <iterator>
+#include <limits>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/time.hpp"
+#include "peerq/port/log.hpp"
 
 namespace peerq::node {
 
@@ -31,7 +43,9 @@ class LogWriter {
   /// The last commit found the disk full. No new entries are proposed until one succeeds.
   bool is_retrying() const noexcept { return retry_at_ != SteadyTime::never(); }
   /// When the next commit should start, if there is work.
-  SteadyTime due_at() const noexcept { return is_retrying() ? retry_at_ : urgent_ ? SteadyTime() : flush_by_; }
+  SteadyTime due_at() const noexcept {
+    return is_retrying() ? retry_at_ : urgent_ ? SteadyTime() : flush_by_;
+  }
   /// The disk space that the records not yet written will take.
   std::uint64_t room_needed() const noexcept { return room_needed_; }
 
@@ -60,8 +74,8 @@ class LogWriter {
   /// Queues a trim ahead of all other writes, for which it may free the space.
   void trim(port::LogWrite&& write) { queue_.insert(queue_.begin() + trims_++, std::move(write)); }
 
-  /// Takes the queued writes for the next commit. After a commit that found no space it takes half as many, so
-  /// that writes that fit are not held up by those that do not.
+  /// Takes the queued writes for the next commit. After a commit that found no space it takes half as many,
+  /// so that writes that fit are not held up by those that do not.
   void start(SteadyTime now) {
     busy_since_ = now;
     flush_by_ = SteadyTime::never();
@@ -97,7 +111,8 @@ class LogWriter {
   void requeue(Outcome&& failed, SteadyTime retry_at) {
     writes_max_ = std::max<std::size_t>(failed.writes.size() / 2, 1);
     const auto first = std::make_move_iterator(failed.writes.begin());
-    queue_.insert(queue_.begin() + trims_, first + failed.trims, std::make_move_iterator(failed.writes.end()));
+    queue_.insert(queue_.begin() + trims_, first + failed.trims,
+                  std::make_move_iterator(failed.writes.end()));
     queue_.insert(queue_.begin(), first, first + failed.trims);
     trims_ += failed.trims;
     urgent_ = true;

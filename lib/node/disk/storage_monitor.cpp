@@ -1,3 +1,7 @@
+#include "node/disk/storage_monitor.hpp"
+
+#include <string>
+
 namespace peerq::node {
 namespace {
 

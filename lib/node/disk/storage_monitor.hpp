@@ -1,6 +1,15 @@
 #pragma once
 // The disk and memory budgets that all shards share (S54).
 
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/context.hpp"
+#include "node/disk/log_writer.hpp"
+#include "shard/pending.hpp"
+
 namespace peerq::node {
 
 /// What is being written to the tables. The components that write there coordinate through it.

@@ -1,3 +1,7 @@
+#include "node/disk/table_collector.hpp"
+
+#include <chrono>
+
 namespace peerq::node {
 namespace {
 

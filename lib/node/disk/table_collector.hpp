@@ -2,12 +2,15 @@
 // Removes obsolete tables: those that a snapshot replaced, and those of a snapshot that never completed. It
 // removes a slice at a time, so that checkpoints can run in between.
 
+#include "shard/shard_set.hpp"
+
 namespace peerq::node {
 
 /// **Thread** the strand.
 class TableCollector {
  public:
-  TableCollector(const ShardServices& services, ShardSet& shards) noexcept : services_(services), shards_(shards) {}
+  TableCollector(const ShardServices& services, ShardSet& shards) noexcept
+      : services_(services), shards_(shards) {}
 
   void poll();
   SteadyTime next_deadline() const noexcept {

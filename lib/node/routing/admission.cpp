@@ -1,15 +1,31 @@
+#include "node/routing/admission.hpp"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "node/replies.hpp"
+#include "peerq/engine/commands/partition.hpp"
+#include "peerq/engine/wording.hpp"
+#include "shard/schedule_resolver.hpp"
+
 namespace peerq::node {
 namespace {
 
-/// Refuses, before any I/O, what the engine would refuse: if `all` must fit, any oversized message; otherwise a
-/// batch that has no other.
+/// Refuses, before any I/O, what the engine would refuse: if `all` must fit, any oversized message; otherwise
+/// a batch that has no other.
 Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::SendItem> items, bool all) {
   const auto limit = queue.options.max_message_size;
   const auto oversized = [limit](const engine::SendItem& item) { return item.counted_bytes > limit; };
   const auto first = std::find_if(items.begin(), items.end(), oversized);
   if (first == items.end() || (!all && !std::all_of(items.begin(), items.end(), oversized))) return {};
   return {errc::message_too_large, "the message has " + engine::size_text(first->counted_bytes) +
-                                       ", more than the queue's max_message_size of " + engine::size_text(limit)};
+                                       ", more than the queue's max_message_size of " +
+                                       engine::size_text(limit)};
 }
 
 /// Messages that are stored all or none must belong to one partition (S80).
@@ -33,7 +49,8 @@ Error check_partitions(const engine::QueueConfig& queue, std::span<const engine:
 }
 
 /// A receipt of an older epoch names no current lease. Attempt 0 is older than every lease (S58).
-void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs, std::vector<engine::SettleItem>& items) {
+void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs,
+                   std::vector<engine::SettleItem>& items) {
   for (std::size_t i = 0; i < epochs.size(); ++i) {
     if (epochs[i] != epoch) items[i].lease.attempt = 0;
   }
@@ -45,7 +62,8 @@ std::size_t size_of_results(const std::vector<SharedBytes>& results) {
   return bytes;
 }
 
-/// A transaction does not wait for capacity and overtakes no blocked send. A bad receipt is reported first (S60).
+/// A transaction does not wait for capacity and overtakes no blocked send. A bad receipt is reported first
+/// (S60).
 Error check_overtaking(ShardRunner& shard, const TransactRequest& transact) {
   port::QueueMachine& machine = *shard.replica.queues;
   const std::string* full = nullptr;
@@ -53,7 +71,8 @@ Error check_overtaking(ShardRunner& shard, const TransactRequest& transact) {
     const auto is_new = [&](const engine::SendItem& item) {
       return !machine.sent_as(part.queue, item, shard.replica.stamper->peek().wall);
     };
-    if (shard.senders.has_waiting(part.queue) && std::ranges::any_of(part.sends.items, is_new)) full = &part.name;
+    if (shard.senders.has_waiting(part.queue) && std::ranges::any_of(part.sends.items, is_new))
+      full = &part.name;
   }
   if (full == nullptr) return {};
   for (const auto& part : transact.parts) {
@@ -78,14 +97,19 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
   };
   switch (ask.question) {
     case port::Question::facts: return take(machine.facts(query.queue, now), answer.facts);
-    case port::Question::page: ask.page.queue = query.queue; return take(machine.page(ask.page, now), answer.page);
-    case port::Question::get: return take(machine.get(query.queue, ask.id, now), answer.page.emplace().messages.emplace_back());
+    case port::Question::page:
+      ask.page.queue = query.queue;
+      return take(machine.page(ask.page, now), answer.page);
+    case port::Question::get:
+      return take(machine.get(query.queue, ask.id, now), answer.page.emplace().messages.emplace_back());
     case port::Question::explain:
       answer.explained.epoch = machine.receipt_epoch(query.queue);
       return take(machine.explain(query.queue, ask.id, now), answer.explanation);
-    case port::Question::groups: return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
+    case port::Question::groups:
+      return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
     case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
-    case port::Question::schedules: return take(machine.schedules(query.queue, ask.after, limits::page_max), answer.schedules);
+    case port::Question::schedules:
+      return take(machine.schedules(query.queue, ask.after, limits::page_max), answer.schedules);
     default: return errc::not_supported;
   }
 }
@@ -100,14 +124,18 @@ void Admission::admit(const RequestPointer& request) {
 
 std::optional<Error> Admission::dispatch(ShardRunner& shard, const RequestPointer& request) {
   port::QueueMachine* const machine = shard.replica.queues;
-  if (machine == nullptr) return Error(errc::invalid_argument, "the request names a shard that holds no queues");
-  if (request->kind == Kind::session) return sessions_.admit(pointer_as<SessionRequest>(request)), std::nullopt;
+  if (machine == nullptr)
+    return Error(errc::invalid_argument, "the request names a shard that holds no queues");
+  if (request->kind == Kind::session)
+    return sessions_.admit(pointer_as<SessionRequest>(request)), std::nullopt;
   if (auto* backup = request->as<BackupRequest>()) {
     backup->copier = context_.store->copier();
     return shard.intake.push(request), std::nullopt;
   }
-  // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its queues.
-  if (request->kind != Kind::transact && machine->config(request->queue) == nullptr) return Error(errc::queue_deleted);
+  // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
+  // queues.
+  if (request->kind != Kind::transact && machine->config(request->queue) == nullptr)
+    return Error(errc::queue_deleted);
   if (Error error = access_.check(*machine, *request); error != errc::ok) return error;
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
@@ -136,13 +164,14 @@ std::optional<Error> Admission::admit_send(ShardRunner& shard, const RequestPoin
   if (Error error = shard.replica.check_room(send.payload_bytes); error != errc::ok) return error;
   if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
   identify_by_content(queue, send);
-  if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok) return error;
+  if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok)
+    return error;
   shard.senders.admit(pointer_as<SendRequest>(request));
   return std::nullopt;
 }
 
-/// Sets the deduplication ids that the sender left to the queue (S17). The sender's thread has computed the digests,
-/// unless its handle did not know yet that the queue needs them.
+/// Sets the deduplication ids that the sender left to the queue (S17). The sender's thread has computed the
+/// digests, unless its handle did not know yet that the queue needs them.
 void Admission::identify_by_content(const engine::QueueConfig& queue, Outgoing& sent) const {
   sent.content_based = queue.options.content_based_deduplication;
   if (!sent.content_based) return;
@@ -163,7 +192,8 @@ void Admission::identify_by_content(const engine::QueueConfig& queue, Outgoing& 
 std::optional<Error> Admission::admit_settle(ShardRunner& shard, const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const std::size_t results = size_of_results(settle.results);
-  if (Error error = results > 0 ? shard.replica.check_room(results) : Error(); error != errc::ok) return error;
+  if (Error error = results > 0 ? shard.replica.check_room(results) : Error(); error != errc::ok)
+    return error;
   mark_outdated(shard.replica.queues->receipt_epoch(settle.queue), settle.epochs, settle.items);
   shard.intake.push(request, command_bytes + 24 * settle.items.size() + results);
   return std::nullopt;
@@ -185,7 +215,8 @@ std::optional<Error> Admission::admit_transact(ShardRunner& shard, const Request
   std::size_t stored = 0;
   std::size_t overhead = command_bytes;
   for (const auto& part : transact.parts) {
-    if (Error error = check_sizes(*machine.config(part.queue), part.sends.items, true); error != errc::ok) return error;
+    if (Error error = check_sizes(*machine.config(part.queue), part.sends.items, true); error != errc::ok)
+      return error;
     stored += part.sends.payload_bytes + size_of_results(part.results);
     overhead += 32 * part.sends.items.size() + 24 * part.erases.size();
   }
@@ -217,13 +248,14 @@ std::optional<Error> Admission::admit_command(ShardRunner& shard, const RequestP
 }
 
 /// Checks a schedule's message like one that is sent, and sets the fields that the proposer decides.
-Error Admission::complete_schedule(const Replica& replica, CommandRequest& request, engine::PutSchedule& schedule) const {
+Error Admission::complete_schedule(const Replica& replica, CommandRequest& request,
+                                   engine::PutSchedule& schedule) const {
   Error error = check_sizes(*replica.queues->config(schedule.queue), std::span(&schedule.item, 1), true);
   if (error == errc::ok) error = replica.check_room(schedule.item.payload.size());
   if (error != errc::ok) return error;
   schedule.anchor = replica.stamper->peek().wall;  // the wall clock may be behind that, or suspect (S64)
-  const auto runs = context_.calendar->runs(schedule.specification, schedule.zone, schedule.anchor, schedule.anchor,
-                                            limits::schedule_runs);
+  const auto runs = context_.calendar->runs(schedule.specification, schedule.zone, schedule.anchor,
+                                            schedule.anchor, limits::schedule_runs);
   if (!runs) return runs.error();
   schedule.runs_ms = request.keep(milliseconds_of(*runs));
   schedule.elsewhere = 0;  // the few that other shards have in flight are not counted
@@ -236,7 +268,8 @@ Error Admission::complete_schedule(const Replica& replica, CommandRequest& reque
 
 std::optional<Error> Admission::admit_query(ShardRunner& shard, const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
-  if (asks(query, port::Question::outcome)) return shard.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
+  if (asks(query, port::Question::outcome))
+    return shard.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
   if (!shard.replica.may_read_for(query)) return shard.intake.push(request), std::nullopt;
   if (Error error = answer_from_state(shard.replica, query); error != errc::ok) return error;
   // The engine counts only entries of commands, and only those since it was opened.

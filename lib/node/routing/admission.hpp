@@ -1,6 +1,11 @@
 #pragma once
-// The checks of a request for a shard of queues that need no log entry, in the order of S60. A request that passes
-// is proposed, answered from the state, or left to wait.
+// The checks of a request for a shard of queues that need no log entry, in the order of S60. A request that
+// passes is proposed, answered from the state, or left to wait.
+
+#include <optional>
+
+#include "node/routing/send_sequencer.hpp"
+#include "node/routing/session_keeper.hpp"
 
 namespace peerq::node {
 
@@ -22,7 +27,8 @@ class Admission {
   std::optional<Error> admit_command(ShardRunner& shard, const RequestPointer& request);
   std::optional<Error> admit_query(ShardRunner& shard, const RequestPointer& request);
 
-  Error complete_schedule(const Replica& replica, CommandRequest& request, engine::PutSchedule& schedule) const;
+  Error complete_schedule(const Replica& replica, CommandRequest& request,
+                          engine::PutSchedule& schedule) const;
   void identify_by_content(const engine::QueueConfig& queue, Outgoing& sent) const;
 
   Context& context_;

@@ -1,3 +1,8 @@
+#include "node/routing/forward_queue.hpp"
+
+#include "node/certain_task.hpp"
+#include "node/completion.hpp"
+
 namespace peerq::node {
 namespace {
 

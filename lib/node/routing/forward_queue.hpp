@@ -1,6 +1,15 @@
 #pragma once
 // Carries requests and notifications from the strand to the `Forwarder`, in order.
 
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "node/mailbox.hpp"
+#include "node/routing/forwarder.hpp"
+#include "peerq/port/executor.hpp"
+
 namespace peerq::node {
 
 class ForwardQueue {

@@ -1,6 +1,13 @@
 #pragma once
-// Holds requests that would overtake older ones (S61), in the order in which they first came to this peer. One that
-// returns from another peer, or turns out not to have been applied, gets its old position back.
+// Holds requests that would overtake older ones (S61), in the order in which they first came to this peer.
+// One that returns from another peer, or turns out not to have been applied, gets its old position back.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "node/request.hpp"
 
 namespace peerq::node {
 

@@ -1,3 +1,10 @@
+#include "node/routing/router.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/replies.hpp"
+
 namespace peerq::node {
 
 void Router::route(const RequestPointer& request) {
@@ -5,7 +12,8 @@ void Router::route(const RequestPointer& request) {
   context_.note_deadline(request->deadline);
   if (request->stage == Stage::forwarded) request->stage = Stage::fresh;
   if (request->cancelled) return results.finish(request, errc::cancelled);
-  if (context_.is_closing() && !asks(*request, port::Question::cluster)) return results.finish(request, errc::closed);
+  if (context_.is_closing() && !asks(*request, port::Question::cluster))
+    return results.finish(request, errc::closed);
   if (context_.is_clustered()) {
     if (route_to_home(request) || to_.sequencer.intercept(request)) return;
     if (!is_served_here(*request)) return forward_to_leader(request);
@@ -21,8 +29,9 @@ void Router::route(const RequestPointer& request) {
   }
 }
 
-/// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns whether it
-/// did. A peer can be asked before it has applied the queue's creation; the request is held until then.
+/// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns
+/// whether it did. A peer can be asked before it has applied the queue's creation; the request is held until
+/// then.
 bool Router::route_to_home(const RequestPointer& request) {
   if (holds<engine::CreateQueue>(*request))
     to_.placement.choose_home(std::get<engine::CreateQueue>(request->get<CommandRequest>().body));
@@ -38,7 +47,8 @@ bool Router::route_to_home(const RequestPointer& request) {
   const bool can_tell = !shards_[catalog_shard].has_stopped();  // otherwise it waits for the rebuild
   if (context_.has_failed()) {
     context_.results.finish(request, context_.failure);
-  } else if (can_tell && (config ? &shards_.of(*config) != &shard : to_.placement.has_heard_of(request->queue))) {
+  } else if (can_tell &&
+             (config ? &shards_.of(*config) != &shard : to_.placement.has_heard_of(request->queue))) {
     context_.results.finish(request, errc::queue_deleted);
   } else if (can_tell && config && to_.placement.is_remote(*config)) {
     forward_to_home(request, PeerId(config->options.home));
@@ -53,17 +63,19 @@ bool Router::route_to_home(const RequestPointer& request) {
 /// A home never changes, so a request that another peer forwarded here has reached the wrong one.
 void Router::forward_to_home(const RequestPointer& request, PeerId home) {
   if (!to_.placement.is_member(home)) {
-    return context_.results.finish(request, Error(errc::no_quorum, "the queue is stored on " + home_text(home.value) +
-                                                                       ", which has left the cluster; delete the queue"));
+    return context_.results.finish(
+        request, Error(errc::no_quorum, "the queue is stored on " + home_text(home.value) +
+                                            ", which has left the cluster; delete the queue"));
   }
-  if (request->is_forwarded || !forward_queue_.has_forwarder()) return context_.results.finish(request, errc::no_quorum);
+  if (request->is_forwarded || !forward_queue_.has_forwarder())
+    return context_.results.finish(request, errc::no_quorum);
   request->renew();
   request->home = home;
   forward_queue_.forward(request);
 }
 
-/// A user's rights are in the catalog. A peer that leads only the data shard may have an old copy of it, and would
-/// refuse what was granted.
+/// A user's rights are in the catalog. A peer that leads only the data shard may have an old copy of it, and
+/// would refuse what was granted.
 bool Router::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
@@ -75,7 +87,8 @@ void Router::forward_to_leader(const RequestPointer& request) {
   Results& results = context_.results;
   if (request->cancelled) return results.finish(request, errc::cancelled);
   if (request->kind == Kind::backup)
-    return results.finish(request, Error(errc::not_supported, "this peer is not the leader; make the backup on the leader"));
+    return results.finish(
+        request, Error(errc::not_supported, "this peer is not the leader; make the backup on the leader"));
   if (!forward_queue_.has_forwarder() || request->is_forwarded || request->scope == Scope::internal ||
       is_partly_applied(*request))
     return results.finish(request, errc::no_quorum);
@@ -86,7 +99,8 @@ void Router::forward_to_leader(const RequestPointer& request) {
 /// Refuses what this peer would answer from tables that may be older than they were before its restart.
 Error Router::check_caught_up(const Request& request) const {
   const auto is_behind = [](const ShardRunner& shard) {
-    return !shard.replica.is_stopped() && !shard.replica.raft.horizon.covers_state(shard.replica.machine->applied());
+    return !shard.replica.is_stopped() &&
+           !shard.replica.raft.horizon.covers_state(shard.replica.machine->applied());
   };
   const bool reads_stale = request.stale_ok && shards_[request.shard].replica.group != nullptr;
   const bool lacks_state = reads_stale && std::ranges::any_of(shards_.replicated(), is_behind);
@@ -120,8 +134,8 @@ void Router::cancel(Cancellation cancellation) {
     case Stage::waiting: return shards_[target->shard].cancel(target);
     case Stage::held: return to_.sequencer.cancel(target);
     default:
-      // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled twice:
-      // by its caller, and by the end of its connection.
+      // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled
+      // twice: by its caller, and by the end of its connection.
       target->keeps_leases = cancellation.may_ask_again && (!target->cancelled || target->keeps_leases);
       target->cancelled = true;
   }
@@ -134,7 +148,8 @@ bool Router::drain() {
     switch (item->next) {
       case Results::Next::forward: forward_to_leader(item->request); break;
       case Results::Next::applied: applied(item->request); break;
-      case Results::Next::notify: item->request->get<CommandRequest>().on_outcome(item->request->get<CommandRequest>());
+      case Results::Next::notify:
+        item->request->get<CommandRequest>().on_outcome(item->request->get<CommandRequest>());
     }
   }
   return has_any;

@@ -1,6 +1,11 @@
 #pragma once
 // Decides where each request goes: to a component of this peer, to the leader or to the queue's home.
 
+#include "catalog/catalog_host.hpp"
+#include "catalog/queue_configurator.hpp"
+#include "cluster/cluster_manager.hpp"
+#include "node/routing/admission.hpp"
+
 namespace peerq::node {
 
 /// The components that a router passes requests to.
@@ -20,12 +25,15 @@ struct Routes {
 class Router {
  public:
   Router(const ShardServices& services, ShardSet& shards, const Routes& routes) noexcept
-      : context_(services.context), forward_queue_(services.strand.forward_queue()), shards_(shards), to_(routes) {}
+      : context_(services.context),
+        forward_queue_(services.strand.forward_queue()),
+        shards_(shards),
+        to_(routes) {}
 
   void route(const RequestPointer& request);
   void cancel(Cancellation cancellation);
-  /// Continues the requests that shards have handed back. It must be called before the next request is routed, or
-  /// that one could overtake them. Returns whether there were any.
+  /// Continues the requests that shards have handed back. It must be called before the next request is
+  /// routed, or that one could overtake them. Returns whether there were any.
   bool drain();
 
  private:

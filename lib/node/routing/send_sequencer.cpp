@@ -1,3 +1,10 @@
+#include "node/routing/send_sequencer.hpp"
+
+#include <memory>
+
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/wording.hpp"
+
 namespace peerq::node {
 
 /// No other peer ever leads a shard that only this one has.
@@ -40,8 +47,9 @@ Error SendSequencer::check_waiting(const Request& send) const {
   std::uint64_t bytes = own_.bytes() + forwarded_.bytes() + early_.bytes();
   for (const ShardRunner& shard : shards_) bytes += shard.intake.pending.bytes() + shard.senders.bytes();
   if (bytes < context_.max_waiting_bytes) return {};
-  return {errc::limit_exceeded, "sends of " + engine::size_text(bytes) + " are already pending, and max_waiting_bytes is " +
-                                    engine::size_text(context_.max_waiting_bytes) + "; let some complete first"};
+  return {errc::limit_exceeded,
+          "sends of " + engine::size_text(bytes) + " are already pending, and max_waiting_bytes is " +
+              engine::size_text(context_.max_waiting_bytes) + "; let some complete first"};
 }
 
 ReorderBuffer& SendSequencer::buffer_of(const Request& request) noexcept {
@@ -55,14 +63,16 @@ bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
   if (&buffer == &early_) return !has_progressed_;
   const Replica& data = shards_.data();
   if (!data.serves && data.is_raft_leader()) return true;
-  const bool serves_data_only = data.serves && !shards_.catalog().serves && !PEERQ_PLANTED(user_send_overtakes);
+  const bool serves_data_only =
+      data.serves && !shards_.catalog().serves && !PEERQ_PLANTED(user_send_overtakes);
   return &buffer == &own_ && (returns_awaited_ > 0 || has_undecided_ || serves_data_only);
 }
 
 bool SendSequencer::find_undecided() const {
   bool found = false;
-  shards_.data().log.visit_open(
-      [&found](const RequestPointer& request) { found = found || (!request->is_forwarded && sends_messages(*request)); });
+  shards_.data().log.visit_open([&found](const RequestPointer& request) {
+    found = found || (!request->is_forwarded && sends_messages(*request));
+  });
   return found;
 }
 
@@ -72,7 +82,9 @@ bool SendSequencer::can_release(const ReorderBuffer& buffer) {
   return !is_closed(buffer);
 }
 
-bool SendSequencer::can_release() { return can_release(own_) || can_release(forwarded_) || can_release(early_); }
+bool SendSequencer::can_release() {
+  return can_release(own_) || can_release(forwarded_) || can_release(early_);
+}
 
 std::vector<RequestPointer> SendSequencer::take_released() {
   std::vector<RequestPointer> released;

@@ -9,6 +9,16 @@
 //
 // It also holds the requests for a home that has not yet learned of their queue or session (S82).
 
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/routing/reorder_buffer.hpp"
+#include "shard/shard_set.hpp"
+
 namespace peerq::node {
 
 class SendSequencer {
@@ -55,7 +65,8 @@ class SendSequencer {
   Context& context_;
   Strand& strand_;
   const ShardSet& shards_;
-  /// Sends of this peer's callers; sends that other peers forwarded and will resend themselves; requests for a home.
+  /// Sends of this peer's callers; sends that other peers forwarded and will resend themselves; requests for
+  /// a home.
   ReorderBuffer own_;
   ReorderBuffer forwarded_;
   ReorderBuffer early_;

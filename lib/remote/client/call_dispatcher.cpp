@@ -21,22 +21,15 @@ constexpr auto election_patience = std::chrono::seconds(5);
 constexpr auto blocked_after = std::chrono::seconds(3);
 
 /// Whether a repeat would apply the change again. Deleting a message is idempotent (S34). The catalog has no
-/// sessions: its changes have ids and a guard instead (`node::CatalogGuard`).
+/// sessions: its changes have ids and a guard instead (`node::ChangeGuard`).
 bool needs_sequence(const Request& request) {
   if (request.origin.session.value != 0) return false;
   switch (request.kind) {
     case Kind::send:
-    case Kind::kick:
-    case Kind::purge:
-    case Kind::cancel_messages:
-    case Kind::change_group:
-    case Kind::transact:
-    case Kind::start_redrive:
-    case Kind::stop_redrive:
-    case Kind::put_schedule:
-    case Kind::remove_schedule: return true;
+    case Kind::transact: return true;
+    case Kind::command: return !node::is_for_node(request);
     case Kind::settle: {
-      const auto& settle = static_cast<const node::SettleRequest&>(request);
+      const auto& settle = request.get<node::SettleRequest>();
       return settle.verb != engine::Verb::erase || !settle.results.empty();
     }
     default: return false;
@@ -46,14 +39,15 @@ bool needs_sequence(const Request& request) {
 /// An attempt id lets a resent receive find its messages, or its former position among the waiters (S21).
 bool needs_attempt_id(const Request& request) {
   if (request.kind != Kind::receive) return false;
-  const auto& receive = static_cast<const node::ReceiveRequest&>(request);
+  const auto& receive = request.get<node::ReceiveRequest>();
   const bool is_never_resent = receive.erase && receive.origin.session.value == 0;
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
 }
 
 /// The leader's final refusal of a membership change carries a reason. Other peers answer without one.
 bool would_cost_majority(const Request& request, const Error& error) {
-  return request.kind == Kind::change_members && error.code == errc::no_quorum && !error.detail.empty();
+  return node::holds<engine::ChangeMembers>(request) && error.code == errc::no_quorum &&
+         !error.detail.empty();
 }
 
 /// The outcome of a conditional change at a server that would ignore the condition.
@@ -75,7 +69,7 @@ CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& cl
 void CallDispatcher::enqueue(PendingCall& call) {
   Request& request = *call.request;
   if (needs_attempt_id(request))
-    static_cast<node::ReceiveRequest&>(request).attempt_id = attempt_prefix_ + std::to_string(call.number);
+    request.get<node::ReceiveRequest>().attempt_id = attempt_prefix_ + std::to_string(call.number);
   const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
   // A peer's session belongs to the node's owner, and cannot carry the calls of other users.
   const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
@@ -88,8 +82,12 @@ void CallDispatcher::enqueue(PendingCall& call) {
 
 bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, node::Done& done) {
   PendingCall* const call = calls_.find(request.sent_number);
-  if (call == nullptr) request.cancelled = true;  // It has finished, or has yet to be submitted.
-  if (call == nullptr || call->is_abandoned) return false;
+  // The number may come from another client that had the request earlier, and belong to another call here.
+  if (call == nullptr || call->request.get() != &request) {
+    request.cancelled = true;  // It has finished, or has yet to be submitted.
+    return false;
+  }
+  if (call->is_abandoned) return false;
   if (!call->sent) {
     calls_.fail_unanswered(*call, code, done);
   } else if (call->cancel_code == errc::ok) {
@@ -167,7 +165,7 @@ bool CallDispatcher::should_resend(PendingCall& call, Error& error) {
     timer_.fire_by(backoff_.next_deadline());
     if (retries) return true;
   }
-  if (call.sent_before) error = node::told_of_both_tries(*call.request, std::move(error));
+  if (call.sent_before) error = node::result_of_both_attempts(*call.request, std::move(error));
   // A first attempt that finds the session expired had no effect, and is resent in a new one. For a repeat,
   // the error has become `outcome_unknown` above (S18).
   const bool needs_new_session = call.has_sequence && error.code == errc::session_expired;
@@ -193,7 +191,7 @@ void CallDispatcher::recall_long_polls() {
 bool CallDispatcher::is_repeatable_by_caller(const Request& request) const {
   if (!node::is_repeatable(request)) return false;
   return request.origin.session.value != 0 ||
-         !static_cast<const node::ReceiveRequest&>(request).attempt_id.starts_with(attempt_prefix_);
+         !request.get<node::ReceiveRequest>().attempt_id.starts_with(attempt_prefix_);
 }
 
 void CallDispatcher::requeue_all(node::Done& done) {
@@ -264,7 +262,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
 SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
   const Request& request = *call.request;
   if (!config_.forwards || call.sent || request.kind != Kind::receive) return request.deadline;
-  const SteadyTime wait_until = static_cast<const node::ReceiveRequest&>(request).wait_until;
+  const SteadyTime wait_until = request.get<node::ReceiveRequest>().wait_until;
   if (wait_until == SteadyTime()) return request.deadline;
   return std::min(request.deadline, wait_until + election_patience);
 }

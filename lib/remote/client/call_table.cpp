@@ -12,14 +12,14 @@ namespace {
 /// The memory that a send holds. Blocking sends are not counted, because the number of threads bounds them.
 std::uint64_t memory_of(const node::Request& request) {
   if (request.kind != node::Kind::send || request.holds_caller) return 0;
-  const auto& send = static_cast<const node::SendRequest&>(request);
+  const auto& send = request.get<node::SendRequest>();
   return sizeof(send) + send.payload_bytes + sizeof(engine::SendItem) * send.items.size();
 }
 
 }  // namespace
 
 bool PendingCall::is_deleting_receive() const noexcept {
-  return request->kind == node::Kind::receive && static_cast<const node::ReceiveRequest&>(*request).erase;
+  return request->kind == node::Kind::receive && request->get<node::ReceiveRequest>().erase;
 }
 
 bool PendingCall::may_resend() const noexcept {

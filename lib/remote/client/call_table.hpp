@@ -36,7 +36,7 @@ struct PendingCall {
 
   /// Whether the answer may take long although nothing is wrong. Such a call can be cancelled at any time.
   bool is_long_poll() const noexcept {
-    return request->kind == node::Kind::receive || request->kind == node::Kind::outcome;
+    return request->kind == node::Kind::receive || node::asks(*request, port::Question::outcome);
   }
   /// Whether it is a receive that deletes its messages, which are lost if the answer is.
   bool is_deleting_receive() const noexcept;

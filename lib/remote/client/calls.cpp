@@ -3,15 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/commands.hpp"
+#include "node/request.hpp"
 
 namespace peerq::remote {
 
 namespace {
 
-using node::Kind;
 using node::Request;
-using port::Ask;
 using port::Question;
 
 /// The timeout to send; 0 means none. It is a tenth, but at most 100 ms, less than the remaining time: only
@@ -33,78 +31,11 @@ void add_proofs(const std::vector<std::uint32_t>& epochs, const std::vector<std:
   for (std::size_t i = 0; i < epochs.size(); ++i) buffers.proofs.push_back({epochs[i], seals[i]});
 }
 
-Ask ask_of(const node::CatalogRequest& request) {
-  Ask ask;
-  ask.question = request.kind == Kind::find_queue ? Question::find_queue : Question::list_queues;
-  ask.name = request.kind == Kind::find_queue ? request.name : request.prefix;
-  ask.after = request.after;
-  ask.max = static_cast<std::uint32_t>(request.max);
+port::Ask ask_of(const node::QueryRequest& request) {
+  port::Ask ask = request.ask;
+  ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
+  ask.stale_ok = request.stale_ok;
   return ask;
-}
-
-Ask ask_of(const node::QueryRequest& request) {
-  Ask ask;
-  ask.queue = request.queue;
-  ask.id = request.id;
-  ask.after = request.after;
-  ask.max = static_cast<std::uint32_t>(request.max_groups);
-  ask.group_state = request.group_state;
-  ask.page = request.page_request;
-  switch (request.kind) {
-    case Kind::facts: ask.question = Question::facts; break;
-    case Kind::page: ask.question = Question::page; break;
-    case Kind::get: ask.question = Question::get; break;
-    case Kind::explain: ask.question = Question::explain; break;
-    case Kind::groups: ask.question = Question::groups; break;
-    case Kind::redrive_status: ask.question = Question::redrive_status; break;
-    default: ask.question = Question::schedules; break;
-  }
-  return ask;
-}
-
-/// Returns nothing unless the request is a query.
-std::optional<Ask> ask_of(const Request& request) {
-  switch (request.kind) {
-    case Kind::find_queue:
-    case Kind::list_queues: return ask_of(static_cast<const node::CatalogRequest&>(request));
-    case Kind::facts:
-    case Kind::page:
-    case Kind::get:
-    case Kind::explain:
-    case Kind::groups:
-    case Kind::redrive_status:
-    case Kind::schedules: return ask_of(static_cast<const node::QueryRequest&>(request));
-    case Kind::outcome: {
-      Ask ask;
-      ask.question = Question::outcome;
-      ask.queue = request.queue;
-      ask.id = static_cast<const node::OutcomeRequest&>(request).id;
-      return ask;
-    }
-    case Kind::list_users: {
-      const auto& users = static_cast<const node::UserRequest&>(request);
-      Ask ask;
-      ask.question = Question::list_users;
-      ask.after = users.after;
-      ask.max = static_cast<std::uint32_t>(users.max);
-      return ask;
-    }
-    case Kind::usage:
-    case Kind::cluster: {
-      Ask ask;
-      ask.question = request.kind == Kind::usage ? Question::usage : Question::cluster;
-      return ask;
-    }
-    default: return std::nullopt;
-  }
-}
-
-engine::CommandBody transaction_of(const node::TransactRequest& request, CallBuffers& buffers) {
-  for (const auto& part : request.parts) {
-    buffers.parts.push_back({part.queue, part.erases, part.sends.items});
-    add_proofs(part.epochs, part.seals, buffers);
-  }
-  return engine::Transact{buffers.parts};
 }
 
 /// Returns whether the answer is valid: each message has its proof, and comes from a requested queue.
@@ -119,58 +50,39 @@ bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   return true;
 }
 
-/// Returns whether the answer contains what was requested.
-bool take_details(node::QueryRequest& request, port::Answer& answer) {
-  const auto take = [](auto& from, auto& to) {
-    if (from) to = std::move(*from);
-    return from.has_value();
-  };
-  switch (request.kind) {
-    case Kind::facts: return take(answer.facts, request.facts);
-    case Kind::page: return take(answer.page, request.page);
-    case Kind::get: return take(answer.page, request.page) && !request.page.messages.empty();
-    case Kind::explain:
-      request.epoch = answer.explained.epoch;
-      request.seal = answer.explained.seal;
-      return take(answer.explanation, request.explanation);
-    case Kind::groups: return take(answer.groups, request.groups);
-    case Kind::redrive_status: return request.redrive = std::move(answer.redrive), true;
-    default: return request.schedules = std::move(answer.schedules), true;
+/// Whether the answer contains what the question asks for.
+bool is_complete(const port::Answer& answer, Question question) {
+  switch (question) {
+    case Question::find_queue: return answer.configs.size() == 1;
+    case Question::facts: return answer.facts.has_value();
+    case Question::page: return answer.page.has_value();
+    case Question::get: return answer.page && !answer.page->messages.empty();
+    case Question::explain: return answer.explanation.has_value();
+    case Question::groups: return answer.groups.has_value();
+    case Question::outcome: return answer.outcome.has_value();
+    case Question::usage: return answer.usage.has_value();
+    case Question::cluster: return answer.cluster.has_value();
+    case Question::list_queues:
+    case Question::redrive_status:
+    case Question::schedules:
+    case Question::list_users: break;
   }
+  return true;
 }
 
+/// Returns whether the answer matches the request.
 bool take_outcome(Request& request, port::Answer& answer) {
   if (request.reply.items.size() != node::items_of(request)) return false;
-  switch (request.kind) {
-    case Kind::receive: return take_grants(static_cast<node::ReceiveRequest&>(request), answer);
-    case Kind::create_queue:
-    case Kind::find_queue:
-      static_cast<node::CatalogRequest&>(request).configs = std::move(answer.configs);
-      return static_cast<node::CatalogRequest&>(request).configs.size() == 1;
-    case Kind::list_queues:
-      static_cast<node::CatalogRequest&>(request).configs = std::move(answer.configs);
-      return true;
-    case Kind::facts:
-    case Kind::page:
-    case Kind::get:
-    case Kind::explain:
-    case Kind::groups:
-    case Kind::redrive_status:
-    case Kind::schedules: return take_details(static_cast<node::QueryRequest&>(request), answer);
-    case Kind::list_users:
-      static_cast<node::UserRequest&>(request).users = std::move(answer.users);
-      return true;
-    case Kind::outcome:
-      if (answer.outcome) static_cast<node::OutcomeRequest&>(request).outcome = std::move(*answer.outcome);
-      return answer.outcome.has_value();
-    case Kind::usage:
-      if (answer.usage) static_cast<node::UsageRequest&>(request).usage = *answer.usage;
-      return answer.usage.has_value();
-    case Kind::cluster:
-      if (answer.cluster) static_cast<node::ClusterRequest&>(request).view = std::move(*answer.cluster);
-      return answer.cluster.has_value();
-    default: return true;
+  if (auto* receive = request.as<node::ReceiveRequest>()) return take_grants(*receive, answer);
+  if (auto* query = request.as<node::QueryRequest>()) {
+    query->answer = std::move(answer);
+    return is_complete(query->answer, query->ask.question);
   }
+  if (request.scope != node::Scope::catalog) return true;
+  // An older peer that forwarded the change returns the queue only if the change created it.
+  if (answer.configs.size() != 1) return !node::holds<engine::CreateQueue>(request);
+  request.reply.config = std::move(answer.configs.front());
+  return true;
 }
 
 /// The server does not know the name of a queue that was deleted.
@@ -189,24 +101,19 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   call.number = number;
   call.shard = request.shard;
   call.timeout_ms = left_ms(request.deadline, now);
-  buffers.parts.clear();
   buffers.proofs.clear();
-  if (auto ask = ask_of(request)) {
-    ask->stale_ok = request.stale_ok;
-    call.body = *ask;
+  if (const auto* query = request.as<node::QueryRequest>()) {
+    call.body = ask_of(*query);
     return call;
   }
-  if (request.kind == Kind::receive) {
-    call.wait_ms = wait_ms(static_cast<const node::ReceiveRequest&>(request), now);
-  } else if (request.kind == Kind::settle) {
-    const auto& settle = static_cast<const node::SettleRequest&>(request);
-    add_proofs(settle.epochs, settle.seals, buffers);
+  if (const auto* receive = request.as<node::ReceiveRequest>()) {
+    call.wait_ms = wait_ms(*receive, now);
+  } else if (const auto* settle = request.as<node::SettleRequest>()) {
+    add_proofs(settle->epochs, settle->seals, buffers);
+  } else if (const auto* transact = request.as<node::TransactRequest>()) {
+    for (const auto& part : transact->parts) add_proofs(part.epochs, part.seals, buffers);
   }
-  const bool transact = request.kind == Kind::transact;
-  call.body =
-      engine::Command{node::origin_of(request),
-                      transact ? transaction_of(static_cast<const node::TransactRequest&>(request), buffers)
-                               : node::command_of(request)};
+  call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = buffers.proofs;
   call.expected_version = request.guard.expected_version;
   call.in_order = request.in_order;
@@ -221,7 +128,7 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   request.reply = std::move(answer.reply);
   request.stamped_at = time.to_local(answer.stamped_at);
   request.stamped_lease = answer.stamped_lease;
-  if (request.kind == Kind::transact) name_deleted(static_cast<node::TransactRequest&>(request));
+  if (auto* transact = request.as<node::TransactRequest>()) name_deleted(*transact);
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;
   request.error = Error(errc::frame_invalid, "the server's response does not match the request");
 }

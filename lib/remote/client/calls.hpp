@@ -11,7 +11,6 @@ namespace peerq::remote {
 
 /// Storage for the views of a call that cannot point into the request.
 struct CallBuffers {
-  std::vector<engine::Transact::Part> parts;
   std::vector<port::LeaseProof> proofs;
 };
 

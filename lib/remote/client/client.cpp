@@ -29,8 +29,8 @@ constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 
 
 }  // namespace
 
-Client::Client(node::Surroundings surroundings, ClientConfig config)
-    : Service(std::move(surroundings)),
+Client::Client(node::Environment environment, ClientConfig config)
+    : Service(std::move(environment)),
       config_(std::move(config)),
       timer_([this](SteadyTime at) {
         executor().arm(at, [weak = weak_from_this()] {
@@ -86,8 +86,8 @@ void Client::submit(std::shared_ptr<Request> request) {
 Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {
   if (is_closed()) return errc::closed;
   if (request->cancelled) return errc::cancelled;
-  if (request->kind == Kind::call_at) {
-    const SteadyTime at = static_cast<const node::CallAtRequest&>(*request).at;
+  if (const auto* timer = request->as<node::TimerRequest>()) {
+    const SteadyTime at = timer->at;
     if (at <= clock().steady()) return done.push_back(request), Error();
     scheduled_.emplace(at, request);
     timer_.fire_by(at);
@@ -289,10 +289,10 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
   DialHandler::Config handler{.link = link.id,
                               .hello = {.features = port::feature_guarded_calls, .cluster = {}},
                               .identification = config_.identification,
-                              .clock = surroundings().clock,
+                              .clock = environment().clock,
                               .frame_bytes_max = answer_bytes_max};
   return transport_for(config_.transports, link.address)
-      ->dial(link.address, {.timeout = timeout, .observer = surroundings().observer},
+      ->dial(link.address, {.timeout = timeout, .observer = environment().observer},
              std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
                                            *config_.entropy));
 }

@@ -27,7 +27,7 @@ namespace peerq::remote {
 /// **Thread** any.
 class Client final : public node::Service, public DialListener, public std::enable_shared_from_this<Client> {
  public:
-  Client(node::Surroundings surroundings, ClientConfig config);
+  Client(node::Environment environment, ClientConfig config);
 
   /// Connects for the first time, trying each address once. Blocks. **Errors** invalid_argument: an address
   /// has no transport; otherwise the error of the last address: unreachable, timeout, auth_required,
@@ -41,17 +41,16 @@ class Client final : public node::Service, public DialListener, public std::enab
   std::vector<std::shared_ptr<node::Request>> withdraw();
   /// Whether the client has no connection, or its server has stopped reacting.
   bool is_stalled() const;
-  /// Cancels the target, and tells the server whether the caller may repeat it.
-  void cancel(const node::CancelRequest& cancel) {
-    end_call(*cancel.target, errc::cancelled, cancel.may_ask_again);
-  }
 
   PrincipalId principal() const noexcept override { return connections_.principal(); }
   std::size_t standing_receives() const noexcept override { return 2; }
   void submit(std::shared_ptr<node::Request> request) override;
   void call(const std::shared_ptr<node::Request>& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override;
-  void cancel(std::shared_ptr<node::Request> target) override { end_call(*target, errc::cancelled, false); }
+  /// Also tells the server whether the caller may repeat the request.
+  void cancel(node::Cancellation cancellation) override {
+    end_call(*cancellation.target, errc::cancelled, cancellation.may_ask_again);
+  }
   Result<void> close(SteadyTime deadline) override;
   void abandon() override;
   /// A client has no disk work to wait for.
@@ -113,7 +112,7 @@ class Client final : public node::Service, public DialListener, public std::enab
   std::minstd_rand random_;
   CallDispatcher dispatcher_;
   ConnectionManager connections_;
-  /// The `call_at` requests, which never reach the server.
+  /// The timer requests, which never reach the server.
   std::multimap<SteadyTime, std::shared_ptr<node::Request>> scheduled_;
   bool is_closing_ = false;
   /// A thread is in the loop of `flush`, and will send whatever is queued meanwhile.

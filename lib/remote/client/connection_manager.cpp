@@ -26,7 +26,7 @@ bool needs_leader(const PendingCall& call) {
   if (call.is_abandoned) return false;
   const node::Request& request = *call.request;
   const bool is_replicated = request.shard == catalog_shard || request.shard == data_shard;
-  return is_replicated && !request.stale_ok && request.kind != node::Kind::cluster;
+  return is_replicated && !request.stale_ok && !node::asks(request, port::Question::cluster);
 }
 
 /// The number of a ping is the time at which it was sent.

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/order_gate.hpp"
+#include "node/routing/reorder_buffer.hpp"
 
 namespace peerq::remote {
 
@@ -13,7 +13,7 @@ constexpr Milliseconds forward_retry_pause{20};
 }  // namespace
 
 bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) {
-  if (code == errc::no_quorum && node::OrderGate::concerns(*call.request))
+  if (code == errc::no_quorum && node::sends_messages(*call.request))
     reconnect_at_ = std::min(reconnect_at_, now + forward_retry_pause);
   if (call.cancel_code != errc::ok) return false;
   const bool may_have_happened = code == errc::outcome_unknown || code == errc::node_failed;

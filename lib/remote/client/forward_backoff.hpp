@@ -23,7 +23,7 @@ class ForwardBackoff {
   std::vector<std::uint64_t> take_deferred(SteadyTime now);
 
   /// When the connection must be replaced. After rejecting a send, the server accepts no more sends on it
-  /// (`node::PassingWay`).
+  /// (`node::ForwardingConnection`).
   SteadyTime reconnect_at() const noexcept { return reconnect_at_; }
   SteadyTime next_deadline() const noexcept { return std::min(resume_at_, reconnect_at_); }
 

@@ -1,5 +1,5 @@
 #pragma once
-// How the initial members form a cluster (docs/protocol.md).
+// How the initial members form a cluster (docs/internals/protocol.md).
 //
 // Each knows only the addresses of all. They log in as peers, with a cluster id derived from the addresses
 // and their positions in the list as provisional ids. The first in address order creates the cluster once it

@@ -1,5 +1,5 @@
 #pragma once
-// How a new peer joins an existing cluster (docs/protocol.md, joining).
+// How a new peer joins an existing cluster (docs/internals/protocol.md, joining).
 //
 // It knows the addresses of some members, and they know the address at which a peer was added. Both sides log
 // in as peers, with a special cluster id and with provisional ids derived from their addresses. A peer that

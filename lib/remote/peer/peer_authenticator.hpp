@@ -1,5 +1,5 @@
 #pragma once
-// Mutual authentication of peers, before any other message is exchanged (docs/protocol.md, peers).
+// Mutual authentication of peers, before any other message is exchanged (docs/internals/protocol.md, peers).
 
 #include <cstdint>
 #include <memory>

@@ -1,6 +1,6 @@
 #pragma once
-// A peer's certificate must name its id and the host of its address (docs/protocol.md, peers). Connections
-// without certificates, which are local or unencrypted, pass these checks.
+// A peer's certificate must name its id and the host of its address (docs/internals/protocol.md, peers).
+// Connections without certificates, which are local or unencrypted, pass these checks.
 
 #include <optional>
 #include <string>

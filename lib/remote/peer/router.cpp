@@ -5,7 +5,7 @@
 
 namespace peerq::remote {
 
-Router::Router(RouterConfig config) : Service(config.core->surroundings()), config_(std::move(config)) {}
+Router::Router(RouterConfig config) : Service(config.core->environment()), config_(std::move(config)) {}
 
 void Router::serve(std::shared_ptr<Server> server) {
   const std::lock_guard lock(mutex_);
@@ -72,26 +72,23 @@ void Router::take(std::shared_ptr<node::Request> request) {
 
 /// The target may be on its way here, or back to the local node. It is marked, so that whichever gets it ends
 /// it. The node is also asked again, in case it got the target before the mark.
-void Router::cancel(std::shared_ptr<node::CancelRequest> cancel) {
-  client_for(*cancel->target)->cancel(*cancel);
-  auto again = std::make_shared<node::CancelRequest>();
-  again->target = cancel->target;
-  again->may_ask_again = cancel->may_ask_again;
-  again->was_elsewhere = true;
-  config_.core->submit(std::move(again));
+void Router::forward_cancellation(const node::Cancellation& cancellation) {
+  client_for(*cancellation.target)->cancel(cancellation);
+  config_.core->cancel(
+      {.target = cancellation.target, .may_ask_again = cancellation.may_ask_again, .was_forwarded = true});
 }
 
-/// Withdrawn requests are resubmitted before `leader`, which tells the node that they are all back.
-void Router::served_anew(std::shared_ptr<node::LeaderRequest> leader) {
-  leader_ = leader->is_here ? 0 : leader->peer.value;
-  if (leader->is_here) {
+/// Withdrawn requests are resubmitted before `done`, which tells the node that they are all back.
+void Router::leader_changed(node::LeaderChange change) {
+  leader_ = change.is_here ? 0 : change.peer.value;
+  if (change.is_here) {
     for (auto& request : config_.leader_client->withdraw()) config_.core->submit(std::move(request));
   } else {
-    const auto peer = config_.known->find(leader->peer);
+    const auto peer = config_.known->find(change.peer);
     config_.leader_client->redirect(peer ? std::vector{peer->address} : std::vector<std::string>());
   }
   disconnect_removed_homes();
-  config_.core->submit(std::move(leader));
+  change.done();
 }
 
 Result<void> Router::close(SteadyTime deadline) {

@@ -3,7 +3,7 @@
 // forwarded to the peer that can, until one of the two has executed them.
 //
 // Invariant: a request belongs either to the local node or to a forwarding client. It changes hands only in
-// `take` and `served_anew`.
+// `take` and `leader_changed`.
 
 #include <atomic>
 #include <cstdint>
@@ -14,8 +14,8 @@
 #include <optional>
 #include <vector>
 
-#include "node/core.hpp"
-#include "node/elsewhere.hpp"
+#include "node/local_node.hpp"
+#include "node/routing/forwarder.hpp"
 #include "node/service.hpp"
 #include "remote/client/client.hpp"
 #include "remote/peer/peer_links.hpp"
@@ -24,7 +24,7 @@
 namespace peerq::remote {
 
 struct RouterConfig {
-  std::shared_ptr<node::Core> core;
+  std::shared_ptr<node::LocalNode> core;
   /// Forwards to the leader. It has `ClientConfig::forwards` set, and starts without an address.
   std::shared_ptr<Client> leader_client;
   /// Creates such a client for the queues that are stored only on the peer `home`.
@@ -37,18 +37,19 @@ struct RouterConfig {
 
 /// **Thread** any.
 class Router final : public node::Service,
-                     public node::Elsewhere,
+                     public node::Forwarder,
                      public std::enable_shared_from_this<Router> {
  public:
   explicit Router(RouterConfig config);
 
   /// Attaches the server, which is then closed together with the router.
   void serve(std::shared_ptr<Server> server);
+  const std::shared_ptr<node::LocalNode>& local_node() const noexcept { return config_.core; }
 
   void submit(std::shared_ptr<node::Request> request) override { config_.core->submit(std::move(request)); }
   void call(const std::shared_ptr<node::Request>& request) override { config_.core->call(request); }
   void await_word(std::atomic<std::uint32_t>& word) override { config_.core->await_word(word); }
-  void cancel(std::shared_ptr<node::Request> target) override { config_.core->cancel(std::move(target)); }
+  void cancel(node::Cancellation cancellation) override { config_.core->cancel(std::move(cancellation)); }
 
   /// Disconnects the clients first. A leader then transfers its leadership.
   Result<void> close(SteadyTime deadline) override;
@@ -68,8 +69,8 @@ class Router final : public node::Service,
   void report_damage(ShardId shard, Error damage) override;
 
   void take(std::shared_ptr<node::Request> request) override;
-  void cancel(std::shared_ptr<node::CancelRequest> cancel) override;
-  void served_anew(std::shared_ptr<node::LeaderRequest> leader) override;
+  void forward_cancellation(const node::Cancellation& cancellation) override;
+  void leader_changed(node::LeaderChange change) override;
 
  private:
   std::shared_ptr<Server> server() const;

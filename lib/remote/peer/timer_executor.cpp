@@ -23,7 +23,7 @@ void TimerExecutor::request_timer(SteadyTime at) {
   if (at >= requested_at_ || node_.expired()) return;
   requested_at_ = at;
   host_->post(port::Lane::core, [weak = weak_from_this(), node = node_, at] {
-    auto request = std::make_shared<node::CallAtRequest>();
+    auto request = std::make_shared<node::TimerRequest>();
     request->at = at;
     request->inline_done = true;
     request->on_done = [weak, at](node::Request& ended) {

@@ -14,7 +14,7 @@ class TimerExecutor final : public port::Executor, public std::enable_shared_fro
  public:
   explicit TimerExecutor(std::shared_ptr<port::Executor> host) noexcept : host_(std::move(host)) {}
 
-  /// Starts the timer, which is driven by `call_at` requests to `node`.
+  /// Starts the timer, which is driven by timer requests to `node`.
   void start(const std::shared_ptr<node::Service>& node);
 
   void post(port::Lane lane, Task task) override { host_->post(lane, std::move(task)); }
@@ -39,7 +39,7 @@ class TimerExecutor final : public port::Executor, public std::enable_shared_fro
   /// The armed task, if any, and its time.
   Task task_;
   SteadyTime at_ = SteadyTime::never();
-  /// The earliest pending `call_at`. A later time is requested when that one fires.
+  /// The earliest pending timer request. A later time is requested when that one fires.
   SteadyTime requested_at_ = SteadyTime::never();
 };
 

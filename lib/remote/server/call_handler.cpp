@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "node/order_gate.hpp"
+#include "node/routing/reorder_buffer.hpp"
 #include "remote/releases.hpp"
 
 namespace peerq::remote {
@@ -40,15 +40,15 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   const auto& request = *made;
   request->call_number = call.number;
   request->is_forwarded = is_forwarded;
-  if (is_forwarded && node::OrderGate::concerns(*request)) {
-    if (forwarded_sends_ == nullptr) forwarded_sends_ = std::make_shared<node::PassingWay>();
-    request->way = forwarded_sends_;
+  if (is_forwarded && node::sends_messages(*request)) {
+    if (forwarded_sends_ == nullptr) forwarded_sends_ = std::make_shared<node::ForwardingConnection>();
+    request->forwarded_on = forwarded_sends_;
   }
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
   if (request->kind == node::Kind::send) request->wait_observer = shared_from_this();
-  const bool is_long_poll =
-      (request->kind == node::Kind::receive && call.wait_ms > 0) || request->kind == node::Kind::outcome;
+  const bool is_long_poll = (request->kind == node::Kind::receive && call.wait_ms > 0) ||
+                            node::asks(*request, port::Question::outcome);
   if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.
   Error refused;
   {
@@ -65,20 +65,13 @@ void CallHandler::on_cancel(const port::CancelCall& cancel) {
   std::unique_lock lock(mutex_);
   auto target = calls_.find(cancel.number);
   lock.unlock();
-  if (target != nullptr) this->cancel(std::move(target), cancel.may_ask_again);
+  if (target != nullptr) channel_->service().cancel({std::move(target), cancel.may_ask_again});
 }
 
-void CallHandler::cancel(std::shared_ptr<node::Request> target, bool may_ask_again) const {
-  auto request = std::make_shared<node::CancelRequest>();
-  request->target = std::move(target);
-  request->may_ask_again = may_ask_again;
-  channel_->service().submit(std::move(request));
-}
-
-void CallHandler::waits(std::uint64_t call_number, bool is_elsewhere) {
+void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
   {
     const std::lock_guard lock(mutex_);
-    calls_.mark_waiting(call_number, is_elsewhere);
+    calls_.mark_waiting(call_number, is_forwarded);
   }
   update_flow_control();
 }
@@ -136,7 +129,7 @@ void CallHandler::send_error(std::uint64_t number, Error error) const {
 
 /// Returns the messages of a receive that cannot be answered, unless its client may repeat it (S23).
 void CallHandler::release(const node::Request& receive) const {
-  const auto& request = static_cast<const node::ReceiveRequest&>(receive);
+  const auto& request = receive.get<node::ReceiveRequest>();
   if (request.erase || request.error.code != errc::ok || node::is_repeatable(request)) return;
   const auto& grants = request.reply.grants;
   std::vector<port::LeaseProof> proofs;
@@ -183,7 +176,7 @@ void CallHandler::on_end() {
   }
   // The youngest is cancelled first, so that a send that waits behind others cannot overtake them now (S61).
   std::reverse(waiting.begin(), waiting.end());
-  for (const auto& request : waiting) cancel(request, node::is_repeatable(*request));
+  for (const auto& request : waiting) channel_->service().cancel({request, node::is_repeatable(*request)});
   for (const auto& request : undelivered) release(*request);
 }
 

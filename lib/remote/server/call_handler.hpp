@@ -29,7 +29,7 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   /// and releases the messages that were not sent.
   void on_end();
 
-  void waits(std::uint64_t call_number, bool is_elsewhere) override;
+  void waits(std::uint64_t call_number, bool is_forwarded) override;
   /// Whether reading is paused because the node has much work for this client, and not because the client
   /// leaves too many bytes unread.
   bool is_throttled(std::size_t unsent_bytes);
@@ -39,14 +39,13 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   void send_deliveries();
   void send_answer(node::Request& request) const;
   void send_error(std::uint64_t number, Error error) const;
-  void cancel(std::shared_ptr<node::Request> target, bool may_ask_again) const;
   void release(const node::Request& receive) const;
   void update_flow_control();
   CallContext context(PrincipalId principal, bool is_forwarded) const;
 
   const std::shared_ptr<ServerChannel> channel_;
   /// Shared by all forwarded sends of this connection, which keeps them in order. Created with the first.
-  std::shared_ptr<node::PassingWay> forwarded_sends_;
+  std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
 
   /// Guards the fields below. While it is held, only the connection is called, which never calls back.
   std::mutex mutex_;

@@ -115,10 +115,9 @@ void InboundPeer::admit(PeerId joining) {
   if (!expected)
     return channel_->refuse(
         {errc::peer_rejected, "the cluster no longer expects a new peer at that address"});
-  auto request = std::make_shared<node::MembersRequest>();
-  request->verb = engine::MemberVerb::claim;
-  request->peer = joining;
-  request->address = expected->address;
+  auto request = node::make_command(engine::ChangeMembers{
+      .verb = engine::MemberVerb::claim, .peer = joining, .address = expected->address});
+  request->shard = catalog_shard;
   request->deadline = channel_->now() + admission_max;
   request->inline_done = true;
   request->on_done = [channel = channel_](node::Request& ended) {

@@ -22,20 +22,8 @@ constexpr std::uint64_t receive_bytes_floor = 64 * 1024;
 
 /// Whether the node answers the request from its state, without waiting.
 bool is_query(const node::Request& request) {
-  switch (request.kind) {
-    case node::Kind::find_queue:
-    case node::Kind::list_queues:
-    case node::Kind::facts:
-    case node::Kind::page:
-    case node::Kind::get:
-    case node::Kind::explain:
-    case node::Kind::groups:
-    case node::Kind::redrive_status:
-    case node::Kind::schedules:
-    case node::Kind::usage:
-    case node::Kind::list_users: return true;
-    default: return false;
-  }
+  return request.kind == node::Kind::query && !node::asks(request, port::Question::outcome) &&
+         !node::asks(request, port::Question::cluster);
 }
 
 }  // namespace
@@ -55,11 +43,10 @@ Error OpenCalls::add(Pointer request, bool waits) {
   const Call call{.request = std::move(request), .bytes = bytes, .waits = waits};
   if (!calls_.emplace(number, call).second)
     return {errc::frame_invalid, "two pending calls have the same number"};
-  if (call.request->kind == node::Kind::receive) {
-    auto& receive = static_cast<node::ReceiveRequest&>(*call.request);
+  if (auto* receive = call.request->as<node::ReceiveRequest>()) {
     const std::uint64_t left = receive_bytes_total - std::min(receive_bytes_, receive_bytes_total);
-    receive.max_bytes = std::min(receive.max_bytes, std::max(left, receive_bytes_floor));
-    receive_bytes_ += receive.max_bytes;
+    receive->max_bytes = std::min(receive->max_bytes, std::max(left, receive_bytes_floor));
+    receive_bytes_ += receive->max_bytes;
   }
   count(call);
   return {};
@@ -85,8 +72,7 @@ OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
   const Call call = std::move(found->second);
   calls_.erase(found);
   discount(call);
-  if (call.request->kind == node::Kind::receive)
-    receive_bytes_ -= static_cast<const node::ReceiveRequest&>(*call.request).max_bytes;
+  if (const auto* receive = call.request->as<node::ReceiveRequest>()) receive_bytes_ -= receive->max_bytes;
   return call.request;
 }
 

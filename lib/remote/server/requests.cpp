@@ -6,8 +6,10 @@
 #include <string>
 #include <utility>
 
+#include "catalog/reply_queues.hpp"
+#include "node/retries.hpp"
 #include "peerq/base/plant.hpp"
-#include "peerq/engine/validate.hpp"
+#include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::remote {
 
@@ -15,7 +17,7 @@ namespace {
 
 using node::Kind;
 using node::Request;
-using RequestPointer = std::shared_ptr<Request>;
+using node::RequestPointer;
 
 Error invalid(std::string detail) { return {errc::invalid_argument, std::move(detail)}; }
 
@@ -200,72 +202,49 @@ class RequestMaker {
     return request;
   }
 
-  RequestPointer of(const engine::Kick& command) {
-    auto request = std::make_shared<node::KickRequest>();
-    request->queue = command.queue;
-    request->ids.assign(command.ids.begin(), command.ids.end());
-    request->max_messages = std::min<std::uint32_t>(command.max_messages, limits::page_max);
+  /// Returns null if a check has failed.
+  RequestPointer accept(engine::CommandBody command) const {
+    return error_.code == errc::ok ? node::make_command(std::move(command)) : nullptr;
+  }
+
+  RequestPointer of(engine::Kick command) {
+    command.max_messages = std::min<std::uint32_t>(command.max_messages, limits::page_max);
     if (!command.ids.empty()) require(check_count(command.ids.size(), "message ids"));
-    return request;
+    return accept(command);
   }
-
   RequestPointer of(const engine::Cancel& command) {
-    auto request = std::make_shared<node::CancelMessagesRequest>();
-    request->queue = command.queue;
-    request->ids.assign(command.ids.begin(), command.ids.end());
     require(check_count(command.ids.size(), "message ids"));
-    return request;
+    return accept(command);
   }
-
-  RequestPointer of(const engine::Purge& command) {
-    auto request = std::make_shared<node::PurgeRequest>();
-    request->queue = command.queue;
-    return request;
-  }
-
+  RequestPointer of(const engine::Purge& command) { return accept(command); }
   RequestPointer of(const engine::ChangeGroup& command) {
-    auto request = std::make_shared<node::ChangeGroupRequest>();
-    request->queue = command.queue;
-    request->verb = command.verb;
-    request->group_id = as_text(command.group_id);
     if (command.group_id.empty() || command.group_id.size() > limits::group_id_size_max)
       require(out_of_range("the length of group_id", command.group_id.size(), 1, limits::group_id_size_max));
-    return request;
+    return accept(command);
   }
 
   RequestPointer of(const engine::StartRedrive& command) {
-    auto request = std::make_shared<node::RedriveRequest>(Kind::start_redrive);
-    request->queue = command.queue;
-    request->command = command;
-    request->source = command.source;
     if (!command.source.empty()) require(engine::validate_name(command.source));
-    return request;
+    return accept(command);
   }
-  RequestPointer of(const engine::StopRedrive& command) {
-    auto request = std::make_shared<node::RedriveRequest>(Kind::stop_redrive);
-    request->queue = command.queue;
-    return request;
-  }
+  RequestPointer of(const engine::StopRedrive& command) { return accept(command); }
 
-  RequestPointer of(const engine::PutSchedule& command) {
-    auto request = std::make_shared<node::ScheduleRequest>(Kind::put_schedule);
-    request->queue = command.queue;
-    request->name = command.name;
-    request->specification = command.specification;
-    request->zone = command.zone;
-    request->missed = command.missed;
-    take(std::span(&command.item, 1), *request);
+  RequestPointer of(engine::PutSchedule command) {
+    node::Outgoing message;
+    take(std::span(&command.item, 1), message);
+    command.item = message.items.front();
+    // Only the proposer may set these.
+    command.anchor = {};
+    command.runs_ms = {};
+    command.elsewhere = 0;
     require(engine::validate_name(command.name));
-    if (auto known = context_.calendar.check_schedule(request->specification, request->zone); !known)
-      require(known.error());
-    return request;
+    const auto known = context_.calendar.check_schedule(command.specification, command.zone);
+    if (!known) require(known.error());
+    return accept(command);
   }
   RequestPointer of(const engine::RemoveSchedule& command) {
-    auto request = std::make_shared<node::ScheduleRequest>(Kind::remove_schedule);
-    request->queue = command.queue;
-    request->name = command.name;
     require(engine::validate_name(command.name));
-    return request;
+    return accept(command);
   }
 
   RequestPointer of(const engine::OpenSession& command) {
@@ -289,72 +268,35 @@ class RequestMaker {
     return request;
   }
 
-  std::shared_ptr<node::CatalogRequest> named(Kind kind, std::string_view name, QueueId queue, bool flag) {
-    auto request = std::make_shared<node::CatalogRequest>(kind);
-    request->name = name;
-    request->queue = queue;
-    request->flag = flag;
-    require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
-    return request;
-  }
-  void take_options(const QueueOptions& options, node::CatalogRequest& to) {
-    to.options = options;
-    require(engine::validate(options));
-    if (options.windows.empty()) return;
-    if (auto known = context_.calendar.check(options.windows); !known) require(known.error());
-  }
-  RequestPointer of(const engine::PutUser& command) {
-    auto request = user(Kind::put_user, command.name);
-    request->create = command.create;
-    request->administrator = command.administrator;
-    if (command.password) request->password.emplace(*command.password);
-    if (command.keys) request->keys.emplace(command.keys->begin(), command.keys->end());
-    return request;
-  }
-  RequestPointer of(const engine::RemoveUser& command) { return user(Kind::remove_user, command.name); }
-  RequestPointer of(const engine::GrantRights& command) { return rights(Kind::grant_rights, command); }
-  RequestPointer of(const engine::RevokeRights& command) { return rights(Kind::revoke_rights, command); }
-  static std::shared_ptr<node::UserRequest> user(Kind kind, std::string_view name) {
-    auto request = std::make_shared<node::UserRequest>(kind);
-    request->name = name;
-    return request;
-  }
-  template <class Command>
-  static RequestPointer rights(Kind kind, const Command& command) {
-    auto request = user(kind, command.user);
-    request->pattern = command.pattern;
-    request->rights = command.rights;
-    return request;
-  }
+  RequestPointer of(const engine::PutUser& command) { return accept(command); }
+  RequestPointer of(const engine::RemoveUser& command) { return accept(command); }
+  RequestPointer of(const engine::GrantRights& command) { return accept(command); }
+  RequestPointer of(const engine::RevokeRights& command) { return accept(command); }
 
   /// Clients may not use the verbs that are reserved for peers.
   RequestPointer of(const engine::ChangeMembers& command) {
     const bool is_claim = command.verb == engine::MemberVerb::claim;
     if (command.verb == engine::MemberVerb::begin || (is_claim && !context_.is_forwarded)) return nullptr;
-    auto request = std::make_shared<node::MembersRequest>();
-    request->verb = command.verb;
-    request->peer = command.peer;
-    request->address = command.address;
-    request->votes = command.votes;
-    return request;
+    return accept(command);
   }
 
-  RequestPointer of(const engine::CreateQueue& command) {
-    auto request = named(Kind::create_queue, command.name, {}, command.any_home);
-    take_options(command.options, *request);
-    return request;
+  RequestPointer of(const engine::CreateQueue& command) { return change_queue(command); }
+  RequestPointer of(const engine::UpdateQueue& command) { return change_queue(command); }
+  RequestPointer of(const engine::PauseQueue& command) { return change_queue(command); }
+  RequestPointer of(const engine::DeleteQueue& command) { return change_queue(command); }
+  template <class Command>
+  RequestPointer change_queue(const Command& command) {
+    const std::string_view name = command.name;
+    require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
+    if constexpr (requires { command.options; }) check_options(command.options);
+    return accept(command);
   }
-  RequestPointer of(const engine::UpdateQueue& command) {
-    auto request = named(Kind::update_queue, command.name, command.queue, false);
-    take_options(command.options, *request);
-    return request;
+  void check_options(const QueueOptions& options) {
+    require(engine::validate(options));
+    if (options.windows.empty()) return;
+    if (auto known = context_.calendar.check(options.windows); !known) require(known.error());
   }
-  RequestPointer of(const engine::PauseQueue& command) {
-    return named(Kind::pause_queue, command.name, command.queue, command.paused);
-  }
-  RequestPointer of(const engine::DeleteQueue& command) {
-    return named(Kind::delete_queue, command.name, command.queue, command.force);
-  }
+
   /// Internal commands are rejected.
   template <class Other>
   RequestPointer of(const Other&) {
@@ -369,51 +311,15 @@ class RequestMaker {
   Error error_;
 };
 
-std::shared_ptr<node::QueryRequest> query(Kind kind, const port::Ask& ask) {
-  auto request = std::make_shared<node::QueryRequest>(kind);
-  request->id = ask.id;
-  request->after = ask.after;
-  request->max_groups = std::min<std::size_t>(ask.max, limits::page_max);
-  request->group_state = ask.group_state;
-  request->page_request = ask.page;
-  request->page_request.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
-  return request;
-}
-
-std::shared_ptr<node::CatalogRequest> catalog_query(Kind kind, const port::Ask& ask) {
-  auto request = std::make_shared<node::CatalogRequest>(kind);
-  (kind == Kind::find_queue ? request->name : request->prefix) = ask.name;
-  request->after = ask.after;
-  request->max = std::min<std::size_t>(ask.max, limits::page_max);
-  return request;
-}
-
-RequestPointer request_of(const port::Ask& ask) {
-  switch (ask.question) {
-    case port::Question::find_queue: return catalog_query(Kind::find_queue, ask);
-    case port::Question::list_queues: return catalog_query(Kind::list_queues, ask);
-    case port::Question::facts: return query(Kind::facts, ask);
-    case port::Question::page: return query(Kind::page, ask);
-    case port::Question::get: return query(Kind::get, ask);
-    case port::Question::explain: return query(Kind::explain, ask);
-    case port::Question::groups: return query(Kind::groups, ask);
-    case port::Question::redrive_status: return query(Kind::redrive_status, ask);
-    case port::Question::schedules: return query(Kind::schedules, ask);
-    case port::Question::outcome: {
-      auto request = std::make_shared<node::OutcomeRequest>();
-      request->id = ask.id;
-      return request;
-    }
-    case port::Question::usage: return std::make_shared<node::UsageRequest>();
-    case port::Question::cluster: return std::make_shared<node::ClusterRequest>();
-    case port::Question::list_users: {
-      auto request = std::make_shared<node::UserRequest>(Kind::list_users);
-      request->after = ask.after;
-      request->max = std::min<std::size_t>(ask.max, limits::page_max);
-      return request;
-    }
-  }
-  return nullptr;
+/// Clamps the page sizes, and drops unused texts: the request would copy them, and a call that waits for an
+/// outcome counts against no memory limit.
+RequestPointer query_of(port::Ask ask) {
+  using port::Question;
+  ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
+  ask.page.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
+  if (ask.question != Question::find_queue && ask.question != Question::list_queues) ask.name = {};
+  if (ask.question == Question::outcome) ask.after = {};
+  return node::make_query(ask);
 }
 
 void put_grants(const node::ReceiveRequest& request, const CallContext& context, port::Answer& answer) {
@@ -427,28 +333,17 @@ void put_grants(const node::ReceiveRequest& request, const CallContext& context,
   }
 }
 
-void put_details(node::QueryRequest& request, const CallContext& context, port::Answer& answer) {
-  switch (request.kind) {
-    case Kind::facts: answer.facts = std::move(request.facts); return;
-    case Kind::page:
-    case Kind::get: answer.page = std::move(request.page); return;
-    case Kind::explain: {
-      const auto names_lease = [](const engine::Hold& hold) { return hold.lease.attempt != 0; };
-      const auto& holds = request.explanation.holds;
-      if (const auto hold = std::find_if(holds.begin(), holds.end(), names_lease); hold != holds.end()) {
-        const port::ReceiptParts parts{.queue = request.queue,
-                                       .lease = hold->lease,
-                                       .epoch = request.epoch,
-                                       .principal = context.principal};
-        answer.explained = {request.epoch, context.sealer.seal_of(parts)};
-      }
-      answer.explanation = std::move(request.explanation);
-      return;
-    }
-    case Kind::groups: answer.groups = std::move(request.groups); return;
-    case Kind::redrive_status: answer.redrive = std::move(request.redrive); return;
-    default: answer.schedules = std::move(request.schedules); return;
-  }
+/// Seals the first lease that an explanation names for this caller. Without a lease there is no proof.
+void seal_explanation(QueueId queue, const CallContext& context, port::Answer& answer) {
+  const std::uint32_t epoch = std::exchange(answer.explained, {}).epoch;
+  if (!answer.explanation) return;
+  const auto names_lease = [](const engine::Hold& hold) { return hold.lease.attempt != 0; };
+  const auto& holds = answer.explanation->holds;
+  const auto hold = std::find_if(holds.begin(), holds.end(), names_lease);
+  if (hold == holds.end()) return;
+  const port::ReceiptParts parts{
+      .queue = queue, .lease = hold->lease, .epoch = epoch, .principal = context.principal};
+  answer.explained = {epoch, context.sealer.seal_of(parts)};
 }
 
 }  // namespace
@@ -459,19 +354,17 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
   Result<RequestPointer> made = errc::invalid_argument;
   if (const auto* ask = std::get_if<port::Ask>(&call.body)) {
-    made = request_of(*ask);
-    (*made)->queue = ask->queue;
-    (*made)->stale_ok = ask->stale_ok;
+    made = query_of(*ask);
   } else {
     made = RequestMaker(call, frame, now, context).make(std::get<engine::Command>(call.body));
   }
   if (!made) return made;
   Request& request = **made;
-  if (call.shard == catalog_shard && !node::is_for_node(request.kind))
+  if (call.shard == catalog_shard && !node::is_for_node(request))
     return invalid("a queue operation was sent to the catalog shard");
   request.source = frame;
-  request.shard = call.shard;
-  if (request.kind == Kind::update_queue) request.guard.expected_version = call.expected_version;
+  request.shard = node::is_for_node(request) ? catalog_shard : call.shard;
+  if (node::holds<engine::UpdateQueue>(request)) request.guard.expected_version = call.expected_version;
   request.guard.repeated = call.repeated && node::can_undo_later_change(request);
   if (call.first_sent_at > SteadyTime()) request.guard.first_sent_at = std::min(call.first_sent_at, now);
   request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
@@ -488,6 +381,8 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
 
 port::Answer answer_of(Request& request, std::uint64_t number, const CallContext& context) {
   port::Answer answer;
+  auto* const query = request.as<node::QueryRequest>();
+  if (query != nullptr && request.error.code == errc::ok) answer = std::move(query->answer);
   answer.number = number;
   answer.error = std::move(request.error);
   // A failed receive may hold grants whose bodies were never read, and the node may still be writing its
@@ -496,30 +391,12 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   answer.stamped_at = request.stamped_at;
   answer.stamped_lease = request.stamped_lease;
   if (answer.error.code != errc::ok) return answer;
-  switch (request.kind) {
-    case Kind::receive: put_grants(static_cast<node::ReceiveRequest&>(request), context, answer); break;
-    case Kind::create_queue:
-    case Kind::update_queue:
-    case Kind::pause_queue:
-    case Kind::delete_queue:
-    case Kind::find_queue:
-    case Kind::list_queues:
-      answer.configs = std::move(static_cast<node::CatalogRequest&>(request).configs);
-      break;
-    case Kind::facts:
-    case Kind::page:
-    case Kind::get:
-    case Kind::explain:
-    case Kind::groups:
-    case Kind::redrive_status:
-    case Kind::schedules: put_details(static_cast<node::QueryRequest&>(request), context, answer); break;
-    case Kind::outcome:
-      answer.outcome = std::move(static_cast<node::OutcomeRequest&>(request).outcome);
-      break;
-    case Kind::list_users: answer.users = std::move(static_cast<node::UserRequest&>(request).users); break;
-    case Kind::usage: answer.usage = static_cast<node::UsageRequest&>(request).usage; break;
-    case Kind::cluster: answer.cluster = std::move(static_cast<node::ClusterRequest&>(request).view); break;
-    default: break;
+  if (const auto* receive = request.as<node::ReceiveRequest>()) {
+    put_grants(*receive, context, answer);
+  } else if (node::asks(request, port::Question::explain)) {
+    seal_explanation(request.queue, context, answer);
+  } else if (query == nullptr && request.scope == node::Scope::catalog && answer.reply.config) {
+    answer.configs = {*answer.reply.config};
   }
   return answer;
 }

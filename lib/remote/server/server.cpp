@@ -28,7 +28,7 @@ Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& trans
     return self == nullptr ? nullptr : self->accept(std::move(connection));
   };
   auto listener =
-      transport->listen(address, {.observer = service().surroundings().observer}, std::move(acceptor));
+      transport->listen(address, {.observer = service().environment().observer}, std::move(acceptor));
   if (!listener) return std::move(listener).error();
   std::string at = (*listener)->address();
   {
@@ -72,7 +72,7 @@ std::vector<std::shared_ptr<ServerConnection>> Server::live_connections() const 
 
 /// One timer serves all connections.
 void Server::schedule_poll() {
-  auto request = std::make_shared<node::CallAtRequest>();
+  auto request = std::make_shared<node::TimerRequest>();
   request->at = service().clock().steady() + poll_interval;
   request->on_done = [weak = weak_from_this()](node::Request& ended) {
     const auto self = weak.lock();

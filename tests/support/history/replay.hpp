@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 #include "support/history/checkers.hpp"
 #include "support/model/reference_model.hpp"
 

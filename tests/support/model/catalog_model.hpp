@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/reply.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
 
 namespace peerq::model {
 

@@ -7,7 +7,7 @@
 #include <sstream>
 #include <variant>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "support/model/model_views.hpp"
 
 namespace peerq::model {

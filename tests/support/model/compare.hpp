@@ -5,9 +5,9 @@
 #include <span>
 #include <string>
 
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/query.hpp"
-#include "peerq/engine/reply.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/reply.hpp"
 #include "support/model/reference_model.hpp"
 #include "support/model/system.hpp"
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/engine/queue_engine.hpp"
+#include "peerq/engine/queue/queue_engine.hpp"
 #include "peerq/port/codec.hpp"
 #include "support/model/system.hpp"
 

@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "peerq/base/limits.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "support/model/model_views.hpp"
 
 namespace peerq::model {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 #include "support/model/dice.hpp"
 #include "support/model/reference_model.hpp"
 #include "support/model/system.hpp"

@@ -9,7 +9,7 @@
 #include <sstream>
 #include <variant>
 
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "support/model/compare.hpp"
 #include "support/model/dice.hpp"
 #include "support/model/log_maker.hpp"

@@ -5,7 +5,7 @@
 #include <set>
 #include <span>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "support/model/model_messages.hpp"
 
 namespace peerq::model {

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/engine/query.hpp"
-#include "peerq/engine/reply.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/reply.hpp"
 
 namespace peerq::model {
 

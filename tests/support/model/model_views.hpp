@@ -4,8 +4,8 @@
 #include <span>
 #include <vector>
 
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/query.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
 #include "support/model/reference_model.hpp"
 
 namespace peerq::model {

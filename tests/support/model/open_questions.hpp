@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "peerq/engine/query.hpp"
+#include "peerq/engine/commands/query.hpp"
 #include "support/model/reference_model.hpp"
 
 namespace peerq::model {

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "peerq/base/result.hpp"
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/query.hpp"
-#include "peerq/engine/reply.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/reply.hpp"
 
 namespace peerq::model {
 

@@ -2,7 +2,7 @@
 
 #include <stdexcept>
 
-#include "peerq/engine/catalog_engine.hpp"
+#include "peerq/engine/catalog/catalog_engine.hpp"
 #include "support/model/engine_system.hpp"
 #include "support/model/machine_system.hpp"
 #include "support/naive_engine.hpp"

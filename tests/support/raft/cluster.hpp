@@ -1,7 +1,7 @@
 #pragma once
 // Several RaftReplicators in virtual time, with disks that are slow and lose what was not synced, and a
-// network that loses, repeats and delays. What Raft promises is checked after every event (docs/raft.md,
-// invariants).
+// network that loses, repeats and delays. What Raft promises is checked after every event
+// (docs/internals/testing.md, I13).
 
 #include <cstdint>
 #include <deque>

@@ -7,6 +7,8 @@
 #include <memory>
 #include <random>
 
+#include "support/sim/one_peer.hpp"
+
 namespace peerq::test {
 
 using namespace std::chrono_literals;
@@ -313,11 +315,9 @@ void ClusterFaults::damage(std::size_t peer) {
   if (!make_healthy() || !cluster.runs(peer) || cluster.serves(peer)) return;
   const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = times();
-  // Not by `report_damage`: the router takes that for a report about what the leader sent.
-  auto report = std::make_shared<node::DamageRequest>();
-  report->shard = scheduler.once_in(2) ? catalog_shard : data_shard;
-  report->damage = Error(errc::corrupt, simulated_damage);
-  detail::Access::state(cluster.node(peer))->core().submit(std::move(report));
+  const ShardId shard = scheduler.once_in(2) ? catalog_shard : data_shard;
+  // Not through the router, which would take this for a report about what the leader sent.
+  core_of(cluster, peer)->report_damage(shard, Error(errc::corrupt, simulated_damage));
   if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
     return town_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
   town_.meet(Sometimes::shard_rebuilt);

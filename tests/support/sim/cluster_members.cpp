@@ -85,11 +85,8 @@ void ClusterMembers::tend() {
 /// As `Node::add_peer` and the others, but with less patience.
 Error ClusterMembers::ask(std::size_t leader, MemberVerb verb, PeerId peer, const std::string& address) {
   if (!town_.cluster().runs(leader)) return errc::closed;
-  auto request = std::make_shared<node::MembersRequest>();
-  request->verb = verb;
-  request->peer = peer;
-  request->address = address;
-  request->votes = !change_->follows;
+  const auto request = node::make_command(
+      engine::ChangeMembers{.verb = verb, .peer = peer, .address = address, .votes = !change_->follows});
   const auto state = detail::Access::state(town_.cluster().node(leader));
   state->call(request, patience);
   const errc code = request->error.code;

@@ -5,14 +5,17 @@
 #include <memory>
 
 #include "api/node_state.hpp"
-#include "node/core.hpp"
+#include "node/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
+#include "remote/peer/router.hpp"
 
 namespace peerq::test {
 
-/// The core of a peer that runs.
-inline std::shared_ptr<node::Core> core_of(testkit::SimCluster& cluster, std::size_t peer) {
-  return std::static_pointer_cast<node::Core>(detail::Access::state(cluster.node(peer))->service());
+/// The local node of a running peer, without the router that may be in front of it.
+inline std::shared_ptr<node::LocalNode> core_of(testkit::SimCluster& cluster, std::size_t peer) {
+  const auto& service = detail::Access::state(cluster.node(peer))->service();
+  if (const auto* router = dynamic_cast<const remote::Router*>(service.get())) return router->local_node();
+  return std::static_pointer_cast<node::LocalNode>(service);
 }
 
 /// Nothing that it says gets to others, nor what they say to it, until `SimCluster::heal`.

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/completion.hpp"
+#include "node/routing/forwarder.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/sim/one_peer.hpp"
@@ -19,7 +21,7 @@ using testkit::SimCluster;
 namespace {
 
 /// From one peer to the others. Who does not run answers nobody.
-class Ways final : public node::Elsewhere {
+class Ways final : public node::Forwarder {
  public:
   Ways(SimCluster& cluster, std::size_t peer) : cluster_(&cluster), peer_(peer) {}
 
@@ -35,7 +37,7 @@ class Ways final : public node::Elsewhere {
           return cluster->time(i).to_machine(cluster->time(from).to_virtual(there));
         };
         request->deadline = here(request->deadline);
-        auto* const receive = dynamic_cast<node::ReceiveRequest*>(request.get());
+        auto* const receive = request->as<node::ReceiveRequest>();
         if (receive != nullptr) receive->wait_until = here(receive->wait_until);
         return test::core_of(*cluster, i)->submit(request);
       }
@@ -44,11 +46,12 @@ class Ways final : public node::Elsewhere {
       node::complete(test::core_of(*cluster, from)->executor(), done);
     });
   }
-  void cancel(std::shared_ptr<node::CancelRequest>) override {}
-  void served_anew(std::shared_ptr<node::LeaderRequest> leader) override {
-    cluster_->scheduler().after(0ms, [cluster = cluster_, peer = peer_, leader = std::move(leader)] {
-      if (cluster->runs(peer)) test::core_of(*cluster, peer)->submit(leader);
-    });
+  void forward_cancellation(const node::Cancellation&) override {}
+  void leader_changed(node::LeaderChange change) override {
+    cluster_->scheduler().after(0ms,
+                                [cluster = cluster_, peer = peer_, done = std::move(change.done)]() mutable {
+                                  if (cluster->runs(peer)) done();
+                                });
   }
 
  private:
@@ -68,7 +71,7 @@ struct Town {
   void start(std::size_t peer) {
     REQUIRE(cluster.start(peer));
     ways[peer] = std::make_shared<Ways>(cluster, peer);
-    test::core_of(cluster, peer)->set_elsewhere(ways[peer]);
+    test::core_of(cluster, peer)->set_forwarder(ways[peer]);
   }
 
   Queue queue(std::size_t peer, const std::string& name) {

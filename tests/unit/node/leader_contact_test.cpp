@@ -1,4 +1,4 @@
-// Elections while heartbeats are queued behind a large frame (docs/raft.md, slow links).
+// Elections while heartbeats are queued behind a large frame (docs/internals/replication.md, slow links).
 #include <catch2/catch_test_macros.hpp>
 
 #include <memory>

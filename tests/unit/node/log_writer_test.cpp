@@ -1,7 +1,7 @@
 // The log writer when storage is full: nothing is lost, the order stays, and what makes room goes first
 // (S54).
 
-#include "node/log_writer.hpp"
+#include "node/disk/log_writer.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
@@ -59,8 +59,9 @@ struct Writer {
     meanwhile();
     auto outcome = writer.take_outcome();
     REQUIRE(outcome);
-    if (!outcome->result) writer.requeue(std::move(outcome->writes));
-    return outcome->result.has_value();
+    const bool is_written = outcome->result.has_value();
+    if (!is_written) writer.requeue(std::move(*outcome), SteadyTime());
+    return is_written;
   }
 };
 

@@ -8,23 +8,19 @@ namespace peerq::node {
 namespace {
 
 std::shared_ptr<Request> numbered(std::uint64_t number) {
-  auto request = std::make_shared<PurgeRequest>();
-  request->queue = QueueId(number);
-  return request;
+  return make_command(engine::Purge{QueueId(number)});
 }
 
 std::vector<std::uint64_t> take_numbers(Mailbox& mailbox) {
   std::vector<std::uint64_t> out;
-  for (auto request = mailbox.take(); request != nullptr;) {
-    out.push_back(request->queue.value);
-    request = Mailbox::follow(*request);
-  }
+  mailbox.drain([&out](const RequestPointer& request) { out.push_back(request->queue.value); },
+                [](Task&) { FAIL("no task was pushed"); });
   return out;
 }
 
 TEST_CASE("a mailbox gives what was put in, oldest first") {
   Mailbox mailbox;
-  CHECK(mailbox.take() == nullptr);
+  CHECK(take_numbers(mailbox).empty());
   for (std::uint64_t i = 0; i < 5; ++i) mailbox.push(numbered(i));
   CHECK(take_numbers(mailbox) == std::vector<std::uint64_t>{0, 1, 2, 3, 4});
   CHECK(mailbox.empty());

@@ -7,6 +7,7 @@
 #include <random>
 #include <string>
 
+#include "node/routing/forwarder.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "replication/configuration.hpp"
 #include "support/sim/one_peer.hpp"
@@ -67,11 +68,11 @@ struct Members {
 };
 
 /// Hears who leads, and passes on nothing.
-class Hearing final : public node::Elsewhere {
+class Hearing final : public node::Forwarder {
  public:
   void take(std::shared_ptr<node::Request>) override {}
-  void cancel(std::shared_ptr<node::CancelRequest>) override {}
-  void served_anew(std::shared_ptr<node::LeaderRequest> leader) override { heard_.push_back(leader->peer); }
+  void forward_cancellation(const node::Cancellation&) override {}
+  void leader_changed(node::LeaderChange change) override { heard_.push_back(change.peer); }
   const std::vector<PeerId>& heard() const noexcept { return heard_; }
 
  private:
@@ -103,7 +104,7 @@ TEST_CASE(
   Members members(4, 3);
   const std::size_t leader = members.cluster.leader().value();
   const auto hearing = std::make_shared<Hearing>();
-  test::core_of(members.cluster, (leader + 1) % 3)->set_elsewhere(hearing);
+  test::core_of(members.cluster, (leader + 1) % 3)->set_forwarder(hearing);
   members.cluster.scheduler().run_for(1s);
   const std::size_t before = hearing->heard().size();
   members.take_in(3);

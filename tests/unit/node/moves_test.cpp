@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "node/move_chains.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
+#include "shard/move_chains.hpp"
 
 namespace peerq::testkit {
 namespace {

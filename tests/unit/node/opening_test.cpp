@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/open/node_dependencies.hpp"
-#include "node/core.hpp"
+#include "node/local_node.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "replication/configuration.hpp"
 
@@ -16,12 +16,12 @@ namespace {
 /// Asks for a timer as soon as it is told of others, as links to them do.
 class EagerNetwork final : public port::PeerNetwork {
  public:
-  std::weak_ptr<Core> core;
+  std::weak_ptr<LocalNode> core;
   std::vector<bool> rang_at_once;
 
   void connect(const port::Membership&, const std::vector<port::Server>&) override {
     const auto rang = std::make_shared<bool>(false);
-    const auto timer = std::make_shared<CallAtRequest>();
+    const auto timer = std::make_shared<TimerRequest>();
     timer->inline_done = true;
     timer->on_done = [rang](const Request&) { *rang = true; };
     core.lock()->submit(timer);
@@ -49,7 +49,7 @@ TEST_CASE("nothing runs in a peer before it is open, though its links ask for th
                           *simulation.entropy())
                     .value();
   parts.network = network;
-  parts.make_service = [&network](const std::shared_ptr<Core>& core) -> std::shared_ptr<Service> {
+  parts.make_service = [&network](const std::shared_ptr<LocalNode>& core) -> std::shared_ptr<Service> {
     network->core = core;
     return core;
   };

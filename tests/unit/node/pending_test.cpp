@@ -1,4 +1,4 @@
-#include "node/pending.hpp"
+#include "shard/pending.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <vector>
@@ -10,7 +10,7 @@ TEST_CASE("what waits for an entry keeps its order, whoever gives up, and its by
   Pending pending;
   std::vector<std::shared_ptr<Request>> requests;
   for (std::size_t i = 0; i < 6; ++i) {
-    requests.push_back(std::make_shared<PurgeRequest>());
+    requests.push_back(make_command(engine::Purge{}));
     pending.push(requests.back(), i + 1);
   }
   CHECK(pending.bytes() == 21);
@@ -30,11 +30,11 @@ TEST_CASE("what waits for an entry keeps its order, whoever gives up, and its by
 
 TEST_CASE("after all that waited for an entry was refused others may wait and give up") {
   Pending pending;
-  for (int i = 0; i < 3; ++i) pending.push(std::make_shared<PurgeRequest>(), 5);
+  for (int i = 0; i < 3; ++i) pending.push(make_command(engine::Purge{}), 5);
   pending.clear();
   CHECK(pending.empty());
   CHECK(pending.bytes() == 0);
-  const auto next = std::make_shared<PurgeRequest>();
+  const auto next = make_command(engine::Purge{});
   pending.push(next, 7);
   pending.remove(*next);
   CHECK(pending.empty());

@@ -5,6 +5,7 @@
 #include <map>
 
 #include "api/node_state.hpp"
+#include "catalog/reply_queues.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
 
@@ -12,8 +13,8 @@ namespace peerq::testkit {
 namespace {
 
 using namespace std::chrono_literals;
-using node::Kind;
-using RequestPointer = std::shared_ptr<node::Request>;
+using node::RequestPointer;
+using port::Question;
 
 struct Office {
   Simulation sim;
@@ -27,12 +28,16 @@ struct Office {
     return core().permissions()->find(name)->principal();
   }
 
+  QueueId orders_id() const { return detail::Access::handle(orders)->id; }
+
   /// Of a request that asks for something of `orders` unless it says otherwise.
   template <class Request>
   std::shared_ptr<Request> prepare(std::shared_ptr<Request> request, std::string_view who = "ann") const {
     const auto& handle = detail::Access::handle(orders);
-    const bool by_name = dynamic_cast<const node::CatalogRequest*>(request.get()) != nullptr;
-    if (request->queue.value == 0 && !by_name) detail::address(*request, *handle);
+    if (!node::is_for_node(*request)) {
+      if (request->queue == QueueId()) request->queue = handle->id;
+      request->shard = handle->shard;
+    }
     request->origin.principal = principal(who);
     request->deadline = core().clock().steady() + Milliseconds(30s);
     return request;
@@ -44,8 +49,19 @@ struct Office {
 };
 
 template <class Request>
-std::function<RequestPointer()> maker(auto... arguments) {
-  return [=] { return std::make_shared<Request>(arguments...); };
+std::function<RequestPointer()> maker() {
+  return [] { return std::make_shared<Request>(); };
+}
+std::function<RequestPointer()> maker(Question question) {
+  return [question] { return node::make_query({.question = question}); };
+}
+template <class Command>
+std::function<RequestPointer()> command_maker(const Office& office) {
+  return [&office] {
+    Command command{};
+    command.queue = office.orders_id();
+    return node::make_command(command);
+  };
 }
 
 RequestPointer send_request(const node::Service& core) {
@@ -62,31 +78,37 @@ RequestPointer send_request(const node::Service& core) {
 std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_queue(const Office& office) {
   return {
       {Right::send, [&] { return send_request(office.core()); }},
-      {Right::send, maker<node::OutcomeRequest>()},
+      {Right::send, maker(Question::outcome)},
       {Right::receive, maker<node::ReceiveRequest>()},
       {Right::receive, maker<node::SettleRequest>()},
-      {Right::look, maker<node::QueryRequest>(Kind::facts)},
-      {Right::look, maker<node::QueryRequest>(Kind::page)},
-      {Right::look, maker<node::QueryRequest>(Kind::get)},
-      {Right::look, maker<node::QueryRequest>(Kind::explain)},
-      {Right::look, maker<node::QueryRequest>(Kind::groups)},
-      {Right::look, maker<node::QueryRequest>(Kind::redrive_status)},
-      {Right::look, maker<node::QueryRequest>(Kind::schedules)},
-      {Right::manage, maker<node::KickRequest>()},
-      {Right::manage, maker<node::PurgeRequest>()},
-      {Right::manage, maker<node::CancelMessagesRequest>()},
-      {Right::manage, maker<node::ChangeGroupRequest>()},
-      {Right::manage, maker<node::RedriveRequest>(Kind::start_redrive)},
-      {Right::manage, maker<node::RedriveRequest>(Kind::stop_redrive)},
-      {Right::manage, maker<node::ScheduleRequest>(Kind::remove_schedule)},
+      {Right::look, maker(Question::facts)},
+      {Right::look, maker(Question::page)},
+      {Right::look, maker(Question::get)},
+      {Right::look, maker(Question::explain)},
+      {Right::look, maker(Question::groups)},
+      {Right::look, maker(Question::redrive_status)},
+      {Right::look, maker(Question::schedules)},
+      {Right::manage, command_maker<engine::Kick>(office)},
+      {Right::manage, command_maker<engine::Purge>(office)},
+      {Right::manage, command_maker<engine::Cancel>(office)},
+      {Right::manage, command_maker<engine::ChangeGroup>(office)},
+      {Right::manage, command_maker<engine::StartRedrive>(office)},
+      {Right::manage, command_maker<engine::StopRedrive>(office)},
+      {Right::manage, command_maker<engine::RemoveSchedule>(office)},
   };
+}
+
+std::string description_of(const node::Request& request) {
+  const auto* query = request.as<node::QueryRequest>();
+  return query != nullptr ? "question " + std::to_string(static_cast<int>(query->ask.question))
+                          : "command " + std::to_string(request.command().index());
 }
 
 TEST_CASE(
     "permissions: each request needs its own right, by name; a right that is taken back acts at once (S60)") {
   Office office;
   for (const auto& [right, make] : requests_to_a_queue(office)) {
-    INFO(name_of(right) << ", kind " << static_cast<int>(make()->kind));
+    INFO(name_of(right) << ", " << description_of(*make()));
     const Error denied = office.ask(make());
     CHECK(denied == errc::permission_denied);
     CHECK(denied.detail ==
@@ -105,7 +127,7 @@ TEST_CASE("permissions: what is asked of a shard that has no queues is refused, 
   Office office;
   auto requests = requests_to_a_queue(office);
   requests.emplace_back(Right::send, maker<node::TransactRequest>());
-  requests.emplace_back(Right::manage, maker<node::ScheduleRequest>(Kind::put_schedule));
+  requests.emplace_back(Right::manage, command_maker<engine::PutSchedule>(office));
   for (const auto verb : {node::SessionRequest::Verb::open, node::SessionRequest::Verb::keep,
                           node::SessionRequest::Verb::close}) {
     requests.emplace_back(Right::send, [verb] {
@@ -117,7 +139,7 @@ TEST_CASE("permissions: what is asked of a shard that has no queues is refused, 
   }
   for (const auto& [right, make] : requests) {
     const auto request = office.prepare(make());
-    INFO("kind " << static_cast<int>(request->kind));
+    INFO(description_of(*request));
     request->shard = catalog_shard;
     office.core().call(request);
     CHECK(request->error == errc::invalid_argument);
@@ -132,17 +154,16 @@ TEST_CASE("permissions: who may send to a queue is not told what became of messa
   const auto outcome_of = [&](const Queue& queue) {
     const MessageId id = queue.send_request("question").value().id;
     queue.receive().value().at(0).done("answer").value();
-    auto request = std::make_shared<node::OutcomeRequest>();
-    request->id = id;
+    auto request = node::make_query({.question = Question::outcome, .id = id});
     office.ask(request);
     return request;
   };
   const auto hers = outcome_of(office.orders);
   CHECK(hers->error.code == errc::ok);
-  CHECK_FALSE(hers->outcome.result.empty());
+  CHECK_FALSE(hers->answer.outcome.value().result.empty());
   const auto foreign = outcome_of(secret);
   CHECK(foreign->error == errc::message_not_found);
-  CHECK(foreign->outcome.result.empty());
+  CHECK(foreign->answer.outcome.value_or(engine::OutcomeRow()).result.empty());
 }
 
 TEST_CASE("permissions: a transaction, a receive from several and a redrive need rights to each queue") {
@@ -152,7 +173,7 @@ TEST_CASE("permissions: a transaction, a receive from several and a redrive need
   const auto transact = [&] {
     auto request = std::make_shared<node::TransactRequest>();
     auto sent = send_request(office.core());
-    auto& send = static_cast<node::SendRequest&>(*sent);
+    auto& send = sent->get<node::SendRequest>();
     auto& first = request->parts.emplace_back();
     first.queue = detail::Access::handle(office.orders)->id;
     first.erases.push_back({.lease = {Sequence{1}, 1}});
@@ -168,9 +189,7 @@ TEST_CASE("permissions: a transaction, a receive from several and a redrive need
     return request;
   };
   const auto redrive = [&] {
-    auto request = std::make_shared<node::RedriveRequest>(Kind::start_redrive);
-    request->command.target = handle->id;
-    return request;
+    return node::make_command(engine::StartRedrive{.queue = office.orders_id(), .target = handle->id});
   };
   CHECK(office.ask(transact()).detail.ends_with("receive right on queue \"orders\""));
   CHECK(office.ask(receive()).detail.ends_with("receive right on queue \"orders\""));
@@ -185,54 +204,59 @@ TEST_CASE("permissions: a transaction, a receive from several and a redrive need
   CHECK(office.ask(redrive()).code == errc::ok);
 }
 
-std::shared_ptr<node::CatalogRequest> about(Kind kind, std::string_view name,
-                                            std::string_view dead_letter = {}) {
-  auto request = std::make_shared<node::CatalogRequest>(kind);
-  request->name = name;
-  request->options.dead_letter_queue = dead_letter;
-  return request;
+/// A catalog command for the queue with this name.
+template <class Command>
+RequestPointer about(std::string_view name, std::string_view dead_letter = {}) {
+  Command command{};
+  command.name = name;
+  if constexpr (requires { command.options; }) command.options.dead_letter_queue = dead_letter;
+  return node::make_command(std::move(command));
+}
+
+RequestPointer lookup_of(std::string_view name) {
+  return node::make_query({.question = Question::find_queue, .name = name});
 }
 
 TEST_CASE("permissions: queues are made, changed and deleted by those who may manage the name") {
   Office office;
-  for (const Kind kind : {Kind::create_queue, Kind::update_queue, Kind::pause_queue, Kind::delete_queue}) {
-    CHECK(office.ask(about(kind, "eu.new")).detail.ends_with("manage right on queue \"eu.new\""));
+  for (const auto& request : {about<engine::CreateQueue>("eu.new"), about<engine::UpdateQueue>("eu.new"),
+                              about<engine::PauseQueue>("eu.new"), about<engine::DeleteQueue>("eu.new")}) {
+    CHECK(office.ask(request).detail.ends_with("manage right on queue \"eu.new\""));
   }
   office.node.grant("ann", "eu.*", Right::manage).value();
-  CHECK(office.ask(about(Kind::create_queue, "eu.new")).code == errc::ok);
-  CHECK(office.ask(about(Kind::pause_queue, "eu.new")).code == errc::ok);
+  CHECK(office.ask(about<engine::CreateQueue>("eu.new")).code == errc::ok);
+  CHECK(office.ask(about<engine::PauseQueue>("eu.new")).code == errc::ok);
   // Who names a dead-letter queue sends there, and makes it if there is none.
-  CHECK(office.ask(about(Kind::update_queue, "eu.new", "orders"))
+  CHECK(office.ask(about<engine::UpdateQueue>("eu.new", "orders"))
             .detail.ends_with("manage right on queue \"orders\""));
-  CHECK(office.ask(about(Kind::create_queue, "eu.other", "dead"))
+  CHECK(office.ask(about<engine::CreateQueue>("eu.other", "dead"))
             .detail.ends_with("manage right on queue \"dead\""));
   office.node.update_queue("eu.new", {.dead_letter_queue = "orders"}).value();
-  CHECK(office.ask(about(Kind::update_queue, "eu.new", "orders")).code == errc::ok);
-  CHECK(office.ask(about(Kind::delete_queue, "eu.new")).code == errc::ok);
-  CHECK(office.ask(about(Kind::create_queue, "_sys.own")) == errc::permission_denied);
+  CHECK(office.ask(about<engine::UpdateQueue>("eu.new", "orders")).code == errc::ok);
+  CHECK(office.ask(about<engine::DeleteQueue>("eu.new")).code == errc::ok);
+  CHECK(office.ask(about<engine::CreateQueue>("_sys.own")) == errc::permission_denied);
 }
 
 TEST_CASE("permissions: what may not be seen is not found and not listed, whatever lies between") {
   Office office;
   for (int i = 0; i < 60; ++i) office.node.create_queue("hidden." + std::to_string(i)).value();
   for (const char* name : {"a", "hidden", "hidden.30.x", "z"}) office.node.create_queue(name).value();
-  const auto listed = [&](std::string prefix = {}, std::string after = {}, std::size_t max = 100) {
-    auto request = std::make_shared<node::CatalogRequest>(Kind::list_queues);
-    request->prefix = std::move(prefix);
-    request->after = std::move(after);
-    request->max = max;
+  const auto listed = [&](std::string_view prefix = {}, std::string_view after = {},
+                          std::uint32_t max = 100) {
+    const auto request =
+        node::make_query({.question = Question::list_queues, .name = prefix, .after = after, .max = max});
     REQUIRE(office.ask(request).code == errc::ok);
     std::vector<std::string> names;
-    for (const auto& config : request->configs) names.push_back(config.name);
+    for (const auto& config : request->answer.configs) names.push_back(config.name);
     return names;
   };
   using Names = std::vector<std::string>;
   CHECK(listed().empty());
-  CHECK(office.ask(about(Kind::find_queue, "z")).detail.starts_with("the user has no rights on queue \"z\""));
-  CHECK(office.ask(about(Kind::find_queue, "not.there")) == errc::permission_denied);
+  CHECK(office.ask(lookup_of("z")).detail.starts_with("the user has no rights on queue \"z\""));
+  CHECK(office.ask(lookup_of("not.there")) == errc::permission_denied);
   office.node.grant("ann", "z", Right::send).value();
   CHECK(listed() == Names{"z"});
-  CHECK(office.ask(about(Kind::find_queue, "z")).code == errc::ok);
+  CHECK(office.ask(lookup_of("z")).code == errc::ok);
   office.node.grant("ann", "hidden.30*", Right::look).value();
   office.node.grant("ann", "hidden.5", Right::manage).value();
   office.node.grant("ann", "m.not.there", Right::manage).value();
@@ -248,18 +272,13 @@ TEST_CASE("permissions: what may not be seen is not found and not listed, whatev
 TEST_CASE("permissions: users, and what the disk holds, are for administrators") {
   Office office;
   office.node.grant("ann", "*", Rights::all()).value();
-  const auto add = [] {
-    auto request = std::make_shared<node::UserRequest>(Kind::put_user);
-    request->name = "eve";
-    request->create = true;
-    return request;
-  };
+  const auto add = [] { return node::make_command(engine::PutUser{.name = "eve", .create = true}); };
   CHECK(office.ask(add()) == errc::permission_denied);
-  CHECK(office.ask(std::make_shared<node::UserRequest>(Kind::list_users)) == errc::permission_denied);
-  CHECK(office.ask(std::make_shared<node::UsageRequest>()) == errc::permission_denied);
+  CHECK(office.ask(node::make_query({.question = Question::list_users})) == errc::permission_denied);
+  CHECK(office.ask(node::make_query({.question = Question::usage})) == errc::permission_denied);
   office.node.update_user("ann", {.administrator = true}).value();
   CHECK(office.ask(add()).code == errc::ok);
-  CHECK(office.ask(std::make_shared<node::UsageRequest>()).code == errc::ok);
+  CHECK(office.ask(node::make_query({.question = Question::usage})).code == errc::ok);
   CHECK(office.node.list_users().value().size() == 2);
 }
 
@@ -301,7 +320,7 @@ TEST_CASE("permissions: who was removed may do nothing, not even open a session"
     return request->error;
   };
   CHECK(as_former(send_request(office.core())) == errc::permission_denied);
-  CHECK(as_former(std::make_shared<node::CatalogRequest>(Kind::list_queues)) == errc::permission_denied);
+  CHECK(as_former(node::make_query({.question = Question::list_queues})) == errc::permission_denied);
   auto open = std::make_shared<node::SessionRequest>();
   open->session = SessionId(77);
   CHECK(as_former(open).detail == "the logged-in user was removed");
@@ -332,21 +351,21 @@ TEST_CASE("permissions: a session is its opener's on every shard, and so is its 
   }
   CHECK(office.node.open_session(SessionId(77)).error() == errc::permission_denied);
   const std::string name = node::reply_queue_name(SessionId(77));
-  CHECK(office.ask(about(Kind::create_queue, name), "bob") == errc::permission_denied);
-  auto create = about(Kind::create_queue, name);
+  CHECK(office.ask(about<engine::CreateQueue>(name), "bob") == errc::permission_denied);
+  auto create = about<engine::CreateQueue>(name);
   REQUIRE(office.ask(create).code == errc::ok);
   const auto to_replies = [&](RequestPointer request) {
-    request->queue = create->configs.front().id;
+    request->queue = create->reply.config.value().id;
     request->shard = data_shard;
     return request;
   };
-  CHECK(office.ask(about(Kind::find_queue, name), "bob").code == errc::ok);
+  CHECK(office.ask(lookup_of(name), "bob").code == errc::ok);
   CHECK(office.ask(to_replies(send_request(office.core())), "bob").code == errc::ok);
   CHECK(office.ask(to_replies(std::make_shared<node::ReceiveRequest>()), "bob") == errc::permission_denied);
   auto receive = std::make_shared<node::ReceiveRequest>();
   CHECK(office.ask(to_replies(receive)).code == errc::ok);
   CHECK(receive->reply.grants.size() == 1);
-  CHECK(office.ask(about(Kind::find_queue, "_sys.reply.x"), "bob").code != errc::ok);
+  CHECK(office.ask(lookup_of("_sys.reply.x"), "bob").code != errc::ok);
 }
 
 TEST_CASE("permissions: users and rights are there after a power cut") {

@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "node/core.hpp"
+#include "node/completion.hpp"
+#include "node/local_node.hpp"
+#include "node/routing/forwarder.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/sim/cluster_clients.hpp"
 #include "support/sim/made_send.hpp"
@@ -23,26 +25,27 @@ using testkit::SimCluster;
 namespace {
 
 /// Keeps what it is given, and gives it back some time after it was asked to.
-class Beyond final : public node::Elsewhere {
+class Beyond final : public node::Forwarder {
  public:
   static std::shared_ptr<Beyond> of(SimCluster& cluster, std::size_t peer) {
     auto beyond = std::make_shared<Beyond>(cluster, peer);
-    beyond->core_.lock()->set_elsewhere(beyond);
+    beyond->core_.lock()->set_forwarder(beyond);
     return beyond;
   }
   Beyond(SimCluster& cluster, std::size_t peer)
       : scheduler_(&cluster.scheduler()), core_(test::core_of(cluster, peer)) {}
 
   void take(std::shared_ptr<node::Request> request) override { taken_.push_back(std::move(request)); }
-  void cancel(std::shared_ptr<node::CancelRequest>) override {}
-  void served_anew(std::shared_ptr<node::LeaderRequest> leader) override {
-    scheduler_->after(leader->is_here ? 50ms : 0ms, [this, leader] {
+  void forward_cancellation(const node::Cancellation&) override {}
+  void leader_changed(node::LeaderChange change) override {
+    const Milliseconds delay = change.is_here ? 50ms : 0ms;
+    scheduler_->after(delay, [this, change = std::move(change)]() mutable {
       const auto core = core_.lock();
       if (core == nullptr) return;
-      if (leader->is_here) {
+      if (change.is_here) {
         for (auto& request : std::exchange(taken_, {})) core->submit(std::move(request));
       }
-      core->submit(leader);
+      change.done();
     });
   }
 
@@ -53,7 +56,7 @@ class Beyond final : public node::Elsewhere {
     const auto core = core_.lock();
     for (const auto& request : taken_) {
       if (request->kind != node::Kind::send) continue;
-      const auto& payloads = static_cast<const node::SendRequest&>(*request).payloads;
+      const auto& payloads = request->get<node::SendRequest>().payloads;
       out.emplace_back(as_text(core->codec().read_message(payloads.front())->body));
     }
     return out;
@@ -68,7 +71,7 @@ class Beyond final : public node::Elsewhere {
 
  private:
   testkit::SimScheduler* scheduler_;
-  std::weak_ptr<node::Core> core_;
+  std::weak_ptr<node::LocalNode> core_;
   node::Done taken_;
 };
 
@@ -197,19 +200,19 @@ TEST_CASE("who refused a send of another peer takes none that came behind it on 
   Scene scene;
   const std::size_t second = (scene.first + 1) % 3;
   const auto core = detail::Access::state(scene.cluster.node(second))->service();
-  const auto pass_on = [&](const char* body, const std::shared_ptr<node::PassingWay>& way) {
+  const auto pass_on = [&](const char* body, const std::shared_ptr<node::ForwardingConnection>& way) {
     const auto send = test::made_send(*scene.town.queue(scene.first, "orders", 1s), body);
     send->is_forwarded = true;
-    send->way = way;
+    send->forwarded_on = way;
     core->call(send);
     return send->error.code;
   };
-  const auto way = std::make_shared<node::PassingWay>();
+  const auto way = std::make_shared<node::ForwardingConnection>();
   CHECK(pass_on("one", way) == errc::no_quorum);
   REQUIRE(scene.cluster.node(scene.first).transfer_leadership(second + 1));
   REQUIRE(scene.cluster.leader() == second);
   CHECK(pass_on("two", way) == errc::no_quorum);
-  const auto next = std::make_shared<node::PassingWay>();
+  const auto next = std::make_shared<node::ForwardingConnection>();
   CHECK(pass_on("one", next) == errc::ok);
   CHECK(pass_on("two", next) == errc::ok);
 }
@@ -226,7 +229,7 @@ TEST_CASE("messages that nobody waits for any more go back although another one 
   // What gives the message back is proposed by now, and reaches nobody.
   request->on_done = [&scene](const node::Request&) { test::cut_off(scene.cluster, scene.first); };
   core->submit(request);
-  scene.cluster.scheduler().after(5ms, [&] { core->cancel(request); });
+  scene.cluster.scheduler().after(5ms, [&] { core->cancel({request}); });
   scene.cluster.scheduler().run_for(2s);
   REQUIRE(request->error.code == errc::cancelled);
   REQUIRE(request->reply.grants.size() == 1);
@@ -235,7 +238,7 @@ TEST_CASE("messages that nobody waits for any more go back although another one 
   const auto& taken = scene.beyond[scene.first]->taken();
   REQUIRE(taken.size() == 1);
   REQUIRE(taken[0]->kind == node::Kind::settle);
-  const auto& settle = static_cast<const node::SettleRequest&>(*taken[0]);
+  const auto& settle = taken[0]->get<node::SettleRequest>();
   CHECK(settle.epochs.size() == 1);
   CHECK(settle.seals.size() == 1);
 }

@@ -1,4 +1,4 @@
-#include "node/stamper.hpp"
+#include "shard/stamper.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,4 +1,4 @@
-#include "node/sync_intervals.hpp"
+#include "shard/sync_intervals.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

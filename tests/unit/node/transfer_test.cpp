@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "node/transfer.hpp"
+#include "cluster/snapshot_sender.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/sim/one_peer.hpp"
@@ -220,11 +220,11 @@ TEST_CASE("a state goes on where it was after ten seconds without a word") {
 }
 
 TEST_CASE("the log keeps what comes behind a state until it is as long as that is large") {
-  node::StateTransfer transfer;
-  CHECK(transfer.log_bytes_max() == limits::kept_log_bytes);
-  transfer.sources[PeerId(2)].offer.bytes = 5 * limits::kept_log_bytes;
-  transfer.sources[PeerId(3)].offer.bytes = 1;
-  CHECK(transfer.log_bytes_max() == 5 * limits::kept_log_bytes);
+  node::OutgoingSnapshots snapshots;
+  CHECK(node::log_bytes_kept_for(snapshots) == limits::kept_log_bytes);
+  snapshots[PeerId(2)].offer.bytes = 5 * limits::kept_log_bytes;
+  snapshots[PeerId(3)].offer.bytes = 1;
+  CHECK(node::log_bytes_kept_for(snapshots) == 5 * limits::kept_log_bytes);
 }
 
 TEST_CASE("a state that was damaged on its way is given up, and another one comes") {

@@ -62,8 +62,8 @@ TEST_CASE(
   const auto new_and_late = submit(false);
   const auto cancelled = submit(true);
   const auto new_and_cancelled = submit(false);
-  core->cancel(cancelled);
-  core->cancel(new_and_cancelled);
+  core->cancel({cancelled});
+  core->cancel({new_and_cancelled});
   simulation.run_for(500ms);
   CHECK(late->error.code == errc::outcome_unknown);
   CHECK(new_and_late->error.code == errc::timeout);

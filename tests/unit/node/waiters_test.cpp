@@ -1,4 +1,4 @@
-#include "node/waiters.hpp"
+#include "shard/waiters.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -294,8 +294,7 @@ TEST_CASE("S7 a deletion that is made again succeeds, and leaves a new queue of 
   served.simulation.disk().set_log_sync({200ms, 200ms});
   scheduler.after(100ms, [&] { served.wire->silent.insert(first_address); });
   scheduler.after(1s, [&] {
-    const auto create = std::make_shared<node::CatalogRequest>(node::Kind::create_queue);
-    create->name = "orders";
+    const auto create = node::make_command(engine::CreateQueue{.name = "orders", .options = {}});
     if (is_made_anew) detail::Access::state(served.node)->service()->submit(create);
   });
   scheduler.after(3s, [&] { served.wire->cut(); });

@@ -54,15 +54,13 @@ TEST_CASE("edit_queue starts again when the queue has changed since it was read"
     interfere = [&] { REQUIRE(served.node.update_queue("jobs", expected)); };
   }
   SECTION("by an update that is not applied yet") {
-    const auto update = std::make_shared<node::CatalogRequest>(node::Kind::update_queue);
-    update->name = "jobs";
-    update->options = expected;
+    const auto update =
+        node::make_command(engine::UpdateQueue{.name = "jobs", .queue = {}, .options = expected});
     interfere = [&, update] { submit_slowly(update); };
   }
   SECTION("by the deletion of its dead-letter queue, which is not applied yet") {
-    const auto deletion = std::make_shared<node::CatalogRequest>(node::Kind::delete_queue);
-    deletion->name = "failed";
-    deletion->flag = true;
+    const auto deletion =
+        node::make_command(engine::DeleteQueue{.name = "failed", .queue = {}, .force = true});
     expected = {};
     interfere = [&, deletion] { submit_slowly(deletion); };
   }
@@ -118,9 +116,8 @@ TEST_CASE("a server that would ignore a guard gets no edit, but other changes ar
   CHECK(options_of_jobs(served).max_receives == 0);
   REQUIRE(served.client.update_queue("jobs", {.max_receives = 2}));
 
-  const auto update = std::make_shared<node::CatalogRequest>(node::Kind::update_queue);
-  update->name = "jobs";
-  update->options.max_receives = 3;
+  const auto update =
+      node::make_command(engine::UpdateQueue{.name = "jobs", .queue = {}, .options = {.max_receives = 3}});
   served.wire->silent.insert(first_address);
   detail::Access::state(served.client)->service()->submit(update);
   served.run_for(1s);
@@ -135,16 +132,15 @@ TEST_CASE("the creation of a queue is repeated at a server that has no guards") 
   ServedNode served;
   use_server_without_features(served);
   REQUIRE(served.client.list_queues());
-  const auto create = std::make_shared<node::CatalogRequest>(node::Kind::create_queue);
-  create->name = "jobs";
+  const auto create = node::make_command(engine::CreateQueue{.name = "jobs", .options = {}});
   served.wire->silent.insert(first_address);
   detail::Access::state(served.client)->service()->submit(create);
   served.run_for(1s);
   served.wire->cut();
   served.run_for(1s);
   CHECK(create->error.code == errc::ok);
-  REQUIRE(create->configs.size() == 1);
-  CHECK(create->configs.front().name == "jobs");
+  REQUIRE(create->reply.config.has_value());
+  CHECK(create->reply.config->name == "jobs");
 }
 
 }  // namespace

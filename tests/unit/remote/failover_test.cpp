@@ -190,8 +190,9 @@ TEST_CASE("S61 a send that timed out at a frozen server is not stored behind lat
 TEST_CASE("a purge that timed out at a frozen server does not remove later messages") {
   FailoverScene scene;
   scene.wire->frozen.insert(scene.addresses[0]);
-  const auto purge = std::make_shared<node::PurgeRequest>();
-  detail::address(*purge, *detail::Access::handle(*scene.queue));
+  const detail::QueueHandle& handle = *detail::Access::handle(*scene.queue);
+  const auto purge = node::make_command(engine::Purge{handle.id});
+  detail::address(*purge, handle);
   purge->deadline = scene.now() + 300ms;
   detail::Access::state(*scene.client)->service()->call(purge);
   REQUIRE(purge->error.code == errc::outcome_unknown);

@@ -15,15 +15,15 @@ namespace peerq::test {
 class FakePeerService final : public node::Service {
  public:
   explicit FakePeerService(std::shared_ptr<node::Service> node)
-      : Service(node->surroundings()), node_(std::move(node)) {}
+      : Service(node->environment()), node_(std::move(node)) {}
 
   void submit(std::shared_ptr<node::Request> request) override {
-    if (has_leader || request->kind == node::Kind::call_at) return node_->submit(std::move(request));
+    if (has_leader || request->kind == node::Kind::timer) return node_->submit(std::move(request));
     held_.push_back(std::move(request));
   }
   void call(const std::shared_ptr<node::Request>& request) override { node_->call(request); }
   void await_word(std::atomic<std::uint32_t>& word) override { node_->await_word(word); }
-  void cancel(std::shared_ptr<node::Request> target) override { node_->cancel(std::move(target)); }
+  void cancel(node::Cancellation cancellation) override { node_->cancel(std::move(cancellation)); }
   Result<void> close(SteadyTime) override { return {}; }
   void abandon() override {}
   bool quiet(SteadyTime) override { return true; }

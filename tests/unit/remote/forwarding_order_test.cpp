@@ -40,12 +40,12 @@ struct SlowWay {
     known->set_committed(servers);
     const remote::PeerRules rules{.cluster = TestPeerOptions().cluster, .self = outsider};
     client = std::make_shared<remote::Client>(
-        node::Surroundings{.clock = cluster.scheduler().shared_clock(),
-                           .executor = std::make_shared<testkit::SimExecutor>(cluster.scheduler()),
-                           .codec = wire::make_codec(),
-                           .digest = security::make_body_digest(),
-                           .calendar = calendar::make_calendar(),
-                           .observer = std::make_shared<Observer>()},
+        node::Environment{.clock = cluster.scheduler().shared_clock(),
+                          .executor = std::make_shared<testkit::SimExecutor>(cluster.scheduler()),
+                          .codec = wire::make_codec(),
+                          .digest = security::make_body_digest(),
+                          .calendar = calendar::make_calendar(),
+                          .observer = std::make_shared<Observer>()},
         remote::ClientConfig{.protocol = wire::make_protocol_codec(),
                              .entropy = std::make_shared<testkit::SeededEntropy>(1),
                              .identification = remote::make_peer_identification(

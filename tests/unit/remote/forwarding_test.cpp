@@ -8,6 +8,7 @@
 
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
+#include "node/completion.hpp"
 #include "node/request.hpp"
 #include "node/retries.hpp"
 #include "peerq/testkit/node.hpp"
@@ -26,7 +27,6 @@ namespace peerq::test {
 namespace {
 
 using namespace std::chrono_literals;
-using node::Kind;
 
 /// Peers 1 and 3 lead, one after the other; they share a node, as if it were their log. Peer 2 passes on.
 struct PassingScene {
@@ -40,12 +40,12 @@ struct PassingScene {
     const auto executor = std::make_shared<remote::TimerExecutor>(simulation.executor());
     executor->start(detail::Access::state(node)->service());
     client = std::make_shared<remote::Client>(
-        node::Surroundings{.clock = simulation.clock(),
-                           .executor = executor,
-                           .codec = wire::make_codec(),
-                           .digest = security::make_body_digest(),
-                           .calendar = calendar::make_calendar(),
-                           .observer = simulation.observer()},
+        node::Environment{.clock = simulation.clock(),
+                          .executor = executor,
+                          .codec = wire::make_codec(),
+                          .digest = security::make_body_digest(),
+                          .calendar = calendar::make_calendar(),
+                          .observer = simulation.observer()},
         remote::ClientConfig{.protocol = wire::make_protocol_codec(),
                              .entropy = simulation.entropy(),
                              .identification = remote::make_peer_identification(
@@ -67,8 +67,7 @@ struct PassingScene {
     return request;
   }
   errc create(PrincipalId principal, const std::string& name) const {
-    const auto request = of(principal, std::make_shared<node::CatalogRequest>(Kind::create_queue));
-    request->name = name;
+    const auto request = of(principal, node::make_command(engine::CreateQueue{.name = name, .options = {}}));
     client->call(request);
     return request->error.code;
   }
@@ -90,10 +89,9 @@ struct PassingScene {
     return request->error.code;
   }
   QueueId queue_named(const std::string& name) const {
-    const auto request = of({}, std::make_shared<node::CatalogRequest>(Kind::find_queue));
-    request->name = name;
+    const auto request = of({}, node::make_query({.question = port::Question::find_queue, .name = name}));
     client->call(request);
-    return request->configs.at(0).id;
+    return request->answer.configs.at(0).id;
   }
 
   testkit::Simulation simulation;
@@ -179,11 +177,8 @@ TEST_CASE("passed on: who leads himself by now does not refuse what the first tr
   REQUIRE(scene.node.create_queue("jobs"));
   scene.client->redirect({"inproc://1"});
   REQUIRE(scene.create({}, "connected") == errc::ok);
-  const auto deletion = scene.of({}, std::make_shared<node::CatalogRequest>(Kind::delete_queue));
-  deletion->name = "jobs";
-  const auto addition = scene.of({}, std::make_shared<node::UserRequest>(Kind::put_user));
-  addition->name = "bob";
-  addition->create = true;
+  const auto deletion = scene.of({}, node::make_command(engine::DeleteQueue{.name = "jobs", .queue = {}}));
+  const auto addition = scene.of({}, node::make_command(engine::PutUser{.name = "bob", .create = true}));
   scene.wire->silent.insert("inproc://1");
   scene.client->submit(deletion);
   scene.client->submit(addition);
@@ -222,7 +217,7 @@ TEST_CASE("passed on: a second try that is not looked at says nothing of the fir
     reason = "cancelled";
     scene.simulation.disk().set_log_sync({1s, 1s});
     scene.simulation.scheduler().after(100ms, [&] { scene.client->redirect({"inproc://3"}); });
-    scene.simulation.scheduler().after(500ms, [&] { scene.client->cancel(send); });
+    scene.simulation.scheduler().after(500ms, [&] { scene.client->cancel({send}); });
     REQUIRE(hers.send("in its way"));
   }
   scene.simulation.run_for(5s);
@@ -233,8 +228,8 @@ TEST_CASE("passed on: a second try that is not looked at says nothing of the fir
 
 TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unless it is about a session") {
   for (const errc code : {errc::corrupt, errc::version_mismatch}) {
-    CHECK(node::told_of_both_tries(node::SendRequest(), code).code == errc::outcome_unknown);
-    CHECK(node::told_of_both_tries(node::SessionRequest(), code).code == code);
+    CHECK(node::result_of_both_attempts(node::SendRequest(), code).code == errc::outcome_unknown);
+    CHECK(node::result_of_both_attempts(node::SessionRequest(), code).code == code);
   }
 }
 
@@ -254,15 +249,31 @@ TEST_CASE("passed on: who has gone while he was given messages finds them when h
   const auto first = ask();
   scene.client->submit(first);
   scene.simulation.run_for(50ms);
-  node::CancelRequest cancel;
-  cancel.target = first;
-  cancel.may_ask_again = true;
-  scene.client->cancel(cancel);
+  scene.client->cancel({.target = first, .may_ask_again = true});
   scene.simulation.run_for(500ms);
   CHECK(jobs.receive().value().empty());
   const auto again = ask();
   scene.client->call(again);
   CHECK(again->reply.grants.size() == 1);
+}
+
+TEST_CASE(
+    "passed on: a cancellation with the call number of another client leaves this client's call alone") {
+  PassingScene scene;
+  const Queue jobs = scene.node.create_queue("jobs").value();
+  scene.client->redirect({"inproc://1"});
+  const auto waiting = scene.receive({}, scene.queue_named("jobs"));
+  scene.client->submit(waiting);
+  scene.simulation.run_for(100ms);
+  const auto other = scene.receive({}, waiting->queue);
+  other->sent_number = waiting->sent_number;
+  scene.client->cancel({other});
+  scene.simulation.run_for(100ms);
+  CHECK(other->cancelled);
+  REQUIRE(jobs.send("x"));
+  scene.simulation.run_for(100ms);
+  CHECK(waiting->error == errc::ok);
+  CHECK(waiting->reply.grants.size() == 1);
 }
 
 TEST_CASE("passed on: a send that may have happened is not refused as if it had not (S57)") {
@@ -279,8 +290,8 @@ TEST_CASE("passed on: a send that may have happened is not refused as if it had 
 
 TEST_CASE("passed on: who handed over a send hears that it waits for room (S15)") {
   struct Noted final : node::WaitObserver {
-    void waits(std::uint64_t call_number, bool is_elsewhere) override {
-      CHECK(is_elsewhere);
+    void waits(std::uint64_t call_number, bool is_forwarded) override {
+      CHECK(is_forwarded);
       numbers.push_back(call_number);
     }
     std::vector<std::uint64_t> numbers;
@@ -319,7 +330,7 @@ TEST_CASE("passed on: the largest call that a client may make is taken by the ne
 TEST_CASE("a handler is the node's, also when a part with a timer of its own calls it") {
   testkit::Simulation simulation;
   bool is_inside = false;
-  const auto request = std::make_shared<node::CallAtRequest>();
+  const auto request = std::make_shared<node::TimerRequest>();
   request->inline_done = true;
   request->on_done = [&](const node::Request&) { is_inside = node::completes_here(*simulation.executor()); };
   node::Done done{request};

@@ -23,13 +23,17 @@ TEST_CASE("open calls: what waits for others does not stop the reading, and is s
   OpenCalls calls;
   std::uint64_t number = 0;
   while (number < limits::waiters_max)
-    REQUIRE(calls.add(call_of<node::OutcomeRequest>(++number), true).code == errc::ok);
+    REQUIRE(
+        calls.add(call_of<node::QueryRequest>(++number, port::Ask{.question = port::Question::outcome}), true)
+            .code == errc::ok);
   CHECK_FALSE(calls.is_overloaded());
-  const Error refused = calls.add(call_of<node::OutcomeRequest>(++number), true);
+  const Error refused =
+      calls.add(call_of<node::QueryRequest>(++number, port::Ask{.question = port::Question::outcome}), true);
   CHECK(refused.code == errc::limit_exceeded);
   CHECK(refused.detail == "too many waiting calls on one connection; the limit is 65536");
   CHECK(calls.remove(1) != nullptr);
-  CHECK(calls.add(call_of<node::OutcomeRequest>(number), true).code == errc::ok);
+  CHECK(calls.add(call_of<node::QueryRequest>(number, port::Ask{.question = port::Question::outcome}), true)
+            .code == errc::ok);
 }
 
 TEST_CASE("open calls: what the node works on is bounded in number, and a send that waits is none of it") {
@@ -65,7 +69,8 @@ TEST_CASE("open calls: what the node works on is bounded in bytes and in questio
   CHECK(calls.has_drained());
   for (std::uint64_t i = 101; i <= 133; ++i) {
     CHECK_FALSE(calls.is_overloaded());
-    CHECK(calls.add(call_of<node::UsageRequest>(i), false) == errc::ok);
+    CHECK(calls.add(call_of<node::QueryRequest>(i, port::Ask{.question = port::Question::usage}), false) ==
+          errc::ok);
   }
   CHECK(calls.is_overloaded());
 }

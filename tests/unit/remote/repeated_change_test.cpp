@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "node/applied_changes.hpp"
+#include "catalog/applied_changes.hpp"
 #include "node/request.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "served_node.hpp"
@@ -27,46 +27,30 @@ struct Revertible {
   std::function<bool(Node&)> is_in_effect;
 };
 
-template <class Request>
-std::shared_ptr<Request> change_of(node::Kind kind, const std::string& name) {
-  auto request = std::make_shared<Request>(kind);
-  request->name = name;
-  return request;
-}
-
 std::vector<Revertible> revertible_queue_changes() {
-  using node::CatalogRequest;
-  const auto update = change_of<CatalogRequest>(node::Kind::update_queue, "orders");
-  update->options.max_receives = 7;
-  const auto pause = change_of<CatalogRequest>(node::Kind::pause_queue, "orders");
-  pause->flag = true;
+  const auto update =
+      node::make_command(engine::UpdateQueue{.name = "orders", .queue = {}, .options = {.max_receives = 7}});
+  const auto pause = node::make_command(engine::PauseQueue{.name = "orders", .queue = {}, .paused = true});
   return {{"update", update, [](Node& node) { return node.update_queue("orders", {.max_receives = 8}); },
            [](Node& node) { return node.list_queues().value().at(0).options.max_receives == 7; }},
           {"pause", pause, [](Node& node) { return node.open_queue("orders").value().resume(); },
            [](Node& node) { return node.list_queues().value().at(0).paused; }},
-          {"delete by name", change_of<CatalogRequest>(node::Kind::delete_queue, "orders"),
+          {"delete by name", node::make_command(engine::DeleteQueue{.name = "orders", .queue = {}}),
            [](Node& node) { return node.create_queue("orders").value(), Result<void>(); },
            [](Node& node) { return node.list_queues().value().empty(); }}};
 }
 
 std::vector<Revertible> revertible_user_changes() {
-  using node::UserRequest;
-  const auto add = change_of<UserRequest>(node::Kind::put_user, "bob");
-  add->create = true;
-  const auto promote = change_of<UserRequest>(node::Kind::put_user, "ann");
-  promote->administrator = true;
-  const auto grant = change_of<UserRequest>(node::Kind::grant_rights, "ann");
-  grant->pattern = "secrets";
-  grant->rights = Right::receive;
-  const auto revoke = change_of<UserRequest>(node::Kind::revoke_rights, "ann");
-  revoke->pattern = "orders";
-  revoke->rights = Right::send;
+  const auto add = node::make_command(engine::PutUser{.name = "bob", .create = true});
+  const auto promote = node::make_command(engine::PutUser{.name = "ann", .administrator = true});
+  const auto grant = node::make_command(engine::GrantRights{"ann", "secrets", Right::receive});
+  const auto revoke = node::make_command(engine::RevokeRights{"ann", "orders", Right::send});
   return {
       {"add user", add, [](Node& node) { return node.remove_user("bob"); },
        [](Node& node) { return node.list_users().value().size() == 2; }},
       {"update user", promote, [](Node& node) { return node.update_user("ann", {.administrator = false}); },
        [](Node& node) { return node.list_users().value().at(0).administrator; }},
-      {"remove user", change_of<UserRequest>(node::Kind::remove_user, "ann"),
+      {"remove user", node::make_command(engine::RemoveUser{"ann"}),
        [](Node& node) { return node.add_user("ann"); },
        [](Node& node) { return node.list_users().value().empty(); }},
       {"grant", grant, [](Node& node) { return node.revoke("ann", "secrets", Right::receive); },
@@ -141,7 +125,7 @@ TEST_CASE("a catalog change whose first attempt is delayed is applied once, by t
 }
 
 TEST_CASE("a repeated creation does not bring back a queue that was deleted meanwhile") {
-  const Revertible create{"create", change_of<node::CatalogRequest>(node::Kind::create_queue, "jobs"),
+  const Revertible create{"create", node::make_command(engine::CreateQueue{.name = "jobs", .options = {}}),
                           [](Node& node) { return node.delete_queue("jobs"); },
                           [](Node& node) { return node.open_queue("jobs").has_value(); }};
   ServedNode served;
@@ -182,9 +166,7 @@ TEST_CASE("a repeated catalog change does not undo a later one that is not appli
     detail::Access::state(served.node)->service()->submit(revertible_change(0).request);
     served.run_for(10ms);
   }
-  const auto revoke = change_of<node::UserRequest>(node::Kind::revoke_rights, "ann");
-  revoke->pattern = "secrets";
-  revoke->rights = Right::receive;
+  const auto revoke = node::make_command(engine::RevokeRights{"ann", "secrets", Right::receive});
   detail::Access::state(served.node)->service()->submit(revoke);
   served.wire->cut();
   served.run_for(10s);
@@ -202,10 +184,10 @@ TEST_CASE("a forwarded change of members that returns to a new leader does not u
   const std::uint64_t follower = (leader + 1) % cluster.size() + 1;
   const std::string newcomer = testkit::SimCluster::address(7);
   const auto repeat = [&](engine::MemberVerb verb) {
-    const auto request = std::make_shared<node::MembersRequest>();
-    request->verb = verb;
-    if (verb == engine::MemberVerb::drain) request->peer = PeerId(follower);
-    if (verb == engine::MemberVerb::add) request->address = newcomer;
+    engine::ChangeMembers change{.verb = verb};
+    if (verb == engine::MemberVerb::drain) change.peer = PeerId(follower);
+    if (verb == engine::MemberVerb::add) change.address = newcomer;
+    const auto request = node::make_command(change);
     request->may_have_happened = true;
     detail::Access::state(node)->service()->call(request);
     return request->error.code;

@@ -15,12 +15,12 @@ namespace peerq::test {
 Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wire>& wire,
                       const std::vector<std::string>& addresses, std::uint64_t max_waiting_bytes) {
   auto executor = std::make_shared<testkit::SimExecutor>(simulation.scheduler());
-  node::Surroundings surroundings{.clock = simulation.clock(),
-                                  .executor = executor,
-                                  .codec = wire::make_codec(),
-                                  .digest = security::make_body_digest(),
-                                  .calendar = calendar::make_calendar(),
-                                  .observer = simulation.observer()};
+  node::Environment surroundings{.clock = simulation.clock(),
+                                 .executor = executor,
+                                 .codec = wire::make_codec(),
+                                 .digest = security::make_body_digest(),
+                                 .calendar = calendar::make_calendar(),
+                                 .observer = simulation.observer()};
   auto client = std::make_shared<remote::Client>(
       std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
                                                     .entropy = simulation.entropy(),

@@ -37,15 +37,14 @@ class IdleService final : public node::Service {
   using Service::Service;
 
   void submit(std::shared_ptr<node::Request> request) override {
-    if (request->kind == node::Kind::cancel) {
-      may_ask_again = static_cast<const node::CancelRequest&>(*request).may_ask_again;
-      return void(++cancelled);
-    }
-    (request->kind == node::Kind::call_at ? timers : requests).push_back(std::move(request));
+    (request->kind == node::Kind::timer ? timers : requests).push_back(std::move(request));
   }
   void call(const std::shared_ptr<node::Request>&) override {}
   void await_word(std::atomic<std::uint32_t>&) override {}
-  void cancel(std::shared_ptr<node::Request>) override { ++cancelled; }
+  void cancel(node::Cancellation cancellation) override {
+    may_ask_again = cancellation.may_ask_again;
+    ++cancelled;
+  }
   Result<void> close(SteadyTime) override { return {}; }
   void abandon() override {}
   bool quiet(SteadyTime) override { return true; }
@@ -152,12 +151,12 @@ struct StagedServer {
 
   testkit::Simulation sim;
   std::shared_ptr<IdleService> service =
-      std::make_shared<IdleService>(node::Surroundings{.clock = sim.clock(),
-                                                       .executor = sim.executor(),
-                                                       .codec = wire::make_codec(),
-                                                       .digest = nullptr,
-                                                       .calendar = calendar::make_calendar(),
-                                                       .observer = sim.observer()});
+      std::make_shared<IdleService>(node::Environment{.clock = sim.clock(),
+                                                      .executor = sim.executor(),
+                                                      .codec = wire::make_codec(),
+                                                      .digest = nullptr,
+                                                      .calendar = calendar::make_calendar(),
+                                                      .observer = sim.observer()});
   std::shared_ptr<const port::ProtocolCodec> protocol = wire::make_protocol_codec();
   std::shared_ptr<Server> server =
       std::make_shared<Server>(ServerConfig{.service = service,
@@ -316,13 +315,13 @@ TEST_CASE("server: messages that a client has asked for go out as it takes them"
 
   // What the client never got goes back, but for what he may ask for again.
   for (const std::size_t i : {2, 3})
-    static_cast<node::ReceiveRequest&>(*scene.service->requests[i]).attempt_id = again ? "a" : "";
+    scene.service->requests[i]->get<node::ReceiveRequest>().attempt_id = again ? "a" : "";
   client.handler->on_end(errc::unreachable);
   CHECK(scene.service->cancelled == 1);
   scene.service->finish(3);
   CHECK(scene.service->requests.size() == (again ? 4 : 6));
   for (std::size_t i = 4; i < scene.service->requests.size(); ++i) {
-    const auto& release = static_cast<const node::SettleRequest&>(*scene.service->requests[i]);
+    const auto& release = scene.service->requests[i]->get<node::SettleRequest>();
     CHECK(release.kind == node::Kind::settle);
     CHECK(release.verb == engine::Verb::release);
   }
@@ -345,14 +344,14 @@ TEST_CASE("server: what nobody takes goes back with what another peer wants to s
   StagedServer scene;
   const StagedClient client(scene, "ann");
   client.receive(1);
-  auto& receive = static_cast<node::ReceiveRequest&>(*scene.service->requests.at(0));
+  auto& receive = scene.service->requests.at(0)->get<node::ReceiveRequest>();
   receive.reply.grants.resize(1);
   receive.epochs = {3};
   receive.seals = {9};
   client.handler->on_end(errc::unreachable);
   scene.service->finish(0);
   REQUIRE(scene.service->requests.size() == 2);
-  const auto& release = static_cast<const node::SettleRequest&>(*scene.service->requests[1]);
+  const auto& release = scene.service->requests[1]->get<node::SettleRequest>();
   REQUIRE(release.kind == node::Kind::settle);
   CHECK(release.epochs == std::vector<std::uint32_t>{3});
   CHECK(release.seals == std::vector<std::uint64_t>{9});
@@ -481,7 +480,7 @@ TEST_CASE("server: bytes that a message has and does not show count against its 
   const StagedClient client(scene, "ann");
   const auto counted = [&](const SharedBytes& message) {
     client.send(scene.service->requests.size() + 1, message);
-    return static_cast<const node::SendRequest&>(*scene.service->requests.back()).items.at(0).counted_bytes;
+    return scene.service->requests.back()->get<node::SendRequest>().items.at(0).counted_bytes;
   };
   const SharedBytes plain = client.message(100);
   CHECK(counted(plain) == 100);

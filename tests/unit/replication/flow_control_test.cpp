@@ -1,5 +1,5 @@
-// What a leader sends to a follower behind a slow or faulty link, in virtual time (docs/raft.md, flow
-// control).
+// What a leader sends to a follower behind a slow or faulty link, in virtual time
+// (docs/internals/replication.md, flow control).
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
@@ -83,7 +83,7 @@ class SlowTrio {
   // The link to the slow peer.
   std::uint64_t megabits = 1'000;
   std::chrono::milliseconds delay{0};
-  bool is_cut = false;
+  bool is_broken = false;
   /// The slow peer takes every AppendEntries as a heartbeat, as a node does whose disk is behind.
   bool drops_entries = false;
   /// Of the entries that the leader has given to the link while it was not cut.
@@ -119,7 +119,7 @@ class SlowTrio {
 
   void send(std::size_t from, port::PeerMessage&& message) {
     const std::size_t to = message.peer.value - 1;
-    if (to == slow && is_cut) return;
+    if (to == slow && is_broken) return;
     std::size_t bytes = 0;
     if (const auto* append = std::get_if<port::AppendEntries>(&message.body);
         append != nullptr && to == slow) {
@@ -171,10 +171,10 @@ class SlowTrio {
 
 /// The slow peer misses 40 MiB.
 void leave_behind(SlowTrio& trio, std::size_t entry_size) {
-  trio.is_cut = true;
+  trio.is_broken = true;
   trio.propose(40 * SlowTrio::mib / entry_size, entry_size);
   trio.run_for(1s);
-  trio.is_cut = false;
+  trio.is_broken = false;
 }
 
 }  // namespace
@@ -232,9 +232,9 @@ TEST_CASE("flow control: no more than 8 MiB are in flight to a follower that doe
 
 TEST_CASE("flow control: a lost entry is sent again after the next heartbeat") {
   SlowTrio trio;
-  trio.is_cut = true;
+  trio.is_broken = true;
   trio.propose(1, 100);
-  trio.is_cut = false;
+  trio.is_broken = false;
   CHECK(trio.run_until([&] { return trio.has_caught_up(); }, 100ms));
   CHECK(trio.bytes_sent == 100);
 }

@@ -1,5 +1,5 @@
 // Rules that libraft needs from whoever drives it, which only a group shows: what happened without them, in
-// virtual time. The names are those of the table in docs/raft.md.
+// virtual time. The numbers are those of docs/internals/replication.md.
 #include <catch2/catch_test_macros.hpp>
 
 #include <string>
@@ -54,7 +54,7 @@ TEST_CASE("R3: a steady load waits for nothing but disks and network") {
   CHECK(cluster.violations() == no_violations);
 }
 
-TEST_CASE("raft rule 15: a lone write does not wait for a beat") {
+TEST_CASE("R15: a lone write does not wait for a beat") {
   RaftCluster cluster({.seed = 15});
   REQUIRE(cluster.elect());
   cluster.scheduler().run_for(1s);
@@ -65,7 +65,7 @@ TEST_CASE("raft rule 15: a lone write does not wait for a beat") {
   CHECK(cluster.violations() == no_violations);
 }
 
-TEST_CASE("raft rule 19: a newcomer gets the log, and then it votes") {
+TEST_CASE("R19: a newcomer gets the log, and then it votes") {
   RaftCluster cluster({.seed = 19, .machines = 4, .founders = 3});
   REQUIRE(cluster.elect());
   CHECK(cluster.run_until([&] { return cluster.has_wanted(); }, 5s));
@@ -73,7 +73,7 @@ TEST_CASE("raft rule 19: a newcomer gets the log, and then it votes") {
   CHECK(cluster.violations() == no_violations);
 }
 
-TEST_CASE("raft rule 21: three live voters of four elect, though one has not heard that it votes") {
+TEST_CASE("R21: three live voters of four elect, though one has not heard that it votes") {
   RaftCluster cluster({.seed = 21, .machines = 4, .founders = 3});
   REQUIRE(cluster.run_until([&] { return cluster.voters() == 4; }, 10s));
   // What tells the newcomer that it votes is on its way, and lost. Before it is said again its sender dies.

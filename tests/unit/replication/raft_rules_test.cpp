@@ -1,5 +1,6 @@
 // Rules that libraft needs from whoever drives it: what happened without them, told to one peer by hand. The
-// names are those of the table in docs/raft.md. Those that take several peers: raft_group_rules_test.cpp.
+// numbers are those of docs/internals/replication.md. Those that take several peers:
+// raft_group_rules_test.cpp.
 #include <catch2/catch_test_macros.hpp>
 
 #include <algorithm>
@@ -223,7 +224,7 @@ TEST_CASE("R2: entries of an earlier term are not committed for being on most di
   CHECK(peer.committed() == own);
 }
 
-TEST_CASE("raft rule 5: a vote leaves when it is durable, not before") {
+TEST_CASE("R5: a vote leaves when it is durable, not before") {
   Peer peer;
   REQUIRE(peer.receive(second, 2, RequestVote{LogIndex(1), Term(1)}));
   CHECK(peer.sent<VoteResult>().empty());
@@ -232,7 +233,7 @@ TEST_CASE("raft rule 5: a vote leaves when it is durable, not before") {
   CHECK(std::get<VoteResult>(peer.sent<VoteResult>().front().body).granted);
 }
 
-TEST_CASE("raft rule 8: what is committed never falls, also when a leader begins again further back") {
+TEST_CASE("R8: what is committed never falls, also when a leader begins again further back") {
   Peer peer(3);
   REQUIRE(peer.receive(second, 1, append(4, 1, {}, 4)));
   REQUIRE(peer.committed() == LogIndex(4));
@@ -240,7 +241,7 @@ TEST_CASE("raft rule 8: what is committed never falls, also when a leader begins
   CHECK(peer.committed() == LogIndex(4));
 }
 
-TEST_CASE("raft rule 8: what is committed is applied when it is durable here") {
+TEST_CASE("R8: what is committed is applied when it is durable here") {
   Peer peer;
   REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1)}, 2)));
   CHECK(peer.committed() == LogIndex(1));
@@ -248,7 +249,7 @@ TEST_CASE("raft rule 8: what is committed is applied when it is durable here") {
   CHECK(peer.committed() == LogIndex(2));
 }
 
-TEST_CASE("raft rule 10: a leader of an old term gets a clear no") {
+TEST_CASE("R10: a leader of an old term gets a clear no") {
   Peer peer(3, 5);
   REQUIRE(peer.receive(second, 4, append(0, 0, {change(1, 1, ServerRole::voter)})));
   REQUIRE(peer.receive(second, 4, append(9, 4, {})));
@@ -260,7 +261,7 @@ TEST_CASE("raft rule 10: a leader of an old term gets a clear no") {
   }
 }
 
-TEST_CASE("raft rule 11: a late copy of entries that the log has trimmed changes nothing") {
+TEST_CASE("R11: a late copy of entries that the log has trimmed changes nothing") {
   Peer peer(9);
   peer.restart_behind(10);
   REQUIRE(peer.receive(second, 1, append(10, 1, {command(11, 1)}, 10)));
@@ -306,7 +307,7 @@ TEST_CASE("a peer whose log has a damaged record knows what it has promised") {
   CHECK(peer.replicator().term() == Term(2));
 }
 
-TEST_CASE("raft rule 12: a configuration in the middle of a message is undone with its entry") {
+TEST_CASE("R12: a configuration in the middle of a message is undone with its entry") {
   Peer peer;
   // It makes this peer one that does not vote.
   REQUIRE(peer.receive(second, 1, append(1, 1, {command(2, 1), change(3, 1, ServerRole::standby)})));
@@ -317,7 +318,7 @@ TEST_CASE("raft rule 12: a configuration in the middle of a message is undone wi
   CHECK(stands_for_election(peer));
 }
 
-TEST_CASE("raft rule 12: a second configuration is undone to the first, not to the one before it") {
+TEST_CASE("R12: a second configuration is undone to the first, not to the one before it") {
   Peer peer;
   REQUIRE(peer.receive(second, 1, append(1, 1, {change(2, 1, ServerRole::standby)})));
   REQUIRE(peer.receive(second, 1, append(2, 1, {change(3, 1, ServerRole::voter)})));
@@ -327,7 +328,7 @@ TEST_CASE("raft rule 12: a second configuration is undone to the first, not to t
   CHECK_FALSE(stands_for_election(peer));
 }
 
-TEST_CASE("raft rule 13: a late rejection does not stop replication to a peer") {
+TEST_CASE("R13: a late rejection does not stop replication to a peer") {
   Peer peer(4);
   peer.lead();
   const LogIndex last = peer.propose();
@@ -352,7 +353,7 @@ TEST_CASE("raft rule 13: a late rejection does not stop replication to a peer") 
   CHECK(sent);
 }
 
-TEST_CASE("raft rule 14: who is denied a trial vote learns the term of who denied it") {
+TEST_CASE("R14: who is denied a trial vote learns the term of who denied it") {
   Peer peer(3, 7);
   REQUIRE(peer.receive(second, 4, RequestVote{.last = LogIndex(1), .last_term = Term(1), .is_trial = true}));
   REQUIRE(peer.sent<VoteResult>().size() == 1);
@@ -360,7 +361,7 @@ TEST_CASE("raft rule 14: who is denied a trial vote learns the term of who denie
   CHECK(peer.sent<VoteResult>().front().term >= Term(7));
 }
 
-TEST_CASE("raft rule 9: what nobody says who keeps to Raft is refused before it does harm") {
+TEST_CASE("R9: what nobody says who keeps to Raft is refused before it does harm") {
   Peer peer(3, 3);
   const auto refused = [&](PeerId from, std::uint64_t term, decltype(PeerMessage::body) body) {
     return peer.receive(from, term, std::move(body)).error().code == errc::frame_invalid;
@@ -387,7 +388,7 @@ TEST_CASE("raft rule 9: what nobody says who keeps to Raft is refused before it 
   CHECK(peer.replicator().last() == LogIndex(4));
 }
 
-TEST_CASE("raft rule 13: a no from a higher term ends the leadership, late or not") {
+TEST_CASE("R13: a no from a higher term ends the leadership, late or not") {
   Peer peer(4);
   peer.lead();
   const LogIndex last = peer.propose();
@@ -399,7 +400,7 @@ TEST_CASE("raft rule 13: a no from a higher term ends the leadership, late or no
   CHECK(peer.replicator().term() == Term(term + 1));
 }
 
-TEST_CASE("raft rule 22: a peer that lost its disk comes back under a new id where it was") {
+TEST_CASE("R22: a peer that lost its disk comes back under a new id where it was") {
   Peer peer(4);
   peer.lead();
   const port::Server own{self, "a"};
@@ -408,7 +409,7 @@ TEST_CASE("raft rule 22: a peer that lost its disk comes back under a new id whe
   CHECK(peer.pursue({own, other, {PeerId(4), "c"}}).value() == replication::MemberStep::settling);
 }
 
-TEST_CASE("raft rule 20: the members change when the term has committed something, not before") {
+TEST_CASE("R20: the members change when the term has committed something, not before") {
   Peer peer(4);
   peer.lead();
   const std::vector<port::Server> wanted{{self, "a"}, {second, "b"}};

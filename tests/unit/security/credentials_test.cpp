@@ -9,7 +9,7 @@
 #include <sstream>
 #include <string>
 
-#include "peerq/engine/validate_users.hpp"
+#include "peerq/engine/commands/validate_users.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
 

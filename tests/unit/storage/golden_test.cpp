@@ -1,4 +1,4 @@
-// Bytes on disk are forever: what is drawn in docs/formats.md, as numbers.
+// Bytes on disk are forever: the layouts of docs/internals/storage.md as numbers.
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 

@@ -1,4 +1,4 @@
-#include "node/riding_attempts.hpp"
+#include "shard/attempts_in_flight.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
@@ -13,8 +13,8 @@ std::shared_ptr<ReceiveRequest> receive(const std::string& attempt_id) {
   return request;
 }
 
-TEST_CASE("S21 an attempt rides as long as one of its receives does, whichever ends first") {
-  RidingAttempts attempts;
+TEST_CASE("S21 an attempt is in flight as long as one of its receives is, whichever ends first") {
+  AttemptsInFlight attempts;
   auto first = receive("a");
   auto repeat = receive("a");
   attempts.add(first);
@@ -30,8 +30,8 @@ TEST_CASE("S21 an attempt rides as long as one of its receives does, whichever e
   CHECK_FALSE(attempts.has(QueueId(1), "4999"));
 }
 
-TEST_CASE("S21 a receive that rides again and again stands here once") {
-  RidingAttempts attempts;
+TEST_CASE("S21 a receive that is proposed repeatedly is recorded once") {
+  AttemptsInFlight attempts;
   const auto waiter = receive("a");
   for (int i = 0; i < 5'000; ++i) attempts.add(waiter);
   CHECK(attempts.size() == 1);

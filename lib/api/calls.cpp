@@ -1,0 +1,53 @@
+#include "api/calls.hpp"
+
+namespace peerq::detail {
+
+Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
+                              Milliseconds timeout) {
+  state.call(request, timeout);
+  if (request->error.code != errc::ok) return request->error;
+  return std::move(request->reply);
+}
+
+Result<engine::Reply> execute(NodeState& state, engine::CommandBody command) {
+  return execute(state, node::make_command(std::move(command)), state.call_timeout());
+}
+
+Result<engine::Reply> execute(const QueueHandle& queue, engine::CommandBody command) {
+  const auto request = node::make_command(std::move(command));
+  address_once(*request, queue);
+  return execute(*queue.node, request, queue.timeout);
+}
+
+std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask) {
+  auto request = node::make_query(ask);
+  address(*request, queue);
+  return request;
+}
+
+Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout) {
+  const auto request = node::make_query(ask);
+  state.call(request, timeout);
+  return take_answer(*request);
+}
+
+Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask) {
+  const auto request = make_query(queue, ask);
+  queue.node->call(request, queue.timeout);
+  return take_answer(*request);
+}
+
+Result<port::Answer> take_answer(node::Request& finished) {
+  if (finished.error.code != errc::ok) return finished.error;
+  return std::move(finished.get<node::QueryRequest>().answer);
+}
+
+Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
+                                       bool stale_ok) {
+  auto found =
+      query(state, {.question = port::Question::find_queue, .name = name, .stale_ok = stale_ok}, timeout);
+  if (!found) return std::move(found).error();
+  return std::move(found->configs.front());
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,36 @@
+#pragma once
+// Blocking calls that carry one engine command or one query.
+
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "api/node_state.hpp"
+
+namespace peerq::detail {
+
+Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::CommandRequest>& request,
+                              Milliseconds timeout);
+/// Executes a command about queues, users or members, with the node's default timeout.
+Result<engine::Reply> execute(NodeState& state, engine::CommandBody command);
+/// Executes a command on the queue's shard, under the handle's session request if it has one (S18).
+Result<engine::Reply> execute(const QueueHandle& queue, engine::CommandBody command);
+
+/// Builds a query for the queue's shard.
+std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask);
+/// Asks the node or its catalog.
+Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout);
+/// Asks the queue's shard.
+Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask);
+/// Moves the result out of a finished query.
+Result<port::Answer> take_answer(node::Request& finished);
+
+Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
+                                       bool stale_ok = false);
+
+inline Result<void> without_reply(Result<engine::Reply> reply) {
+  if (!reply) return std::move(reply).error();
+  return {};
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,125 @@
+// Requests, and the parts that carry them, without a node.
+
+#include "node/request.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+#include <string>
+#include <vector>
+
+#include "node/certain_task.hpp"
+#include "node/results.hpp"
+#include "node/routing/forward_queue.hpp"
+#include "peerq/testkit/simulation.hpp"
+#include "shard/in_flight_log.hpp"
+
+namespace peerq::node {
+namespace {
+
+TEST_CASE("a command request owns what its views point to, and knows its queue and scope") {
+  std::string name = "orders";
+  std::vector<MessageId> ids(2);
+  ids[1].incarnation = QueueId(9);
+  const auto pause = make_command(engine::PauseQueue{name, QueueId(7), true});
+  const auto kick = make_command(engine::Kick{QueueId(9), ids, 0});
+  name.assign("xxxxxx");
+  ids[1].incarnation = QueueId(1);
+
+  CHECK(subject_of(*pause) == "orders");
+  CHECK(pause->queue == QueueId(7));
+  CHECK(pause->scope == Scope::catalog);
+  CHECK(command_if<engine::Kick>(*kick)->ids[1].incarnation == QueueId(9));
+  CHECK(kick->scope == Scope::queue);
+  CHECK(items_of(*kick) == 2);
+  CHECK(command_if<engine::Kick>(*pause) == nullptr);
+  CHECK(pause->as<SendRequest>() == nullptr);
+}
+
+TEST_CASE("a request is finished once, and a command of the node is handed back instead of completed") {
+  Results results;
+  const auto user = make_command(engine::Purge{QueueId(1)});
+  const auto own = make_command(engine::Configured{QueueId(1), 1});
+  own->on_outcome = [](const CommandRequest&) {};
+  results.finish(user, errc::timeout);
+  results.finish(user, errc::closed);
+  results.hand_back(Results::Next::forward, user);
+  results.finish(own);
+
+  Done done;
+  results.take_finished(done);
+  CHECK(done == Done{user});
+  CHECK(user->error == errc::timeout);
+  const auto back = results.take_handed_back();
+  REQUIRE(back);
+  CHECK(back->next == Results::Next::notify);
+  CHECK(back->request == own);
+  CHECK_FALSE(results.take_handed_back());
+}
+
+TEST_CASE("a certain task runs exactly once, and says whether its executor dropped it") {
+  std::vector<bool> runs;
+  const auto note = [&runs](bool is_stopped) { runs.push_back(is_stopped); };
+  {
+    Task run = CertainTask(note);
+    const Task dropped = CertainTask(note);
+    run();
+  }
+  CHECK(runs == std::vector{false, true});
+}
+
+class RecordingForwarder final : public Forwarder {
+ public:
+  void take(RequestPointer) override { calls += 'r'; }
+  void forward_cancellation(const Cancellation&) override { calls += 'c'; }
+  void leader_changed(LeaderChange) override { calls += 'l'; }
+
+  std::string calls;
+};
+
+TEST_CASE("the forward queue keeps its order, and ends requests once the forwarder is gone") {
+  const testkit::Simulation simulation;
+  auto forwarder = std::make_shared<RecordingForwarder>();
+  ForwardQueue queue;
+  queue.connect(forwarder);
+  const auto request = make_command(engine::Purge{QueueId(1)});
+  queue.forward(LeaderChange{PeerId(2)});
+  queue.forward(request);
+  queue.forward(Cancellation{request});
+  CHECK_FALSE(queue.has_published());
+  queue.publish();
+  queue.flush(*simulation.executor(), nullptr);
+  CHECK(forwarder->calls == "lrc");
+
+  forwarder.reset();
+  request->may_have_happened = true;
+  queue.forward(request);
+  queue.publish();
+  queue.flush(*simulation.executor(), nullptr);
+  CHECK(request->finished());
+  CHECK(request->error == errc::outcome_unknown);
+}
+
+TEST_CASE("a truncated entry gets its requests back if a later leader has it, and loses them otherwise") {
+  std::size_t node_bytes = 0;
+  InFlightLog log(node_bytes);
+  const SharedBytes body = SharedBytes::copy(as_bytes("body"));
+  const RequestPointer first = make_command(engine::Purge{QueueId(1)});
+  const RequestPointer second = make_command(engine::Purge{QueueId(2)});
+  log.push({.index = LogIndex(5), .term = Term(1), .bytes = body, .requests = {first}});
+  log.push({.index = LogIndex(6), .term = Term(1), .bytes = body, .requests = {second}});
+  CHECK(node_bytes == 2 * body.size());
+  log.truncate(LogIndex(5));
+  CHECK(node_bytes == 0);
+
+  log.append({LogIndex(5), Term(1), port::EntryType::command, body});
+  log.append({LogIndex(6), Term(3), port::EntryType::command, body});
+  CHECK(log.pop().requests == Done{first});
+  CHECK(log.pop().requests.empty());
+  Done dropped;
+  log.drop_truncated([](const InFlightEntry& entry) { return entry.term < Term(3); },
+                     [&dropped](const RequestPointer& request) { dropped.push_back(request); });
+  CHECK(dropped == Done{second});
+  CHECK(node_bytes == 0);
+}
+
+}  // namespace
+}  // namespace peerq::node

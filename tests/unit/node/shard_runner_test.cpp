@@ -1,0 +1,168 @@
+// One shard runner and the services below it, without a node or any other shard.
+
+#include "shard/shard_runner.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+#include <memory>
+
+#include "cluster/peer_reports.hpp"
+#include "peerq/testkit/simulation.hpp"
+#include "replication/configuration.hpp"
+#include "replication/single_replicator.hpp"
+#include "wire/codec.hpp"
+
+namespace peerq::node {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// A memory shard with one queue that holds one message and then blocks its senders.
+class LoneRunner final : public Stepper {
+ public:
+  static constexpr QueueId queue{7};
+
+  LoneRunner() {
+    context.now = context.clock->steady();
+    runner.begin_serving();
+    engine::QueueConfig config;
+    config.id = queue;
+    config.version = 1;
+    config.name = "q";
+    config.options = {.durability = Durability::memory, .max_messages = 1, .overflow = Overflow::block};
+    runner.intake.push(make_command(engine::Configure{config, false}));
+    run();
+    REQUIRE(runner.replica.queues->config(queue) != nullptr);
+  }
+
+  void step(bool) override {}
+
+  /// Returns the number of entries.
+  int run() {
+    int entries = 0;
+    for (runner.senders.poll(); runner.batcher.may_propose() && runner.batcher.propose(); ++entries) {
+      runner.apply_next();
+      runner.senders.poll();
+    }
+    return entries;
+  }
+
+  std::shared_ptr<SendRequest> send() {
+    auto request = std::make_shared<SendRequest>();
+    request->queue = queue;
+    const SharedBytes& bytes = request->payloads.emplace_back(SharedBytes::copy(as_bytes("body")));
+    request->items.push_back({.payload = bytes.bytes(), .own = &bytes, .counted_bytes = 4});
+    runner.senders.admit(request);
+    return request;
+  }
+
+  std::shared_ptr<ReceiveRequest> take(Milliseconds wait) {
+    auto request = std::make_shared<ReceiveRequest>();
+    request->queue = queue;
+    request->erase = true;
+    request->wait_until = context.now + wait;
+    REQUIRE_FALSE(runner.receivers.admit(request));
+    return request;
+  }
+
+  testkit::Simulation simulation;
+  Context context{resources()};
+  LogWriter writer{context.store->log()};
+  Strand strand{*this, context, writer};
+  StorageMonitor storage{context, writer};
+  AccessControl access{context};
+  ShardRunner runner{
+      memory_shard,
+      {"memory", Persistence::memory, replication::make_single_replicator({}, {memory_shard, false, true})},
+      {context, strand, writer, storage},
+      access,
+      nullptr};
+
+ private:
+  NodeResources resources() {
+    port::StoreOptions options;
+    options.initial_configuration = replication::encode_configuration({{PeerId(1), "alone"}});
+    NodeResources out;
+    out.clock = simulation.clock();
+    out.executor = simulation.executor();
+    out.observer = simulation.observer();
+    out.codec = wire::make_codec();
+    out.store = simulation.disk().open(options, *simulation.entropy()).value();
+    return out;
+  }
+};
+
+TEST_CASE("a runner delivers a message to a waiting receive in the entry of its send (S22)") {
+  LoneRunner lone;
+  const auto receive = lone.take(10s);
+  CHECK(receive->stage == Stage::waiting);
+  CHECK(lone.runner.next_deadline() == receive->wait_until);
+  const auto send = lone.send();
+  CHECK(lone.run() == 1);
+  CHECK(send->stage == Stage::finished);
+  REQUIRE(receive->reply.grants.size() == 1);
+  CHECK(receive->reply.grants[0].id == send->reply.items[0].id);
+}
+
+TEST_CASE("a runner lets blocked sends in one at a time, and skips one that was cancelled (S15)") {
+  LoneRunner lone;
+  const auto first = lone.send();
+  const auto cancelled = lone.send();
+  const auto last = lone.send();
+  lone.run();
+  CHECK(first->stage == Stage::finished);
+  CHECK(last->stage == Stage::waiting);
+  lone.runner.cancel(cancelled);
+  CHECK(cancelled->error == errc::cancelled);
+  lone.take(0s);
+  lone.run();
+  CHECK(last->stage == Stage::finished);
+  CHECK(last->error == errc::ok);
+}
+
+TEST_CASE("a runner that stops serving hands its requests back in order, and one that stops ends them") {
+  LoneRunner lone;
+  const auto pending = lone.send();
+  const auto blocked = lone.send();
+  SECTION("it stops serving") {
+    lone.runner.stop_serving();
+    CHECK(lone.context.results.take_handed_back().value().request == pending);
+    CHECK(lone.context.results.take_handed_back().value().request == blocked);
+  }
+  SECTION("it stops") {
+    lone.runner.stop(errc::corrupt);
+    CHECK(pending->error == errc::corrupt);
+    CHECK(blocked->error == errc::corrupt);
+  }
+  CHECK_FALSE(lone.context.results.take_handed_back());
+  CHECK(lone.runner.idle());
+}
+
+TEST_CASE("the storage monitor refuses data while the disk is full, and asks once for a checkpoint (S54)") {
+  LoneRunner lone;
+  lone.simulation.disk().set_full(true);
+  lone.storage.refresh();
+  CHECK(lone.storage.check_room(100) == errc::storage_full);
+  CHECK(lone.runner.replica.check_room(100) == errc::ok);
+  CHECK(lone.storage.take_pressure());
+  CHECK_FALSE(lone.storage.take_pressure());
+  lone.simulation.disk().set_full(false);
+  CHECK(lone.storage.check_room(100) == errc::ok);
+}
+
+TEST_CASE("a peer's report stops being recent after three election timeouts") {
+  LoneRunner lone;
+  PeerReports reports(lone.context);
+  reports.update(data_shard, PeerId(2)).may_lead = true;
+  reports.note_heard(PeerId(2), lone.context.now);
+  CHECK(reports.recent(catalog_shard, PeerId(2)) == nullptr);
+  lone.context.now = lone.context.now + (3 * lone.context.election_timeout - 1ms);
+  CHECK(reports.is_heard(PeerId(2)));
+  CHECK(reports.recent(data_shard, PeerId(2)) != nullptr);
+  lone.context.now = lone.context.now + 1ms;
+  CHECK_FALSE(reports.is_heard(PeerId(2)));
+  CHECK(reports.recent(data_shard, PeerId(2)) == nullptr);
+  CHECK(reports.last(data_shard, PeerId(2))->status.may_lead);
+}
+
+}  // namespace
+}  // namespace peerq::node
