@@ -6,7 +6,7 @@
 #include <filesystem>
 #include <string>
 
-#include "node/log_writer.hpp"
+#include "node/disk/log_writer.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/log/lmdb_log.hpp"
 

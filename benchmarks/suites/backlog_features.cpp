@@ -89,7 +89,7 @@ double first_ms(const std::filesystem::path& directory) {
 }
 
 void run_open(Session& session, const DeepFeature& feature, std::uint64_t messages) {
-  constexpr std::uint64_t few = 1'000;
+  constexpr std::uint64_t flat_count = 1'000;
   constexpr double longer_ms = 250;
   const Case of =
       backlog_case(fmt::format("open-to-first/clean-close/{}/N={}", feature.name, size_text(messages)), "ms",
@@ -97,7 +97,7 @@ void run_open(Session& session, const DeepFeature& feature, std::uint64_t messag
   if (!session.begins(of.name)) return;
   const ScratchFolder folder(session.settings().data, "backlog-open");
   leave_full(folder / "deep", feature.kind, messages);
-  leave_full(folder / "flat", feature.kind, few);
+  leave_full(folder / "flat", feature.kind, flat_count);
   Rounds rounds(Kind::latency);
   for (std::size_t round = 0; round < session.settings().rounds(); ++round) {
     const double value = first_ms(folder / "deep");

@@ -2,10 +2,8 @@
 
 #include <span>
 
-#include "session.hpp"
-#include "storage/machines/machines.hpp"
 #include "benchmarks/support/session.hpp"
-#include "storage/machines.hpp"
+#include "storage/machines/machines.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::bench {

@@ -1,6 +1,6 @@
 #pragma once
 // The checksum of everything on disk and on the wire: XXH3 with 64 bits. Finds accidents, not attackers.
-// The only place that includes xxHash (docs/architecture.md, confinement).
+// The only place that includes xxHash (docs/internals/architecture.md, layers).
 
 #include <cstdint>
 

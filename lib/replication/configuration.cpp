@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string_view>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::replication {
 

@@ -1,4 +1,5 @@
-// Who belongs to the group. One peer changes at a time, and only on settled ground: docs/raft.md, members.
+// Who belongs to the group. One peer changes at a time, and only on settled ground:
+// docs/internals/replication.md, membership.
 
 #include <algorithm>
 #include <iterator>

@@ -1,5 +1,5 @@
 // What comes from other peers: checked before libraft sees it, since the packaged library does not check.
-// The rules and what happens without them: docs/raft.md, messages.
+// The rules and what happens without them: docs/internals/replication.md, messages.
 
 #include <algorithm>
 #include <string>

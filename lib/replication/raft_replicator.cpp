@@ -198,7 +198,7 @@ void RaftReplicator::beat(SteadyTime now, RaftUpdate& update) {
   if (check(raft_engine_timeout(engine_.get(), now_ms_, &step), "heartbeat")) carry_out(step, {}, update);
 }
 
-/// Everything that a step asks for. **Source** docs/raft.md, one step.
+/// Everything that a step asks for. **Source** docs/internals/replication.md, writing and committing.
 void RaftReplicator::carry_out(const RaftEngineUpdate& step, std::span<const port::LogRecord> offered,
                                RaftUpdate& update) {
   store(step, offered, update);

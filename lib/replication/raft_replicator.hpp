@@ -1,6 +1,6 @@
 #pragma once
 // Consensus of one shard among several peers: libraft's engine, and the rules without which it is not safe
-// (docs/raft.md). Event in, update out: no I/O, no threads, no clock inside.
+// (docs/internals/replication.md). Event in, update out: no I/O, no threads, no clock inside.
 //
 // Invariants: no message leaves before the term and vote that it speaks of are durable; the engine hears of
 // an entry as stored only when it is durable and no write under way will cut it; what is `committed` is

@@ -1,5 +1,5 @@
 // How the log gets shorter, and how a peer that misses what was cut off gets on: with the whole state, which
-// comes by another way than messages. docs/raft.md, state.
+// comes by another way than messages. docs/internals/replication.md, snapshots.
 
 #include <algorithm>
 #include <iterator>

@@ -1,5 +1,5 @@
 #pragma once
-// Keys of clients: Ed25519 pairs, and the files that hold them (docs/protocol.md, login).
+// Keys of clients: Ed25519 pairs, and the files that hold them (docs/internals/protocol.md, login).
 
 #include <memory>
 #include <string>

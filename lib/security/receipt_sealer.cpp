@@ -6,7 +6,7 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/limits.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::security {
 

@@ -1,6 +1,6 @@
 #pragma once
 // The ReceiptSealer port on libsodium's SipHash-2-4, and for clients without its key. Format:
-// docs/formats_wire.md, receipt.
+// docs/internals/wire_formats.md, receipt.
 
 #include <array>
 #include <cstddef>

@@ -10,7 +10,7 @@
 //
 // Nothing is written until the directory has passed the checks. A crash during creation leaves no FORMAT; the
 // next open then starts again, unless the log already holds the directory's identity.
-// **Source** docs/formats.md, log directory.
+// **Source** docs/internals/storage.md, log.
 
 #include <cstdint>
 #include <string>

@@ -1,5 +1,6 @@
-# One entry of a shard's log: a header and a batch of commands. Layout and rules: docs/formats_wire.md.
-# Bytes are forever: add fields at the end, never change or reuse a number; new rules need a new version.
+# One entry of a shard's log: a header and a batch of commands. Layout and rules:
+# docs/internals/wire_formats.md. Bytes are forever: add fields at the end, never change or reuse a number;
+# new rules need a new version.
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";

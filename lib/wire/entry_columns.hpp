@@ -8,7 +8,7 @@
 #include <span>
 
 #include "peerq/base/limits.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 
 namespace peerq::wire {
 

@@ -1,5 +1,5 @@
-# What a producer says to a consumer, sealed once by the producer. Layout and rules: docs/formats_wire.md.
-# Bytes are forever: add fields at the end, never change or reuse a number.
+# What a producer says to a consumer, sealed once by the producer. Layout and rules:
+# docs/internals/wire_formats.md. Bytes are forever: add fields at the end, never change or reuse a number.
 @0x98f7d948c6aabcc5;
 
 using Cxx = import "/capnp/c++.capnp";

@@ -1,5 +1,5 @@
 #pragma once
-// What peers say to each other, inside frames (docs/formats_protocol.md, words).
+// What peers say to each other, inside frames (docs/internals/wire_formats.md, peer messages).
 
 #include <peer.capnp.h>
 

@@ -1,4 +1,4 @@
-# Heads of the frames between a client and a server. Layout and rules: docs/formats_protocol.md.
+# Heads of the frames between a client and a server. Layout and rules: docs/internals/wire_formats.md.
 # Other versions read them: add fields at the end, never change or reuse a number.
 @0xaeac37c67bf641c1;
 
@@ -37,7 +37,7 @@ struct Welcome {
 }
 
 struct Refusal {
-  # Numbers of errors are listed in docs/formats_protocol.md.
+  # Numbers of errors are listed in docs/internals/wire_formats.md.
   error @0 :UInt16;
   detail @1 :Text;
 }

@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <string>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "wire/payload_reader.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"

@@ -1,6 +1,6 @@
 #include <string>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/queue_options.hpp"
 #include "wire/segment.hpp"

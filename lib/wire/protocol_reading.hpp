@@ -8,7 +8,7 @@
 
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 #include "wire/segment.hpp"
 
 namespace peerq::wire {

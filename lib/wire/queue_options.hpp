@@ -1,6 +1,6 @@
 #pragma once
-// A queue's parameters inside an entry (docs/formats_wire.md, queue options). Values are carried as they are:
-// whether they make sense is the engine's to say, the same way on every peer.
+// A queue's parameters inside an entry (docs/internals/wire_formats.md, entry). Values are carried as they
+// are: whether they make sense is the engine's to say, the same way on every peer.
 
 #include <entry.capnp.h>
 

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/tables/row_list.hpp"
 #include "support/model/dice.hpp"
 

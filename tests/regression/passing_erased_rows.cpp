@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "peerq/engine/queue_engine.hpp"
+#include "peerq/engine/queue/queue_engine.hpp"
 #include "storage/tables/memory_tables.hpp"
 
 namespace peerq::engine {

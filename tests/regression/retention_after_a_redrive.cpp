@@ -3,7 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "support/model/small_log.hpp"
 #include "support/model/systems.hpp"
 

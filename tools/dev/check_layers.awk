@@ -1,4 +1,5 @@
-# The layer and confinement rules of docs/architecture.md, on the #include lines of every source file.
+# The layer and confinement rules of docs/internals/architecture.md, on the #include lines of every source
+# file.
 # Usage: awk -f check_layers.awk LIST FILE...; LIST names all files of the project, one per line.
 # Prints one line per finding.
 
@@ -70,7 +71,7 @@ function folder(path, parts) {
 }
 
 function only_in(name, where) {
-  if (FILENAME !~ where) finding("<" name "> does not belong here (docs/architecture.md, confinement)")
+  if (FILENAME !~ where) finding("<" name "> does not belong here (docs/internals/architecture.md)")
 }
 
 function foreign_include(name) {
@@ -102,7 +103,7 @@ BEGIN {
 # The first file is the list.
 NR == FNR { known[$0] = 1; next }
 
-FNR == 1 && layer_of(FILENAME) < 0 { finding("is in no layer (docs/architecture.md)") }
+FNR == 1 && layer_of(FILENAME) < 0 { finding("is in no layer (docs/internals/architecture.md)") }
 
 /^[ \t]*#[ \t]*include[ \t]*[<"]/ {
   name = $0

@@ -38,7 +38,7 @@ using PrincipalId = StrongId<struct PrincipalTag>;
 
 constexpr LogIndex next(LogIndex index) noexcept { return LogIndex(index.value + 1); }
 
-/// The shards of every data directory; see docs/architecture.md.
+/// The shards of every data directory; see docs/internals/architecture.md.
 inline constexpr ShardId catalog_shard{0};
 inline constexpr ShardId data_shard{1};
 inline constexpr ShardId interval_shard{2};

@@ -1,5 +1,6 @@
 #pragma once
-// Bytes to views and back. One implementation, on Cap'n Proto (lib/wire); formats in docs/formats.md.
+// Bytes to views and back. One implementation, on Cap'n Proto (lib/wire); formats in
+// docs/internals/wire_formats.md.
 
 #include <cstdint>
 #include <memory>
@@ -9,7 +10,7 @@
 
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 
 namespace peerq::port {
 

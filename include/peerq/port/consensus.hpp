@@ -1,6 +1,6 @@
 #pragma once
 // A replicator among several peers: what else the core of a peer asks of it. Implementation: RaftReplicator
-// (lib/replication); docs/raft.md.
+// (lib/replication); docs/internals/replication.md.
 
 #include <cstdint>
 #include <vector>

@@ -1,6 +1,6 @@
 #pragma once
 // Authentication by password or by key. The only implementation uses libsodium (lib/security).
-// **Source** docs/protocol.md, login.
+// **Source** docs/internals/protocol.md, login.
 
 #include <array>
 #include <cstddef>

@@ -1,5 +1,6 @@
 #pragma once
-// How transports that carry a stream of bytes tell frames apart. Layout: docs/formats_protocol.md, stream.
+// How transports that carry a stream of bytes tell frames apart. Layout: docs/internals/wire_formats.md,
+// stream.
 //
 //   0        4        8                            8 + size, filled with zeros to a multiple of 8
 //   +--------+--------+----------------------------+

@@ -13,7 +13,7 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/rights.hpp"
-#include "peerq/engine/query.hpp"
+#include "peerq/engine/commands/query.hpp"
 
 namespace peerq::port {
 

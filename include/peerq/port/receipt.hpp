@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 
 namespace peerq::port {
 

@@ -11,15 +11,16 @@
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/engine/command.hpp"
-#include "peerq/engine/config.hpp"
-#include "peerq/engine/query.hpp"
-#include "peerq/engine/reply.hpp"
-#include "peerq/engine/session_rows.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/config.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/rows/session_rows.hpp"
 
 namespace peerq::port {
 
-/// The state of a shard at one moment, in chunks, for a place that lacks it (docs/formats.md, state chunks).
+/// The state of a shard at one moment, in chunks, for a place that lacks it (docs/internals/storage.md,
+/// snapshots).
 class StateStream {
  public:
   virtual ~StateStream() = default;

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "peerq/client.hpp"
-#include "peerq/engine/command.hpp"
+#include "peerq/engine/commands/command.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"

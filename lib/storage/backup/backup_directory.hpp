@@ -1,6 +1,6 @@
 #pragma once
 // The target directory of a backup or restore, and the manifest of a finished backup.
-// **Source** docs/formats.md, backup.
+// **Source** docs/internals/storage.md, backup.
 //
 //   <directory>/COPYING         created first; while it exists, the directory cannot be opened or restored
 //   <directory>/log/data.mdb    as in a data directory

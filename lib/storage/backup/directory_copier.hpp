@@ -1,7 +1,7 @@
 #pragma once
 // Backs up a data directory while it is in use. An LMDB read transaction pins each file at a consistent point
 // and does not block writers.
-// **Source** docs/decisions.md, D48.
+// **Source** docs/internals/rationale.md, integrity and backups.
 
 #include <memory>
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "storage/inspect/inspected_file.hpp"
 #include "storage/integrity/commit_record.hpp"
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <map>
 
-#include "peerq/engine/moving_rows.hpp"
-#include "peerq/engine/queue_rows.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/moving_rows.hpp"
+#include "peerq/engine/rows/queue_rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 #include "storage/inspect/inspected_file.hpp"
 #include "storage/integrity/bucket_checksum.hpp"
 #include "storage/integrity/commit_record.hpp"

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "peerq/engine/config.hpp"
-#include "peerq/engine/queue_rows.hpp"
+#include "peerq/engine/commands/config.hpp"
+#include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/store_copy.hpp"
 #include "storage/log/log_record.hpp"

@@ -7,7 +7,7 @@
 // rows is first used (bucket_verifier.hpp). The row checksums of that table add up to the *root checksum*,
 // which is compared with the last commit record at open. Payloads are not covered, because the payload under
 // an id never changes.
-// **Source** docs/formats.md, sums; docs/decisions.md, D16.
+// **Source** docs/internals/storage.md, bucket sums; docs/internals/rationale.md, integrity and backups.
 
 #include <cstdint>
 #include <map>
@@ -15,7 +15,7 @@
 #include <string>
 
 #include "peerq/base/bytes.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
 

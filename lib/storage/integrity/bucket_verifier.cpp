@@ -1,7 +1,7 @@
 #include "storage/integrity/bucket_verifier.hpp"
 
 #include "peerq/base/plant.hpp"
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/lmdb/page_view.hpp"
 

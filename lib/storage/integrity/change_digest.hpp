@@ -17,8 +17,8 @@
 #include "checksum/checksum.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/layout.hpp"
-#include "peerq/engine/queue_rows.hpp"
+#include "peerq/engine/rows/layout.hpp"
+#include "peerq/engine/rows/queue_rows.hpp"
 
 namespace peerq::storage {
 

@@ -1,7 +1,7 @@
 #include "storage/integrity/commit_record.hpp"
 
 #include "checksum/checksum.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::storage {
 

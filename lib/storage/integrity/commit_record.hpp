@@ -1,6 +1,6 @@
 #pragma once
 // The record that each commit stores to protect LMDB's table statistics, which have no checksum of their own.
-// **Source** docs/formats.md, commit record.
+// **Source** docs/internals/storage.md, commit record.
 
 #include <cstdint>
 #include <string>

@@ -1,7 +1,7 @@
 #pragma once
 // The stored form of rows and keys: the engine's encoding, with a four-byte checksum after each row. The
 // checksum also covers the shard, table and key, so a misplaced row is detected like a modified one.
-// **Source** docs/formats.md, state tables.
+// **Source** docs/internals/storage.md, state tables.
 
 #include <cstdint>
 #include <optional>
@@ -12,8 +12,8 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/layout.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/layout.hpp"
+#include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
 
@@ -36,7 +36,7 @@ template <class Row>
 void disk_key(const typename Row::Key& key, std::string& out) {
   out.clear();
   engine::encode_key<Row>(key, out);
-  if (out.empty()) out = single_row_key;
+  if (out.empty()) out.append(single_row_key);
 }
 
 template <class Row>

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/lmdb/free_pages.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
 // The log environment: the records, terms, votes and snapshot metadata of all shards, and the directory's
 // identity. A commit is one synchronous LMDB transaction over all shards.
-// **Source** docs/formats.md, log directory.
+// **Source** docs/internals/storage.md, log.
 //
 // Each shard has its own table, so records are appended at the end of a table and trimmed at its start, which
 // keeps free pages contiguous. Trimming is spread over later commits: a record that the snapshot covers

@@ -5,7 +5,7 @@
 
 #include "checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::storage {
 

@@ -1,5 +1,5 @@
 #pragma once
-// The encoding of the values in the log environment. **Source** docs/formats.md, log directory.
+// The encoding of the values in the log environment. **Source** docs/internals/storage.md, log.
 //
 //   record      checksum (8) | term (8) | type (1) | version (1) | 0 (2) | body size (4) | body
 //   hard state  checksum (8) | term (8) | vote (8)

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/engine/catalog_engine.hpp"
-#include "peerq/engine/queue_engine.hpp"
+#include "peerq/engine/catalog/catalog_engine.hpp"
+#include "peerq/engine/queue/queue_engine.hpp"
 #include "peerq/port/state_machine.hpp"
 
 namespace peerq::storage {

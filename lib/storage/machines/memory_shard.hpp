@@ -7,7 +7,7 @@
 #include "peerq/base/assert.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/time.hpp"
-#include "peerq/engine/query.hpp"
+#include "peerq/engine/commands/query.hpp"
 #include "storage/snapshot/snapshot_stream.hpp"
 #include "storage/tables/memory_tables.hpp"
 

@@ -10,7 +10,7 @@
 #include <string>
 
 #include "peerq/base/result.hpp"
-#include "peerq/engine/query.hpp"
+#include "peerq/engine/commands/query.hpp"
 #include "peerq/port/state_machine.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/tables/delta_budget.hpp"

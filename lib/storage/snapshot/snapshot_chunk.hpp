@@ -1,6 +1,6 @@
 #pragma once
 // A chunk of a snapshot in transit: rows with their keys, under one checksum.
-// **Source** docs/formats.md, state chunks.
+// **Source** docs/internals/storage.md, snapshots.
 
 #include <cstddef>
 #include <cstdint>
@@ -10,8 +10,8 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/engine/layout.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/layout.hpp"
+#include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
 

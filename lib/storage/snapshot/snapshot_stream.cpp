@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/snapshot/snapshot_chunk.hpp"
 #include "storage/snapshot/table_formats.hpp"

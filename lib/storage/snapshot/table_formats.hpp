@@ -8,7 +8,7 @@
 
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
 

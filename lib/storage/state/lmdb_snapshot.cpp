@@ -4,7 +4,7 @@
 
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/state/payload_parts.hpp"
 

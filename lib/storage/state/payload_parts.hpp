@@ -1,7 +1,7 @@
 #pragma once
 // The layout of a payload in the state tables. LMDB's allocator becomes very slow when multi-page values meet
 // a large, fragmented free list, so a payload larger than a page is stored as a chain of one-page values.
-// **Source** docs/formats.md, payloads.
+// **Source** docs/internals/storage.md, payloads.
 //
 //   whole    key (16)            value  bytes | checksum (4)
 //   chain    key (16) | 0 (4)    value  checksum (4) | size (4) | bytes
@@ -12,7 +12,7 @@
 #include <string>
 
 #include "peerq/base/bytes.hpp"
-#include "peerq/engine/layout.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::storage {
 

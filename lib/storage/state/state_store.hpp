@@ -9,7 +9,7 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
 

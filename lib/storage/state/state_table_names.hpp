@@ -1,10 +1,10 @@
 #pragma once
-// The names of the state's tables. **Source** docs/formats.md, state tables.
+// The names of the state's tables. **Source** docs/internals/storage.md, state tables.
 
 #include <cstdint>
 #include <string>
 
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 #include "storage/integrity/bucket_checksum.hpp"
 #include "storage/state/table_set.hpp"
 

@@ -1,6 +1,6 @@
 #pragma once
 // Handles of the state environment's tables: one LMDB table per (shard, set, table), named e.g. "1.messages".
-// **Source** docs/formats.md, state tables.
+// **Source** docs/internals/storage.md, state tables.
 
 #include <array>
 #include <cstdint>
@@ -9,7 +9,7 @@
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 #include "storage/lmdb/lmdb_environment.hpp"
 #include "storage/state/table_set.hpp"
 

@@ -12,7 +12,7 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/bucket_checksum.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/state/state_store.hpp"

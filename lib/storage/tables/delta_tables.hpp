@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/change_digest.hpp"
 #include "storage/tables/delta_level.hpp"
 #include "storage/tables/payload_copy.hpp"

@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/tables/row_list.hpp"

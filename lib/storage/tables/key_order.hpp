@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "peerq/engine/rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/engine/tables.hpp"
+#include "peerq/engine/rows/tables.hpp"
 #include "storage/tables/ordered_table.hpp"
 #include "storage/tables/payload_copy.hpp"
 #include "storage/tables/row_list.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 // An ordered in-memory table: a list of sorted runs of up to 64 rows, found by binary search. It is two to
-// three times as fast as std::map for a few thousand rows and does not allocate per row (docs/decisions.md).
+// three times as fast as std::map for a few thousand rows and does not allocate per row.
 // The common operations of a queue, appending at the end and removing from the front, are the cheapest.
 //
 //   separators_ | s0 | s1 | s2 | ...        keys of run i-1 < s(i) <= keys of run i; s0 is never compared

@@ -7,14 +7,14 @@
 #include <string_view>
 #include <type_traits>
 
-#include "peerq/engine/member_rows.hpp"
-#include "peerq/engine/moving_rows.hpp"
-#include "peerq/engine/outcome_rows.hpp"
-#include "peerq/engine/queue_rows.hpp"
-#include "peerq/engine/rows.hpp"
-#include "peerq/engine/schedule_rows.hpp"
-#include "peerq/engine/session_rows.hpp"
-#include "peerq/engine/user_rows.hpp"
+#include "peerq/engine/rows/member_rows.hpp"
+#include "peerq/engine/rows/moving_rows.hpp"
+#include "peerq/engine/rows/outcome_rows.hpp"
+#include "peerq/engine/rows/queue_rows.hpp"
+#include "peerq/engine/rows/rows.hpp"
+#include "peerq/engine/rows/schedule_rows.hpp"
+#include "peerq/engine/rows/session_rows.hpp"
+#include "peerq/engine/rows/user_rows.hpp"
 #include "storage/tables/segment_table.hpp"
 
 namespace peerq::storage {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "integration/support/opened.hpp"
-#include "peerq/engine/partition.hpp"
+#include "peerq/engine/commands/partition.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test {

@@ -9,8 +9,6 @@
 #include "security/system_entropy.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
-#include "temporary_directory.hpp"
-#include "storage/system_file_system.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {

@@ -2,7 +2,7 @@
 // The byte layouts of keys and rows. Each row lists its fields once, in `layout(archive, row)`, and the
 // archives here write and read them. Keys are big-endian, so that their bytes sort like the keys; values are
 // little-endian.
-// **Source** docs/formats.md, tables.
+// **Source** docs/internals/storage.md, state tables.
 
 #include <bit>
 #include <concepts>

@@ -1,7 +1,7 @@
 #pragma once
 // The rows of messages, and the ids and common keys of all tables. The rows are the engine's whole state:
-// what it caches between entries is derived from them. docs/formats.md shows the layouts, and golden files
-// pin them.
+// what it caches between entries is derived from them. docs/internals/storage.md shows the layouts, and
+// golden files pin them.
 //
 // The rows of a message, by state:
 //   fresh      MessageRow only; the lane's cursor finds it, so a new message needs no index row
