@@ -15,7 +15,9 @@
 #include "peerq/engine/queue/state/shard_state.hpp"
 #include "peerq/engine/wording.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The time left on the lease of an in-flight message, rounded down; 0 if it has expired.
 inline std::int64_t lease_left_ms(const MessageRow& row, Stamps now) noexcept {
@@ -245,4 +247,6 @@ class Browser {
   Messages<T>& messages_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -14,7 +14,9 @@
 #include "peerq/engine/queue/browser.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 inline void keep_earliest(std::optional<WallTime>& earliest, std::optional<WallTime> time) noexcept {
   if (time && (!earliest || *time < *earliest)) earliest = time;
@@ -244,4 +246,6 @@ class Inspector {
   Browser<T>& browser_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -12,7 +12,9 @@
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The commands that change messages without a receipt.
 template <Tables T>
@@ -129,4 +131,6 @@ class MessageAdmin {
   Lifecycle<T>& lifecycle_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

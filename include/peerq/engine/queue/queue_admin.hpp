@@ -14,7 +14,9 @@
 #include "peerq/engine/queue/schedules.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Applies the catalog's decisions to the shard, and purges queues.
 template <Tables T>
@@ -159,4 +161,6 @@ class QueueAdmin {
   Reclaimer<T>& reclaimer_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

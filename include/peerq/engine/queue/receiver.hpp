@@ -18,7 +18,9 @@
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Starts as many rounds of weighted priorities as it takes for one of `levels` to have credit. Each round
 /// adds a level's weight to its credit, which never exceeds that weight.
@@ -510,4 +512,6 @@ class Receiver {
 #endif
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

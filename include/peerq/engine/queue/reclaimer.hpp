@@ -9,7 +9,9 @@
 #include "peerq/engine/queue/state/shard_state.hpp"
 #include "peerq/engine/rows/lower_bound.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Does a bounded slice of work per entry for the queues that have a `ReclaimRow`. The rows that it erases
 /// are already invisible to every operation. It also finishes placing groups after a change of options.
@@ -181,4 +183,6 @@ class Reclaimer {
   mutable LowerBound<ReclaimRow> pending_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -14,7 +14,9 @@
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Runs at most one redrive per queue. A timer in the rate timer table drives each one.
 template <Tables T>
@@ -254,4 +256,6 @@ class Redrives {
   std::vector<QueueId> due_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -23,7 +23,9 @@
 #include "peerq/engine/rows/lower_bound.hpp"
 #include "peerq/engine/wording.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// A run is missed if it is more than `limits::schedule_grace` late.
 inline bool was_missed(WallTime run, WallTime now) noexcept { return run + limits::schedule_grace < now; }
@@ -341,4 +343,6 @@ class Schedules {
   std::size_t run_bytes_left_ = 0;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -14,7 +14,9 @@
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Validates new messages and appends them to their queue.
 template <Tables T>
@@ -205,4 +207,6 @@ class Sender {
   Capacity<T>& capacity_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

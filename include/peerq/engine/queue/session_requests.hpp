@@ -18,7 +18,9 @@
 #include "peerq/engine/queue/settler.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// What the engine does with a command.
 enum class Admission : std::uint8_t {
@@ -187,4 +189,6 @@ class SessionRequests {
   Sessions<T> table_{tables_};
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

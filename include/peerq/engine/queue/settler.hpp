@@ -12,7 +12,9 @@
 #include "peerq/engine/queue/retry.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Applies operations on receipts. The node has already verified each receipt's MAC, queue and principal;
 /// this class checks it against the state of the message.
@@ -185,4 +187,6 @@ class Settler {
   Lifecycle<T>& lifecycle_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -10,7 +10,9 @@
 #include "peerq/engine/queue/session_requests.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Fires due timers in a fixed order before the entry's commands run. The `sweep_one_*` methods return false
 /// if nothing is due or the due budget is used up.
@@ -208,4 +210,6 @@ class Sweeper {
   SessionRequests<T>& sessions_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

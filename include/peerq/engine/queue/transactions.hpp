@@ -18,7 +18,9 @@
 #include "peerq/engine/queue/settler.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The tables have no rollback, so a transaction is checked completely before it is applied.
 template <Tables T>
@@ -167,4 +169,6 @@ class Transactions {
   Settler<T>& settler_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

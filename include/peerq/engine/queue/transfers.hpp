@@ -14,7 +14,9 @@
 #include "peerq/engine/queue/redrives.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Accepts messages from other shards, and completes outgoing transfers that `Mover` has started.
 template <Tables T>
@@ -179,4 +181,6 @@ class Transfers {
   Redrives<T>& redrives_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -18,7 +18,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The capacity that a send or a transaction needs in one queue.
 struct Demand {
@@ -191,4 +193,6 @@ class Capacity {
   DeadLetters<T>& dead_letters_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

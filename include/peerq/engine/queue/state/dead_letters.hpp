@@ -17,7 +17,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Disposes of messages that failed or expired. The caller has taken them out (`Messages::take_out`).
 template <Tables T>
@@ -145,4 +147,6 @@ class DeadLetters {
 #endif
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

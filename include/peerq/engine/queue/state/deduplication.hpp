@@ -14,7 +14,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Remembers each deduplication id until its window ends.
 template <Tables T>
@@ -120,4 +122,6 @@ class Deduplication {
   mutable bool found_expired_ = false;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

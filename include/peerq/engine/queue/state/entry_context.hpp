@@ -11,7 +11,9 @@
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/queue_context.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The entry's timestamps, effects and work budgets. Between entries, `header` and `more_due` keep the values
 /// of the last entry, which queries read.
@@ -85,4 +87,6 @@ struct EntryContext {
   }
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -14,7 +14,9 @@
 
 #include "peerq/engine/rows/group_rows.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// A group in memory. `row` is the current value, and `stored` the value in the tables if `in_tables` is set.
 struct GroupContext {
@@ -118,4 +120,6 @@ class GroupCache {
   std::vector<std::uint64_t> touched_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

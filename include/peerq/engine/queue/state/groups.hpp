@@ -22,7 +22,9 @@
 #include "peerq/engine/queue/state/token_bucket.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Tracks which messages belong to which group, which groups are open, and whose turn it is. Changes are made
 /// to the queue's `GroupCache` and stored by `write_back`.
@@ -464,4 +466,6 @@ class Groups {
   Timers<T>& timers_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

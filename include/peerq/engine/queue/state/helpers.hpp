@@ -11,7 +11,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Rejects a command. Sessions store `detail`, so its wording is replicated state and must not change.
 inline void fail(Reply& reply, errc code, std::string detail = {}) {
@@ -76,4 +78,6 @@ void write_note(T& tables, const MessageKey& key, MessageRow& row, const NoteRow
   write_row<NoteRow>(tables, std::exchange(row.has_note, true), key, note);
 }
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

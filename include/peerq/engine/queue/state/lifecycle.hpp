@@ -15,7 +15,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Decides a message's next state. The sweep is bounded, so commands use this class to apply what is overdue
 /// for the messages that they touch.
@@ -137,4 +139,6 @@ class Lifecycle {
   DeadLetters<T>& dead_letters_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -16,7 +16,9 @@
 #include "peerq/engine/queue/state/timers.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The primitive state transitions. To change a message's state, call `take_out`, then one of the `enter_*`
 /// methods or `discard`. The `enter_*` methods write the `MessageRow`.
@@ -303,4 +305,6 @@ class Messages {
   Outcomes<T>& outcomes_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -16,7 +16,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// A message that is about to enter a queue from another one.
 struct IncomingMessage {
@@ -146,4 +148,6 @@ class Mover {
   Messages<T>& messages_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -10,7 +10,9 @@
 #include "peerq/engine/rows/lower_bound.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Keeps an `OutcomeRow` for each awaited message until the requester's deadline.
 template <Tables T>
@@ -85,4 +87,6 @@ class Outcomes {
   mutable LowerBound<OutcomeDueRow> due_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

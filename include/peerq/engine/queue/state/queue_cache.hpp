@@ -18,7 +18,9 @@
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The queues that are in memory, and the shard's epoch. Everything here is read from the tables, so the
 /// cache may be dropped between entries. Pointers into it are valid until the next `trim` or `end_entry`.
@@ -263,4 +265,6 @@ class QueueCache {
   mutable std::optional<EpochRow> epoch_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

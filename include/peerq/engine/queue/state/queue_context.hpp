@@ -14,7 +14,9 @@
 #include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The number of values of `EventKind`.
 inline constexpr std::size_t event_kinds = 5;
@@ -166,4 +168,6 @@ struct QueueContext {
   }
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -21,7 +21,9 @@
 #include "peerq/engine/rows/tables.hpp"
 // IWYU pragma: end_exports
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Owns the lower parts and connects them. Each part refers only to those declared before it, so this object
 /// can be neither copied nor moved. The parts of the upper layer pick what they need from it in their
@@ -47,4 +49,6 @@ struct ShardState {
   Capacity<T> capacity{tables, outcomes, messages, dead_letters};
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -13,7 +13,9 @@
 #include "peerq/engine/rows/lower_bound.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The value of `GroupTimerRow::Key::group` for the timer of a queue's redrive.
 inline constexpr std::uint64_t redrive_timer = ~std::uint64_t{0};
@@ -199,4 +201,6 @@ class Timers {
   mutable LowerBound<FarDueRow> far_due_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

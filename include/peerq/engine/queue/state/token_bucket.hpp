@@ -8,7 +8,9 @@
 #include "peerq/base/time.hpp"
 #include "peerq/engine/rows/group_rows.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// The bucket's capacity: the burst, or by default one second's tokens and at least one.
 inline std::int64_t burst_units(const RateLimit& rate) noexcept {
@@ -66,4 +68,6 @@ inline std::int64_t token_wait_ms(const RateLimit& rate, TokenBucket bucket, Lea
   return (token_units - bucket.units + per_ms - 1) / per_ms;
 }
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine

@@ -15,7 +15,9 @@
 #include "peerq/engine/queue/state/timers.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
-namespace peerq::engine::inline v1::detail {
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
 
 /// Opens and closes queues at the times that the proposer has resolved. The engine knows no time zones and
 /// only compares wall times.
@@ -93,4 +95,6 @@ class Windows {
   Timers<T>& timers_;
 };
 
-}  // namespace peerq::engine::inline v1::detail
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine
