@@ -149,7 +149,7 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   return closed;
 }
 
-/// Stops the node after the core was closed or abandoned. Returns false if that is not done by `until`; it
+/// Stops the node after it was closed or abandoned. Returns false if that is not done by `until`; it
 /// then continues in the background.
 bool NodeState::end(SteadyTime until) noexcept {
   const bool quiet = core().quiet(until);

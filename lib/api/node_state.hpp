@@ -43,7 +43,7 @@ struct NodeStateDependencies {
   Milliseconds call_timeout = limits::timeout_default;
 };
 
-/// Shared by all handles of a node. The core stops when the `Node` is destroyed; this object lives until the
+/// Shared by all handles of a node. The node stops when the `Node` is destroyed; this object lives until the
 /// last handle is.
 /// **Thread** any.
 class NodeState : public std::enable_shared_from_this<NodeState> {

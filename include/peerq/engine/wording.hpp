@@ -3,7 +3,7 @@
 //
 // The details of `QueueEngine` replies must not be built from these: a session stores them, so their bytes
 // are replicated state and cannot change between versions. The node rewords them
-// (lib/node/stored_details.cpp).
+// (lib/node/replies.cpp).
 
 #include <array>
 #include <chrono>

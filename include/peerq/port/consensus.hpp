@@ -1,5 +1,5 @@
 #pragma once
-// A replicator among several peers: what else the core of a peer asks of it. Implementation: RaftReplicator
+// A replicator among several peers: what else the node of a peer asks of it. Implementation: RaftReplicator
 // (lib/replication); docs/internals/replication.md.
 
 #include <cstdint>
@@ -24,7 +24,7 @@ enum class MemberStep : std::uint8_t {
   giving_way,
 };
 
-/// **Thread** one at a time (the core).
+/// **Thread** one at a time (the strand).
 class Consensus : public Replicator {
  public:
   virtual bool leading() const noexcept = 0;

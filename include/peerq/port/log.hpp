@@ -1,6 +1,6 @@
 #pragma once
 // The durable log of all shards. Implementations: LMDB (lib/storage), none for memory shards, and the test
-// kit's, which loses and tears what was not synced. All pass tests/conformance/log.
+// kit's, which loses and tears what was not synced. All pass tests/conformance.
 //
 // The port is a blocking group commit; the node's log writer makes it asynchronous
 // (docs/internals/rationale.md).

@@ -1,5 +1,5 @@
 #pragma once
-// How the peers of a cluster reach each other, as the core of one of them sees it. Implementations:
+// How the peers of a cluster reach each other, as the node of one of them sees it. Implementations:
 // remote::PeerLinks over any transport, and the test kit's, which loses and delays what is said.
 //
 // Nothing here is certain to arrive: whoever says something says it again when it matters. What does arrive

@@ -1,5 +1,5 @@
 #pragma once
-// Who may do what, as of one entry of the catalog: made by the core whenever a user or his rights change,
+// Who may do what, as of one entry of the catalog: made by the node whenever a user or his rights change,
 // read by any thread. **Source** docs/semantics.md, users and rights.
 
 #include <algorithm>

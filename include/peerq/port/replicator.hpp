@@ -42,7 +42,7 @@ struct ReplicatorUpdate {
   bool install = false;
 };
 
-/// Who decides on the log of one shard. **Thread** one at a time (the core).
+/// Who decides on the log of one shard. **Thread** one at a time (the strand).
 class Replicator {
  public:
   virtual ~Replicator() = default;

@@ -25,13 +25,13 @@ class StateStream {
  public:
   virtual ~StateStream() = default;
   /// The next chunk; an empty one after the last. **Errors** corrupt, node_failed; then there is no more.
-  /// **Thread** of a durable shard any, one at a time, and it may be let go anywhere; else the core.
+  /// **Thread** of a durable shard any, one at a time, and it may be let go anywhere; else the strand.
   virtual Result<SharedBytes> next() = 0;
 };
 
 /// State of one shard.
 ///
-/// **Thread** all members on the core, except `write_checkpoint` (checkpoint lane) while one is frozen.
+/// **Thread** all members on the strand, except `write_checkpoint` (checkpoint lane) while one is frozen.
 /// **Errors** after `corrupt` or `node_failed` the shard is poisoned: every member answers that error,
 /// nothing more is written to its tables (S55).
 class StateMachine {
@@ -56,8 +56,8 @@ class StateMachine {
   virtual StateDigest digest() const noexcept = 0;
   virtual engine::NextDue next_due() = 0;
 
-  // Checkpoint, one at a time: freeze (core) -> write_checkpoint (checkpoint lane) -> finish_checkpoint
-  // (core).
+  // Checkpoint, one at a time: freeze (strand) -> write_checkpoint (checkpoint lane) -> finish_checkpoint
+  // (strand).
 
   /// Whether one should start, by the size of the delta and the dirty pages it will cost.
   virtual bool checkpoint_due() const noexcept = 0;

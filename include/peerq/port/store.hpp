@@ -105,17 +105,17 @@ class Store {
   // checkpoint lane writes.
 
   /// Begins. Null: what an earlier one left is still being removed, or in use: later.
-  /// **Errors** not_supported. **Thread** core.
+  /// **Errors** not_supported. **Thread** the strand.
   virtual Result<std::unique_ptr<StateReceiver>> receive(ShardId) { return errc::not_supported; }
 
   /// After that write is durable: `catalog()` or `queues(shard)` is another machine from here on, over the
   /// new state. The old one is gone, so no checkpoint of it may be under way.
   /// **Errors** invalid_argument: the log does not name this state; corrupt, node_failed: the old machine is
-  /// still there, but the shard has to stop. **Thread** core.
+  /// still there, but the shard has to stop. **Thread** the strand.
   virtual Result<void> take_over(ShardId, const SnapshotMeta&) { return errc::not_supported; }
 
   /// A shard with tables that nobody uses any more: `strip` is to be called with it, and then this again.
-  /// **Errors** corrupt, node_failed. **Thread** core.
+  /// **Errors** corrupt, node_failed. **Thread** the strand.
   virtual Result<std::optional<ShardId>> leftover() { return std::optional<ShardId>(); }
 
   /// Removes a part of these tables, some milliseconds' worth. **Errors** storage_full: nothing happened;

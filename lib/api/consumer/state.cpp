@@ -120,7 +120,7 @@ void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void
 void ConsumerState::end_for_node(SteadyTime until) {
   if (wait_for_handlers(until)) wait_for_requests(until);
   pipeline_->interrupt_handlers();
-  // Closing the core waits for these releases as long as there is time.
+  // Closing the node waits for these releases as long as there is time.
   pipeline_->abandon_handlers();
 }
 

@@ -48,8 +48,8 @@ struct NodeDependencies {
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
   /// Lets tests simulate peers of other versions.
   engine::EntryVersions entry_versions = {};
-  /// Called with the core, which receives the peer messages, before any is sent. Returns the service that
-  /// this process submits requests to: the core itself, or a router in front of it.
+  /// Called with the node, which receives the peer messages, before any is sent. Returns the service that
+  /// this process submits requests to: the node itself, or a router in front of it.
   UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::LocalNode>&)> make_service = {};
 };
 

@@ -353,7 +353,7 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   return {};
 }
 
-/// Creates the router. It uses clients of its own to forward what the core cannot serve: to the leader, or to
+/// Creates the router. It uses clients of its own to forward what the node cannot serve: to the leader, or to
 /// the home peer of a queue that is not replicated.
 std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::LocalNode>& core) {
   Joined& joined = *joined_;

@@ -1,7 +1,7 @@
 #pragma once
 // Requests that the caller's stop token can cancel.
 //
-// The stop callback is registered before the request is submitted. If the stop comes first, the core sees the
+// The stop callback is registered before the request is submitted. If the stop comes first, the node sees the
 // cancellation before the request.
 
 #include <memory>

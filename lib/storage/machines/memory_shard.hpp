@@ -13,7 +13,7 @@
 
 namespace peerq::storage {
 
-/// **Thread** the core strand.
+/// **Thread** the strand.
 class MemoryShard {
  public:
   using Tables = MemoryTables;

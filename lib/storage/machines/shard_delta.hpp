@@ -19,7 +19,7 @@
 
 namespace peerq::storage {
 
-/// The store and the budget must outlive it. **Thread** the core strand, except for `write`.
+/// The store and the budget must outlive it. **Thread** the strand, except for `write`.
 class ShardDelta {
  public:
   using Tables = DeltaTables<DiskBase>;

@@ -19,7 +19,7 @@
 
 namespace peerq::storage {
 
-/// The dependencies must outlive it. **Thread** the core strand, unless stated otherwise.
+/// The dependencies must outlive it. **Thread** the strand, unless stated otherwise.
 class StoreMachines {
  public:
   struct Dependencies {

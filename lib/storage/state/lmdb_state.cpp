@@ -108,7 +108,7 @@ Result<void> LmdbState::refresh() {
   return {};
 }
 
-/// The cache of verified buckets is confined to the core strand, so a pinned snapshot gets its own.
+/// The cache of verified buckets is confined to the strand, so a pinned snapshot gets its own.
 Result<std::shared_ptr<Snapshot>> LmdbState::pin() {
   return open_snapshot(std::make_shared<VerifiedBuckets>());
 }

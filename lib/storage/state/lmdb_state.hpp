@@ -63,7 +63,7 @@ class LmdbState final : public StagingStateStore {
   std::shared_ptr<LmdbEnvironment> environment_;
   DiskSpace* space_;
   std::shared_ptr<StateTables> tables_ = std::make_shared<StateTables>();
-  /// Shared by the core strand's successive snapshots, so that a refresh does not repeat verification.
+  /// Shared by the strand's successive snapshots, so that a refresh does not repeat verification.
   std::shared_ptr<VerifiedBuckets> known_;
   std::shared_ptr<Snapshot> snapshot_;
   /// By shard: the set in use, and whether the other set may contain rows.

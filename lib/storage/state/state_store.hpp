@@ -16,7 +16,7 @@ namespace peerq::storage {
 /// A read snapshot: the tables of all shards at one point in time.
 ///
 /// **Thread** `payload` from any thread, one at a time, concurrently with the other methods; those on the
-/// core strand. It may be destroyed on any thread.
+/// strand. It may be destroyed on any thread.
 /// **Errors** `get` and `next` throw engine::TablesFailure if the disk cannot be read.
 class Snapshot {
  public:
@@ -69,17 +69,17 @@ class StateStore {
   /// **Thread** the checkpoint executor queue.
   virtual Result<void> write(ShardId shard, const RowSource& rows) = 0;
 
-  /// The snapshot that all shards read. **Thread** the core strand.
+  /// The snapshot that all shards read. **Thread** the strand.
   virtual const std::shared_ptr<Snapshot>& snapshot() const noexcept = 0;
 
   // `refresh` and `pin` must not be called while a write is in progress.
 
-  /// Moves all shards to a snapshot of the last commit. **Errors** node_failed. **Thread** the core strand.
+  /// Moves all shards to a snapshot of the last commit. **Errors** node_failed. **Thread** the strand.
   virtual Result<void> refresh() = 0;
 
-  /// A separate snapshot of the last commit, for use outside the core strand by one thread at a time.
+  /// A separate snapshot of the last commit, for use outside the strand by one thread at a time.
   /// **Errors** node_failed.
-  /// **Thread** the core strand.
+  /// **Thread** the strand.
   virtual Result<std::shared_ptr<Snapshot>> pin() = 0;
 };
 
@@ -101,7 +101,7 @@ class StagingStateStore : public StateStore {
   virtual bool has_staging_rows(ShardId shard) const noexcept = 0;
 
   /// Exchanges the staging set and the set in use. Readers see the change after the next `refresh`.
-  /// **Thread** the core strand, while no write of this shard is in progress.
+  /// **Thread** the strand, while no write of this shard is in progress.
   virtual void swap_sets(ShardId shard) noexcept = 0;
 };
 

@@ -34,7 +34,7 @@ struct DeltaLimits {
 };
 
 /// Tracks the deltas of the durable shards against DeltaLimits.
-/// **Thread** the core strand; `total` from any thread.
+/// **Thread** the strand; `total` from any thread.
 class DeltaBudget {
  public:
   /// Returns how many more bytes the state file can take.

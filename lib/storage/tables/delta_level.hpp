@@ -40,7 +40,7 @@ struct KeyedEntry {
   const Row* row = nullptr;
 };
 
-/// **Thread** one at a time. Once frozen, the core strand may read it while another thread runs `write_to`.
+/// **Thread** one at a time. Once frozen, the strand may read it while another thread runs `write_to`.
 class DeltaLevel {
  public:
   // Defined out of line, because they contain code for every table.

@@ -2,7 +2,7 @@
 // The engine's tables for durable shards: an in-memory delta over the tables on disk. Satisfies
 // engine::Tables.
 //
-//   active   changes since the last freeze           read and written on the core strand
+//   active   changes since the last freeze           read and written on the strand
 //   frozen   what a checkpoint is writing, or null   read-only; also read by the checkpoint
 //   base     the tables on disk: DiskBase, or an in-memory substitute in tests
 //
@@ -25,7 +25,7 @@ namespace peerq::storage {
 
 /// `Base` provides `find<Row>(key)`, `payload(id)`, and `next<Row>(from, after)`, which returns a key or
 /// null.
-/// **Thread** the core strand.
+/// **Thread** the strand.
 template <class Base>
 class DeltaTables {
  public:

@@ -18,7 +18,7 @@
 namespace peerq::storage {
 
 /// One shard's tables on disk.
-/// **Thread** the core strand.
+/// **Thread** the strand.
 /// **Errors** throws engine::TablesFailure: corrupt, node_failed.
 class DiskBase {
  public:

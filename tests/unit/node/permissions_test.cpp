@@ -1,4 +1,4 @@
-// What the core lets others do than the owner (S18, S60): requests as a server makes them for its clients.
+// What the node lets others do than the owner (S18, S60): requests as a server makes them for its clients.
 
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
