@@ -1,9 +1,13 @@
 # Every header compiles alone, included twice: one translation unit per header, not part of `all`. ./run check
-# builds those of the installed headers, ./run soak --only separate all of them.
+# builds the installed headers except the engine's, ./run soak --only separate all of them.
 
-# peerq_header_target(<target> <root>): an object library out of all headers below root.
+# peerq_header_target(<target> <root> [<arguments of list(FILTER)>]): an object library out of the headers
+# below root.
 function(peerq_header_target target root)
   file(GLOB_RECURSE headers CONFIGURE_DEPENDS RELATIVE "${root}" "${root}/*.hpp")
+  if(ARGN)
+    list(FILTER headers ${ARGN})
+  endif()
   set(sources)
   foreach(header IN LISTS headers)
     string(MAKE_C_IDENTIFIER "${header}" name)
@@ -24,7 +28,8 @@ endfunction()
 
 add_custom_target(peerq_headers)
 if(NOT PEERQ_SANITIZE)
-  peerq_header_target(peerq_headers_public "${PROJECT_SOURCE_DIR}/include")
+  peerq_header_target(peerq_headers_public "${PROJECT_SOURCE_DIR}/include" EXCLUDE REGEX /engine/)
+  peerq_header_target(peerq_headers_engine "${PROJECT_SOURCE_DIR}/include" INCLUDE REGEX /engine/)
   peerq_header_target(peerq_headers_lib "${PROJECT_SOURCE_DIR}/lib")
   peerq_header_target(peerq_headers_tests "${PROJECT_SOURCE_DIR}/tests")
   peerq_header_target(peerq_headers_transports "${PROJECT_SOURCE_DIR}/transports")
