@@ -5,6 +5,7 @@ option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT
 set(PEERQ_UNITY all CACHE STRING "Which sources are compiled in groups (a unity build): all, tests or none")
 set(PEERQ_UNITY_SIZE 48 CACHE STRING "The most library sources in a group; programs get half as many")
 set(PEERQ_SANITIZE "" CACHE STRING "Sanitizers for everything that is built, e.g. address,undefined")
+set(PEERQ_SANITIZE_EXCEPT "" CACHE STRING "Checks of those sanitizers to leave out, e.g. alignment,vptr")
 set(PEERQ_TEST_PREFIX "" CACHE STRING "What the names of the tests begin with in this build")
 
 if(PROJECT_IS_TOP_LEVEL)
@@ -29,6 +30,9 @@ endif()
 
 if(PEERQ_SANITIZE)
   add_compile_options("-fsanitize=${PEERQ_SANITIZE}" -fno-omit-frame-pointer -fno-sanitize-recover=all)
+  if(PEERQ_SANITIZE_EXCEPT)
+    add_compile_options("-fno-sanitize=${PEERQ_SANITIZE_EXCEPT}")
+  endif()
   add_link_options("-fsanitize=${PEERQ_SANITIZE}")
   add_compile_definitions(_GLIBCXX_ASSERTIONS)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")

@@ -89,7 +89,7 @@ function(peerq_test_suite name)
   else()
     target_compile_options(peerq_${name} PRIVATE -O0) # half the time to compile
   endif()
-  # The libraries and tests/support have all checks, and the engine that tests use is made there
+  # The libraries and tests/support have these checks, and the engine that tests use is made there
   # (support/naive_engine.hpp). In the tests themselves those at every access of memory cost a third.
   if(PEERQ_SANITIZE MATCHES "undefined")
     target_compile_options(peerq_${name} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)

@@ -48,7 +48,7 @@ configure() {
   done
   [ -z "$wanted" ] && [ -f "$tree/build.ninja" ] && return 0
   case $1 in
-    clang | asan | tsan | fuzz | lint)
+    clang | asan | asan_full | tsan | fuzz | lint)
       command -v clang++-16 >/dev/null ||
         wanted="$wanted -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=clang++"
       ;;

@@ -88,18 +88,22 @@ soak_planted() {
   exec "$root/tools/dev/planted.sh" "$root" "$(bin_dir plants)" $(plants_of_this_version)
 }
 
-# The tests that ./run test --all leaves out: every API and cluster test on every transport, the heavy tests
-# with the sanitizers, and more ways to build inside another project.
+# What ./run test --all leaves out: every API and cluster test on every transport, more ways to build inside
+# another project, the heavy tests with the thread sanitizer, and all tests with all checks of the others.
 soak_matrix() {
   began=$(date +%s)
-  need clang package
-  for preset in release asan tsan; do build $preset; done
-  tree=$builds/matrix
-  join_trees "$tree" "$(tree_of release)" "$(tree_of asan)" "$(tree_of tsan)"
-  rm -f "$tree/Testing/Temporary/LastTestsFailed.log"
-  tests=$(ctest --test-dir "$tree" -N -L matrix | sed -n 's/^Total Tests: //p')
-  failed=0
-  run_ctest "$tree" -L matrix || failed=$(wc -l <"$tree/Testing/Temporary/LastTestsFailed.log")
+  need clang package file_systems
+  tests=0 && failed=0
+  for matrix_preset in release tsan asan_full; do
+    build $matrix_preset
+    label=matrix
+    [ $matrix_preset != asan_full ] || label=.
+    tree=$(tree_of $matrix_preset)
+    failures=$tree/Testing/Temporary/LastTestsFailed.log
+    rm -f "$failures"
+    tests=$((tests + $(ctest --test-dir "$tree" -N -L $label | sed -n 's/^Total Tests: //p')))
+    run_ctest "$tree" -L $label || failed=$((failed + $(wc -l <"$failures")))
+  done
   echo "matrix: tests $tests violations $failed seed 0 seconds $(($(date +%s) - began))"
   [ "$failed" -eq 0 ]
 }
