@@ -22,6 +22,7 @@
 #include "support/paths.hpp"
 
 // libFuzzer's own interface (compiler-rt/lib/fuzzer/FuzzerInterface.h); the name is its.
+// NOLINTNEXTLINE(readability-identifier-naming)
 extern "C" int LLVMFuzzerRunDriver(int* count, char*** arguments,
                                    int (*run)(const std::uint8_t* data, std::size_t size));
 
