@@ -22,9 +22,9 @@
 
 namespace peerq::port {
 
-// A state on its way to a peer that misses entries which the log no longer has
-// (docs/internals/replication.md, snapshots). Who leads offers it; who needs it asks for one chunk after the
-// other, also again after a break.
+// A snapshot for a follower that lacks entries which the log no longer has (docs/internals/replication.md,
+// snapshots). The leader offers it, and the follower requests one chunk after the other. After a loss it
+// requests them again.
 
 /// The state of the shard up to `meta.index` can be had here, in this term of the leader.
 struct StateOffer {
