@@ -22,13 +22,13 @@ class User {
  public:
   explicit User(engine::UserInfo info) : info_(std::move(info)) {
     for (const auto& [pattern, rights] : info_.rights) {
-      const bool open = pattern.ends_with('*');
-      if (open) beginnings_.emplace_back(pattern.substr(0, pattern.size() - 1), rights);
-      if (!open) names_.emplace_back(pattern, rights);
+      const bool is_prefix = pattern.ends_with('*');
+      if (is_prefix) prefixes_.emplace_back(pattern.substr(0, pattern.size() - 1), rights);
+      if (!is_prefix) names_.emplace_back(pattern, rights);
     }
     const auto before = [](const Granted& a, const Granted& b) { return a.first < b.first; };
     std::sort(names_.begin(), names_.end(), before);
-    std::sort(beginnings_.begin(), beginnings_.end(), before);
+    std::sort(prefixes_.begin(), prefixes_.end(), before);
   }
 
   const std::string& name() const noexcept { return info_.name; }
@@ -42,13 +42,13 @@ class User {
     if (administrator()) return Rights::all();
     if (queue.starts_with("_sys.")) return {};
     Rights out;
-    const auto name = behind(names_, queue);
+    const auto name = first_after(names_, queue);
     if (name != names_.begin() && (name - 1)->first == queue) out = (name - 1)->second;
     // What `queue` begins with stands before it in order, and all that stands between the two begins so, too:
     // so each look may go on with what the nearest one has in common with it.
     for (std::string_view rest = queue;;) {
-      const auto found = behind(beginnings_, rest);
-      if (found == beginnings_.begin()) return out;
+      const auto found = first_after(prefixes_, rest);
+      if (found == prefixes_.begin()) return out;
       const auto& [text, rights] = *(found - 1);
       const auto differs = std::mismatch(text.begin(), text.end(), rest.begin(), rest.end()).first;
       auto common = static_cast<std::size_t>(differs - text.begin());
@@ -64,20 +64,20 @@ class User {
   /// The next name behind `queue`, or beginning of names, that he has a right to. What lies between is not
   /// for him if `queue` is not.
   std::optional<std::string_view> next(std::string_view queue) const noexcept {
-    const auto name = behind(names_, queue);
-    const auto beginning = behind(beginnings_, queue);
-    if (name == names_.end() && beginning == beginnings_.end()) return std::nullopt;
-    if (beginning == beginnings_.end()) return name->first;
-    if (name == names_.end()) return beginning->first;
-    return std::min<std::string_view>(name->first, beginning->first);
+    const auto name = first_after(names_, queue);
+    const auto prefix = first_after(prefixes_, queue);
+    if (name == names_.end() && prefix == prefixes_.end()) return std::nullopt;
+    if (prefix == prefixes_.end()) return name->first;
+    if (name == names_.end()) return prefix->first;
+    return std::min<std::string_view>(name->first, prefix->first);
   }
 
  private:
   using Granted = std::pair<std::string, Rights>;
 
   /// The first that is greater than `text`.
-  static std::vector<Granted>::const_iterator behind(const std::vector<Granted>& list,
-                                                     std::string_view text) noexcept {
+  static std::vector<Granted>::const_iterator first_after(const std::vector<Granted>& list,
+                                                          std::string_view text) noexcept {
     const auto before = [](std::string_view a, const Granted& b) { return a < b.first; };
     return std::upper_bound(list.begin(), list.end(), text, before);
   }
@@ -85,7 +85,7 @@ class User {
   engine::UserInfo info_;
   std::vector<Granted> names_;
   /// Without their `*`.
-  std::vector<Granted> beginnings_;
+  std::vector<Granted> prefixes_;
 };
 
 /// How far a peer can rely on its copy of the users.
@@ -117,13 +117,13 @@ class Permissions {
   Permissions with(std::string_view name, std::optional<engine::UserInfo> now) const {
     Permissions out = *this;
     if (const UserPointer former = find(name)) {
-      out.by_name_.erase(place(out.by_name_, name, &User::name));
-      out.by_principal_.erase(place(out.by_principal_, former->principal(), &User::principal));
+      out.by_name_.erase(position_of(out.by_name_, name, &User::name));
+      out.by_principal_.erase(position_of(out.by_principal_, former->principal(), &User::principal));
     }
     if (!now) return out;
     const auto user = std::make_shared<const User>(std::move(*now));
-    out.by_name_.insert(place(out.by_name_, user->name(), &User::name), user);
-    out.by_principal_.insert(place(out.by_principal_, user->principal(), &User::principal), user);
+    out.by_name_.insert(position_of(out.by_name_, user->name(), &User::name), user);
+    out.by_principal_.insert(position_of(out.by_principal_, user->principal(), &User::principal), user);
     return out;
   }
 
@@ -166,13 +166,13 @@ class Permissions {
 
   /// Where one of this key stands, or would.
   template <class Key, class Member>
-  static List::const_iterator place(const List& list, const Key& key, Member member) {
+  static List::const_iterator position_of(const List& list, const Key& key, Member member) {
     return std::partition_point(list.begin(), list.end(),
                                 [&](const UserPointer& user) { return (*user.*member)() < key; });
   }
   template <class Key, class Member>
   static UserPointer at(const List& list, const Key& key, Member member) {
-    const auto found = place(list, key, member);
+    const auto found = position_of(list, key, member);
     return found != list.end() && ((**found).*member)() == key ? *found : nullptr;
   }
 
