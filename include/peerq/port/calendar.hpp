@@ -1,7 +1,7 @@
 #pragma once
-// What needs the database of time zones: when delivery windows open and close, when schedules run. The
-// proposer asks here and writes wall times into the log; the engine knows no zones (S78, S79). One
-// implementation, on the system's database (lib/calendar).
+// Calculations that need the time zone database: when delivery windows open and close, and when schedules
+// run. The proposer resolves these to wall-clock times and writes them to the log, so the engine needs no
+// time zones (S78, S79). The only implementation uses the system's database (lib/calendar).
 
 #include <cstddef>
 #include <span>
@@ -14,62 +14,62 @@
 
 namespace peerq::port {
 
-/// Whether a queue with delivery windows hands out, and when that changes.
+/// Whether a queue with delivery windows is open, and when that changes.
 struct Turns {
-  /// At the time that was asked for.
+  /// The state at the requested time.
   bool open = true;
-  /// From when on it is the other way round, in turn; rising.
+  /// The times at which the state toggles, in ascending order.
   std::vector<WallTime> turns;
 
   friend bool operator==(const Turns&, const Turns&) = default;
 };
 
-/// Delivery windows and schedules in the local times of their zones.
+/// Resolves delivery windows and schedules, which are given in the local time of a zone.
 ///
-/// A specification of a schedule is one of
-/// - `every <n><unit>`: unit `s`, `m`, `h` or `d` (of 24 hours), 1 s to 10 years;
-/// - a cron expression `minute hour day-of-month month day-of-week`, each `*`, a number, a range `a-b`,
-///   either of `*` and a range with a step `/n`, or a list of these with commas; months also JAN to DEC,
-///   days of the week also SUN to SAT, in any case; 0 and 7 are Sunday, which also ends a range (`FRI-SUN`).
-///   When neither of the two fields of days begins with `*`, a day that matches one of them is enough, as in
-///   Vixie cron;
-/// - `@hourly`, `@daily`, `@weekly` (Sunday), `@monthly`, `@yearly`: at the first minute of these.
+/// A schedule specification is one of:
+/// - `every <n><unit>`, from 1 s to 10 years. The unit is `s`, `m`, `h` or `d` (24 hours).
+/// - A cron expression, `minute hour day-of-month month day-of-week`. Each field is `*`, a number, a range
+///   `a-b`, `*` or a range with a step `/n`, or a comma-separated list of these. Months may be written JAN to
+///   DEC and weekdays SUN to SAT, in any case. Both 0 and 7 are Sunday, which may also end a range
+///   (`FRI-SUN`). If neither day field begins with `*`, a day only has to match one of them, as in Vixie
+///   cron.
+/// - `@hourly`, `@daily`, `@weekly` (Sunday), `@monthly` or `@yearly`: the first minute of that period.
 ///
-/// When clocks change:
-/// - a window opens at the first of two equal local times and closes at the second; an end that falls into
-///   skipped time is the first instant after it. So a window loses no time; one that is thereby empty is
-///   left out;
-/// - a cron run whose local time is skipped comes once, at the first instant after the gap; one whose local
-///   time comes twice comes at the first. But when the hour field has `*` or 0-23, with or without a step,
-///   or names all hours, the expression follows the clock on the wall: it runs each time that the clock
-///   shows a matching minute.
+/// When the clocks change:
+/// - If a local time occurs twice, a window opens at the first occurrence and closes at the second. A
+///   boundary in skipped time moves to the first instant after the gap. A window therefore loses no time. One
+///   that becomes empty is omitted.
+/// - A cron run whose local time is skipped happens once, at the first instant after the gap. One whose local
+///   time occurs twice happens at the first occurrence. But if the hour field contains `*` or 0-23, with or
+///   without a step, or lists all hours, the expression runs whenever the local clock shows a matching
+///   minute.
 ///
-/// **Units** wall milliseconds from 1970 through 9999. Changes of clocks are known as far as the system's
-/// zone database spells them out, which is 2037; after that a zone keeps its last offset.
-/// **Errors** of every function: `invalid_argument` names the field, what is wrong with it, and what is
-/// allowed; `not_supported` when the zone database is missing or of no use: install the package tzdata.
-/// **Thread** any. The first use of the database, and of each zone, reads files; a newer database on disk is
-/// seen after a restart of the process.
+/// **Units** wall-clock milliseconds, from 1970 through 9999. Clock changes are known as far as the system's
+/// database lists them, which is 2037. After that, a zone keeps its last offset.
+/// **Errors** of every method: `invalid_argument` names the field, the problem and the allowed values;
+/// `not_supported`: the database is missing or unusable, so install the package tzdata.
+/// **Thread** any. The first use of the database, and of each zone, reads files. An update of the database
+/// takes effect when the process restarts.
 class Calendar {
  public:
   virtual ~Calendar() = default;
 
-  /// Whether `turns` can answer for these windows.
+  /// Checks that `turns` accepts these windows.
   virtual Result<void> check(std::span<const DeliveryWindow> windows) const = 0;
 
-  /// Whether any of the windows is open at `from`, and the next changes of that, at most `max`, later than
-  /// `from`. Windows that overlap or touch are one; without windows it is always open. Fewer than `max`: no
-  /// other change in 400 days after `from`; ask again from the last turn.
+  /// Returns whether any window is open at `from`, and up to `max` later changes of that state. Windows that
+  /// overlap or touch are merged; without windows, the state is always open. Fewer than `max` changes means
+  /// that there are no others within 400 days of `from`; call again from the last one.
   virtual Result<Turns> turns(std::span<const DeliveryWindow> windows, WallTime from,
                               std::size_t max) const = 0;
 
-  /// Whether `runs` can answer for this schedule. An expression that never runs (30 FEB) is refused. `every`
-  /// needs no zone: it is not looked at then.
+  /// Checks that `runs` accepts this schedule. An expression that never runs (30 FEB) is rejected. `zone` is
+  /// ignored for `every`.
   virtual Result<void> check_schedule(std::string_view specification, std::string_view zone) const = 0;
 
-  /// The next runs later than `after`, rising, at most `max` and at most `limits::schedule_runs_max`;
-  /// none after the year 9999. The runs of `every` are `anchor` and whole intervals after it, whatever the
-  /// zone; cron expressions do not use `anchor`.
+  /// Returns the next runs after `after` in ascending order: at most `max`, at most
+  /// `limits::schedule_runs_max`, and none after the year 9999. `every` runs at `anchor` and at whole
+  /// intervals after it, whatever the zone. Cron expressions ignore `anchor`.
   virtual Result<std::vector<WallTime>> runs(std::string_view specification, std::string_view zone,
                                              WallTime anchor, WallTime after, std::size_t max) const = 0;
 };

@@ -1,6 +1,6 @@
 #pragma once
-// Bytes to views and back. One implementation, on Cap'n Proto (lib/wire); formats in
-// docs/internals/wire_formats.md.
+// Encodes and decodes messages and log entries. The only implementation uses Cap'n Proto (lib/wire). The
+// formats are in docs/internals/wire_formats.md.
 
 #include <cstdint>
 #include <memory>
@@ -19,7 +19,7 @@ struct AttributeView {
   Bytes value;
 };
 
-/// The parts of a message that only producer and consumer look at.
+/// The parts of a message that only the producer and the consumer read.
 struct MessageParts {
   Bytes body;
   std::span<const AttributeView> attributes;
@@ -27,7 +27,7 @@ struct MessageParts {
   Bytes correlation_id;
 };
 
-/// A message read: views into its bytes, which the caller keeps.
+/// A decoded message. The views point into its bytes, which the caller must keep alive.
 struct MessageView {
   Bytes body;
   std::vector<AttributeView> attributes;
@@ -35,34 +35,34 @@ struct MessageView {
   Bytes correlation_id;
 };
 
-/// Body and attributes, as counted against the limits (S13).
+/// Returns the size that counts against the limits: the body and the attributes (S13).
 inline std::size_t counted_size(const MessageParts& parts) noexcept {
   std::size_t size = parts.body.size();
   for (const auto& attribute : parts.attributes) size += attribute.key.size() + attribute.value.size();
   return size;
 }
 
-/// Owns what the views of a decoded entry point into, besides the entry's bytes. Reusable: decoding again
-/// invalidates the former views and keeps the memory.
+/// Decodes log entries. The views point into the entry's bytes and into memory that the decoder owns.
+/// Decoding again invalidates the previous views and reuses that memory.
 class EntryDecoder {
  public:
   virtual ~EntryDecoder() = default;
-  /// **Errors** version_mismatch (newer format, S53), corrupt. The view lives until the next `decode`.
+  /// The view is valid until the next `decode`. **Errors** version_mismatch (newer format, S53), corrupt.
   virtual Result<engine::EntryView> decode(SharedBytes bytes) = 0;
 };
 
-/// Encodes and decodes messages and entries. **Thread** any; a decoder one at a time.
+/// Encodes and decodes messages and entries. **Thread** any; each decoder by one thread at a time.
 class Codec {
  public:
   virtual ~Codec() = default;
 
-  /// One opaque, single-segment, 8-byte aligned message with its checksum.
+  /// Encodes a message, with its checksum, as one opaque, 8-byte aligned segment.
   virtual SharedBytes make_message(const MessageParts& parts) const = 0;
 
-  /// Checks structure, bounds and checksum, and shows the parts. **Errors** message_invalid.
+  /// Checks the structure, bounds and checksum, and returns the parts. **Errors** message_invalid.
   virtual Result<MessageView> read_message(const SharedBytes& message) const = 0;
 
-  /// One log entry. The payloads are copied in as they are.
+  /// Encodes one log entry. The payloads are copied into it unchanged.
   virtual SharedBytes encode_entry(const engine::EntryHeader& header,
                                    std::span<const engine::Command> commands) const = 0;
 

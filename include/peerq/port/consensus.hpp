@@ -1,6 +1,6 @@
 #pragma once
-// A replicator among several peers: what else the node of a peer asks of it. Implementation: RaftReplicator
-// (lib/replication); docs/internals/replication.md.
+// Extends `Replicator` with what a cluster needs: elections, snapshots and membership changes. The
+// implementation is RaftReplicator (lib/replication); see docs/internals/replication.md.
 
 #include <cstdint>
 #include <vector>
@@ -10,68 +10,72 @@
 
 namespace peerq::port {
 
-/// What `pursue` waits for, or has just begun.
+/// The step that `pursue` has just started or is waiting for.
 enum class MemberStep : std::uint8_t {
-  /// The members are as wanted.
+  /// The membership is the desired one.
   done,
-  /// For the last change to be committed and stored by every voter, or for a first entry of this term.
+  /// Waiting until the last change is committed and stored by every remaining voter, until this term has
+  /// committed an entry, or until a majority of the new voters is reachable (R20).
   settling,
   adding,
   catching_up,
   promoting,
   removing,
-  /// Who leads cannot remove itself: another is asked to lead, which then goes on.
+  /// The leader is transferring leadership. It cannot remove itself, so its successor continues (R23).
   giving_way,
 };
 
-/// **Thread** one at a time (the strand).
+/// The Raft group of one shard, on one peer. **Thread** one at a time (the shard's strand).
 class Consensus : public Replicator {
  public:
   virtual bool leading() const noexcept = 0;
-  /// Who leads as far as is known here; 0 nobody.
+  /// Returns the leader, or 0 if this peer knows of none.
   virtual PeerId leader() const noexcept = 0;
-  /// Set when the group cannot go on here: a rule was broken, or the log is not what it was. Nothing is done
-  /// any more; what is on disk stays as evidence.
+  /// Returns the error that stopped the group on this peer, if any: a rule was violated, or the log has
+  /// changed unexpectedly. A stopped group does nothing more, and its files are kept as evidence.
   virtual const Error& stopped() const noexcept = 0;
 
-  /// **Errors** frame_invalid: nobody who keeps to Raft says this; whoever sent it is not to be listened to.
+  /// Handles a message from another peer. **Errors** frame_invalid: no correct Raft peer sends this message,
+  /// so its sender must not be trusted.
   virtual Result<void> receive(SteadyTime now, PeerMessage&& message, ReplicatorUpdate& update) = 0;
-  /// The records that were wanted, or the first of them; none when they could not be read.
+  /// Supplies the records of `wanted`, or a prefix of them. `records` is empty if they could not be read.
   virtual void provide(SteadyTime now, const RecordsWanted& wanted, std::vector<LogRecord>&& records,
                        ReplicatorUpdate& update) = 0;
 
-  /// When `wake` is to be called next, for followers and candidates; never for a leader.
+  /// Returns when a follower or candidate next needs a call of `wake`; `never` for a leader.
   virtual SteadyTime wake_at() const noexcept = 0;
   virtual void wake(SteadyTime now, ReplicatorUpdate& update) = 0;
-  /// Of a leader, for all its shards in the same instant: tells the others that it is there.
+  /// Sends the leader's heartbeats. The node calls it for all the shards that it leads at the same time.
   virtual void beat(SteadyTime now, ReplicatorUpdate& update) = 0;
 
-  /// What goes with a state that holds everything up to `index`, which is committed and not trimmed.
+  /// Returns the metadata for a snapshot at `index`, which must be committed and not trimmed.
   virtual SnapshotMeta describe(LogIndex index) const = 0;
-  /// The state up to `state.index`, which `leader` sent in its `term`, lies here complete and durable.
-  /// Nothing happens when it is of no use any more: `update.install` tells.
+  /// Reports that the snapshot `state`, which `leader` sent in `term`, is complete and durable on this peer.
+  /// An obsolete snapshot is ignored; `update.install` says whether it was accepted.
   virtual void install(SteadyTime now, PeerId leader, Term term, const SnapshotMeta& state,
                        ReplicatorUpdate& update) = 0;
-  /// The same for a shard that was damaged here: the log begins anew behind `state`, with the term and the
-  /// vote that it has. Nothing happens unless that reaches beyond all that was ever stored here:
-  /// `update.install` tells. Then this object is of no more use: another one goes on from the log.
+  /// Like `install`, for a shard that is corrupt on this peer. The log restarts after `state` and keeps its
+  /// term and vote, unless the snapshot's term is higher. The snapshot is ignored unless it reaches beyond
+  /// every entry that this peer ever stored (R34). If `update.install` is set, discard this object and open a
+  /// new one from the log.
   virtual void begin_anew(const SnapshotMeta& state, ReplicatorUpdate& update) = 0;
 
-  /// The members, as of the newest configuration that this peer knows of, committed or not.
+  /// Returns the members in the newest configuration that this peer knows, committed or not.
   virtual std::vector<Server> members() const = 0;
-  /// The members as of the newest configuration that is known to be committed: it is never taken back.
+  /// Returns the members in the newest configuration known to be committed, which is never rolled back.
   virtual Membership settled_members() const = 0;
-  /// What a peer is known to have; 0 unless this one leads.
+  /// Returns the last entry that `peer` is known to have, or 0 if this peer is not the leader.
   virtual LogIndex match(PeerId peer) const noexcept = 0;
-  /// How many bytes the records after `index` have, as far as they are still in the log.
+  /// Returns the size in bytes of the records after `index`, counting only those still in the log.
   virtual std::uint64_t bytes_behind(LogIndex index) const noexcept = 0;
-  /// Takes the next step from the members that are to those that are wanted: one peer at a time, each with
-  /// everything before it votes. To be called again, at each beat, until it says `done`; whoever leads by
-  /// then can go on with it. **Errors** no_quorum when not leading.
+  /// Takes one step from the current membership towards `wanted`. Peers change one at a time, and a new peer
+  /// catches up before it becomes a voter. Call it at each heartbeat until it returns `done`; a new leader
+  /// can continue the change. **Errors** no_quorum: this peer is not the leader.
   virtual Result<MemberStep> pursue(SteadyTime now, const std::vector<Server>& wanted,
                                     ReplicatorUpdate& update) = 0;
-  /// Gives way to this peer, or to whoever has most (0). May come to nothing: `leading` tells. **Errors**
-  /// no_quorum when not leading; invalid_argument: that peer does not vote.
+  /// Starts a leadership transfer to `peer` or, if that is 0, to any reachable voter that has the whole log.
+  /// The transfer may fail, so check `leading` later.
+  /// **Errors** no_quorum: this peer is not the leader; invalid_argument: the target is not another voter.
   virtual Result<void> transfer(SteadyTime now, PeerId peer, ReplicatorUpdate& update) = 0;
 };
 

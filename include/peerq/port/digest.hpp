@@ -1,6 +1,6 @@
 #pragma once
-// The digest of a body, by which a queue may tell copies of a message apart from others (S17). One
-// implementation, with libsodium's BLAKE2b-256 (lib/security).
+// The hash of a message body, for content-based deduplication (S17). The only implementation uses libsodium's
+// BLAKE2b-256 (lib/security).
 
 #include <array>
 #include <cstddef>

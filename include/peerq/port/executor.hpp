@@ -31,7 +31,7 @@ class Executor {
   virtual void arm(SteadyTime at, Task task) = 0;
 
   /// Blocks the caller while `word == old`, until `wake(word)` or `deadline`; may return early. In virtual
-  /// time it runs other tasks instead. Never called while holding the node's strand.
+  /// time it runs other tasks instead. Never called while holding a strand.
   virtual void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) = 0;
 
   /// Wakes all callers waiting on `word`.

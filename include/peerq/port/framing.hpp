@@ -1,14 +1,13 @@
 #pragma once
-// How transports that carry a stream of bytes tell frames apart. Layout: docs/internals/wire_formats.md,
-// stream.
+// Delimits frames on transports that carry a byte stream. See docs/internals/wire_formats.md, stream.
 //
-//   0        4        8                            8 + size, filled with zeros to a multiple of 8
+//   0        4        8                            8 + size, padded with zeros to a multiple of 8
 //   +--------+--------+----------------------------+
 //   | "PQF1" | size   | the frame                  |      both numbers little-endian, 32 bits
 //   +--------+--------+----------------------------+
 //
-// The splitter gives frames as parts of the buffers that it reads into: nothing is copied but what a buffer
-// ends in the middle of. The more comes at a time, the larger the buffers.
+// The splitter returns frames as slices of its read buffers, and copies only a frame that is incomplete at
+// the end of a buffer. The buffers grow when more data arrives per read.
 
 #include <algorithm>
 #include <array>
@@ -26,7 +25,7 @@
 
 namespace peerq::port {
 
-static_assert(std::endian::native == std::endian::little, "numbers of frames are copied as they are");
+static_assert(std::endian::native == std::endian::little, "frame headers are copied without byte swapping");
 
 inline constexpr std::size_t frame_head_size = 8;
 inline constexpr std::uint32_t frame_magic = 0x31465150;  // "PQF1"
@@ -47,35 +46,35 @@ inline std::array<std::byte, frame_head_size> frame_head(std::size_t frame_size)
   return std::bit_cast<std::array<std::byte, frame_head_size>>(words);
 }
 
-/// Takes a stream of bytes apart: `room`, `filled`, then `next` until it gives none, and again. After an
-/// error the stream is over.
+/// Splits a byte stream into frames. Call `room`, then `filled`, then `next` until it returns no frame, and
+/// repeat. An error ends the stream.
 /// **Thread** one.
 class FrameSplitter {
  public:
   explicit FrameSplitter(std::size_t frame_bytes_max) noexcept : frame_bytes_max_(frame_bytes_max) {}
 
-  /// Counts for frames whose head has not been read.
+  /// Sets the size limit for frames whose header has not been read yet.
   void allow_frames(std::size_t frame_bytes_max) noexcept { frame_bytes_max_ = frame_bytes_max; }
 
-  /// Where the next bytes of the stream belong; never empty. Valid until `filled` or `next`.
+  /// Returns the space to read the next bytes into; never empty. Valid until `filled` or `next`.
   std::span<std::byte> room() {
-    // A small rest is not worth a system call.
+    // A small remainder is not worth a system call.
     if (room_.size() - end_ <= (end_ == begin_ ? room_.size() / 4 : 0)) make_room(0);
     return room_.subspan(end_);
   }
 
-  /// The first `count` bytes of `room` are there now.
+  /// Reports that `count` bytes were written to the start of `room`.
   void filled(std::size_t count) noexcept {
     PEERQ_ASSERT(count <= room_.size() - end_);
     end_ += count;
     ++reads_count_;
   }
 
-  /// Whether the stream would be cut off if it ended here.
+  /// Returns whether an end of the stream at this point would truncate a frame.
   bool is_inside_frame() const noexcept { return end_ != begin_; }
 
-  /// The next whole frame, none when more bytes are needed. **Errors** frame_invalid, frame_too_large: found
-  /// as soon as the frame's head is there, before memory is taken for it.
+  /// Returns the next complete frame, or nothing if more bytes are needed.
+  /// **Errors** frame_invalid, frame_too_large: detected from the header, before memory is allocated.
   Result<std::optional<SharedBytes>> next() {
     if (end_ - begin_ < frame_head_size) return std::optional<SharedBytes>();
     std::array<std::uint32_t, 2> head{};
@@ -99,9 +98,10 @@ class FrameSplitter {
   static constexpr std::size_t buffer_size_min = 4 * 1024;
   static constexpr std::size_t buffer_size_max = 256 * 1024;
 
-  /// A buffer that begins with what is not taken apart yet: a new one where frames of the old one are in use.
+  /// Moves the unconsumed bytes to the start of a buffer of at least `whole` bytes. Allocates a new buffer if
+  /// the size changes or frames still refer to the old one.
   void make_room(std::size_t whole) {
-    // An idle connection keeps a small buffer, a busy one makes few system calls.
+    // An idle connection keeps a small buffer; a busy one gets a large one to save system calls.
     if (reads_count_ <= 2 && !room_.empty()) buffer_size_ = std::min(buffer_size_ * 4, buffer_size_max);
     if (reads_count_ > 16) buffer_size_ = std::max(buffer_size_ / 4, buffer_size_min);
     reads_count_ = 0;
@@ -119,8 +119,8 @@ class FrameSplitter {
     end_ = kept;
   }
 
-  /// Whether nobody else holds the buffer. The copy that comes and goes orders what those who did hold it
-  /// read before what is written next.
+  /// Returns whether no frame refers to the buffer. The temporary copy updates the reference count, which
+  /// orders the reads of earlier holders before the next write.
   bool is_unused() const noexcept {
     if (buffer_.use_count() != 1) return false;
     static_cast<void>(SharedBytes(buffer_));
@@ -129,11 +129,11 @@ class FrameSplitter {
 
   std::size_t frame_bytes_max_;
   std::size_t buffer_size_ = buffer_size_min;
-  /// Into this buffer.
+  /// The number of reads since the last `make_room`.
   std::size_t reads_count_ = 0;
   SharedBytes buffer_;
   std::span<std::byte> room_;
-  /// What has come and was not taken apart.
+  /// The range of `room_` that was received but not yet returned as frames.
   std::size_t begin_ = 0;
   std::size_t end_ = 0;
 };

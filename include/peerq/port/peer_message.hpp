@@ -1,6 +1,6 @@
 #pragma once
-// What the peers of one shard say to each other: the messages of Raft (Ongaro's dissertation, figure 3.1 and
-// section 9.6). Made and understood by replicators; carried by transports.
+// The Raft messages between the replicas of one shard (Ongaro's dissertation, figure 3.1 and section 9.6).
+// Replicators create and handle them; transports carry them.
 
 #include <variant>
 #include <vector>
@@ -10,29 +10,29 @@
 
 namespace peerq::port {
 
-/// From a leader: these records follow `previous`. Without any: it is still there.
+/// Sent by the leader: the records that follow `previous`. Without records, it is a heartbeat.
 struct AppendEntries {
   LogIndex previous;
   Term previous_term;
-  /// Everything up to here is committed.
+  /// The leader's commit index.
   LogIndex committed;
   std::vector<LogRecord> records;
 };
 
-/// Everything up to `last` is as the leader has it, and durable.
+/// The answer to `AppendEntries`: the log matches the leader's up to `last`, and is durable that far.
 struct AppendResult {
   LogIndex last;
-  /// Not 0: the `previous` that did not fit; `last` is then where to try next.
+  /// If not 0, the `previous` that did not match. `last` is then the index to try next.
   LogIndex rejected;
 };
 
-/// From a candidate, whose log ends so.
+/// Sent by a candidate, with the index and term of its last entry.
 struct RequestVote {
   LogIndex last;
   Term last_term;
-  /// Asks who would vote, before there is a new term.
+  /// This is a pre-vote, which does not start a new term.
   bool is_trial = false;
-  /// The leader gave way: a vote for this one is no disloyalty.
+  /// The leader is transferring leadership, so a peer may vote even if it still has a leader.
   bool disrupts_leader = false;
 };
 
@@ -41,16 +41,17 @@ struct VoteResult {
   bool is_trial = false;
 };
 
-/// From a leader that gives way: stand for election at once, if your log ends so too.
+/// Raft's TimeoutNow, for a leadership transfer: the receiver campaigns at once if its log ends at this
+/// entry.
 struct TakeOver {
   LogIndex last;
   Term last_term;
 };
 
 struct PeerMessage {
-  /// To whom it goes; in a received one: who sent it, as the transport has proved it.
+  /// The receiver of an outgoing message. In an incoming one, the sender as the transport authenticated it.
   PeerId peer;
-  /// The sender's; of a trial vote: the one it would begin.
+  /// The sender's term. In a pre-vote, the term that the candidate would start.
   Term term;
   std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, TakeOver> body;
 };

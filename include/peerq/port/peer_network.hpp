@@ -1,9 +1,9 @@
 #pragma once
-// How the peers of a cluster reach each other, as the node of one of them sees it. Implementations:
-// remote::PeerLinks over any transport, and the test kit's, which loses and delays what is said.
+// The interface through which a node reaches the other peers of its cluster. The implementations are
+// remote::PeerLinks, over any transport, and the test kit's, which drops and delays messages.
 //
-// Nothing here is certain to arrive: whoever says something says it again when it matters. What does arrive
-// of one connection arrives in order; of several connections to one peer, the newest counts.
+// Delivery is not guaranteed, so a sender repeats the messages that matter. Those that arrive over one
+// connection arrive in order. If there are several connections to a peer, the newest is used.
 
 #include <cstddef>
 #include <cstdint>
@@ -26,51 +26,52 @@ namespace peerq::port {
 // snapshots). The leader offers it, and the follower requests one chunk after the other. After a loss it
 // requests them again.
 
-/// The state of the shard up to `meta.index` can be had here, in this term of the leader.
+/// Sent by the leader of `term`: a snapshot of the shard up to `meta.index` is available.
 struct StateOffer {
-  /// Names the stream: chunks of two streams never mix.
+  /// Identifies the transfer, so that chunks of different transfers are never mixed.
   std::uint64_t stream = 0;
   Term term;
   SnapshotMeta meta;
-  /// Roughly, for who watches.
+  /// The approximate size, for progress reports.
   std::uint64_t bytes = 0;
 };
 
-/// In place of a stream, of a peer whose shard is damaged: it needs a state that reaches beyond the entry
-/// whose index stands in place of a chunk.
+/// The `StateWanted::stream` with which a peer asks for the rebuild of a corrupt shard. `chunk` then holds
+/// the index of an entry, and the snapshot must reach beyond it (R34).
 inline constexpr std::uint64_t new_stream = 0;
 
-/// Give me this chunk, and all that follow as I ask for them.
+/// Requests one chunk. The follower requests each later chunk in the same way.
 struct StateWanted {
   std::uint64_t stream = 0;
-  /// From 0.
+  /// Chunks are numbered from 0.
   std::uint64_t chunk = 0;
 };
 
 struct StateChunk {
   std::uint64_t stream = 0;
   std::uint64_t chunk = 0;
-  /// As `StateStream::next` gave it. Empty: those before it are all of the state. Empty and of the greatest
-  /// number that there is: it cannot be gone on with; wait for an offer.
+  /// The result of `StateStream::next`. An empty chunk ends the snapshot. An empty chunk with the highest
+  /// possible number means that the transfer was abandoned, and the follower must wait for a new offer.
   SharedBytes bytes;
 };
 
-/// How a peer is with a shard. Who leads says it of itself at each beat, and the others answer.
+/// A peer's status report for one shard. The leader sends its own with each heartbeat, and the other peers
+/// answer with theirs.
 struct Standing {
-  /// It can serve what it would lead: none of the shards that all peers have has stopped there.
+  /// The sender could serve as leader: none of the replicated shards has stopped there.
   bool may_lead = false;
-  /// The newest version of entries that it reads.
+  /// The newest entry version that the sender can read.
   std::uint16_t entry_version = 0;
-  /// The digest of its state as of this entry (I12); 0 = it has none of that one.
+  /// `digest` is that of the sender's state at this entry (I12). 0 if it has no digest for the entry.
   LogIndex compared_at = {};
   StateDigest digest = {};
-  /// Of who leads: most of those who vote have this digest.
+  /// Set only by a leader: a majority of the voters has this digest.
   bool is_agreed = false;
-  /// Its disk has no room for new data, or stands still: one that has some is to lead.
+  /// The sender's disk is full or stalled, so a peer with space should lead.
   bool is_full = false;
-  /// What its calendar shows; 0 = an older version, which does not say it.
+  /// The sender's wall clock; 0 from an older version, which does not send it.
   WallTime wall = {};
-  /// Of the data shard, for the status: how far it is. Who leads adds all peers now and then.
+  /// Only for the data shard: the sender's progress. The leader periodically adds the status of all peers.
   std::optional<ClusterView> view = {};
   /// The sender's own problem, in any shard.
   PeerProblem problem = PeerProblem::none;
@@ -83,18 +84,18 @@ struct Standing {
   LogIndex acknowledged = {};
 };
 
-/// One thing that one peer tells another about a shard.
+/// One message between peers about a shard.
 struct PeerWord {
   ShardId shard;
-  /// `PeerMessage::peer` is not carried: it is whom the frame goes to, and then who sent it.
+  /// `PeerMessage::peer` is not transmitted. It is the frame's destination, and on arrival its sender.
   std::variant<PeerMessage, StateOffer, StateWanted, StateChunk, Standing> what;
 };
 
-/// Hears what other peers say. **Thread** any, one call at a time for each peer; must not block.
+/// Receives messages from other peers. **Thread** any, one call at a time for each peer; must not block.
 class PeerListener {
  public:
   virtual ~PeerListener() = default;
-  /// `from` has proved who it is. No words: a part of a frame has arrived, so the peer is alive.
+  /// `from` is authenticated. If `words` is empty, part of a frame has arrived, so the peer is alive.
   virtual void heard(PeerId from, std::vector<PeerWord>&& words) = 0;
 };
 
@@ -102,17 +103,17 @@ class PeerListener {
 class PeerNetwork {
  public:
   virtual ~PeerNetwork() = default;
-  /// Whom to keep connections to, and where they are. Who was among the `members` before and no longer is has
-  /// left for good. `coming`: who is in the log's newest configuration, which may yet be taken back.
+  /// Sets the peers to stay connected to, and their addresses. A peer that was in `members` before and no
+  /// longer is has left permanently. `coming` is the log's newest configuration, which may be rolled back.
   virtual void connect(const Membership& members, const std::vector<Server>& coming) = 0;
-  /// Why this peer could never talk to one at this address. Does not block.
+  /// Returns an error if this peer could never connect to a peer at `address`. Does not block.
   /// **Errors** invalid_argument.
   virtual Error check(const std::string& /*address*/) const { return {}; }
-  /// Who was added to the cluster at these addresses is let in when it comes.
+  /// Admits the peers that were added to the cluster at these addresses when they connect.
   virtual void expect(const std::vector<std::string>& /*addresses*/) {}
-  /// Says all of it in one frame. Dropped when that peer cannot be reached now.
+  /// Sends the messages in one frame, or drops them if the peer is currently unreachable.
   virtual void send(PeerId peer, std::vector<PeerWord>&& words) = 0;
-  /// Bytes that were said to this peer and are still here; none: there is no connection.
+  /// Returns the bytes queued for `peer` and not yet sent, or nothing if there is no connection.
   virtual std::optional<std::size_t> unsent_bytes(PeerId peer) const = 0;
 };
 

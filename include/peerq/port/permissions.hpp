@@ -1,6 +1,7 @@
 #pragma once
-// Who may do what, as of one entry of the catalog: made by the node whenever a user or his rights change,
-// read by any thread. **Source** docs/semantics.md, users and rights.
+// An immutable view of the users and their rights at one entry of the catalog. The node creates a new one
+// whenever a user or a right changes, and any thread may read it.
+// **Source** docs/semantics.md, users and rights.
 
 #include <algorithm>
 #include <memory>
@@ -17,7 +18,7 @@
 
 namespace peerq::port {
 
-/// A user, ready to be asked. **Thread** any; constant.
+/// A user, with rights indexed for lookup. **Thread** any; immutable.
 class User {
  public:
   explicit User(engine::UserInfo info) : info_(std::move(info)) {
@@ -36,16 +37,15 @@ class User {
   bool administrator() const noexcept { return info_.row.administrator; }
   const engine::UserInfo& info() const noexcept { return info_; }
 
-  /// What he may do to the queue of this name: all that its patterns say together. Queues of the node's own
-  /// are in no pattern.
+  /// Returns the union of the rights of all patterns that match `queue`. No pattern matches a system queue.
   Rights rights(std::string_view queue) const noexcept {
     if (administrator()) return Rights::all();
     if (queue.starts_with("_sys.")) return {};
     Rights out;
     const auto name = first_after(names_, queue);
     if (name != names_.begin() && (name - 1)->first == queue) out = (name - 1)->second;
-    // What `queue` begins with stands before it in order, and all that stands between the two begins so, too:
-    // so each look may go on with what the nearest one has in common with it.
+    // Every prefix of `queue` sorts at or before it, and every text between the two starts with that prefix
+    // too. So each search can continue with the prefix that `rest` shares with the nearest entry.
     for (std::string_view rest = queue;;) {
       const auto found = first_after(prefixes_, rest);
       if (found == prefixes_.begin()) return out;
@@ -61,8 +61,8 @@ class User {
     }
   }
 
-  /// The next name behind `queue`, or beginning of names, that he has a right to. What lies between is not
-  /// for him if `queue` is not.
+  /// Returns the first name or prefix after `queue` on which the user has a right. If the user has no right
+  /// on `queue`, the same holds for every name in between.
   std::optional<std::string_view> next(std::string_view queue) const noexcept {
     const auto name = first_after(names_, queue);
     const auto prefix = first_after(prefixes_, queue);
@@ -75,7 +75,7 @@ class User {
  private:
   using Granted = std::pair<std::string, Rights>;
 
-  /// The first that is greater than `text`.
+  /// Returns the first entry that is greater than `text`.
   static std::vector<Granted>::const_iterator first_after(const std::vector<Granted>& list,
                                                           std::string_view text) noexcept {
     const auto before = [](std::string_view a, const Granted& b) { return a < b.first; };
@@ -84,7 +84,7 @@ class User {
 
   engine::UserInfo info_;
   std::vector<Granted> names_;
-  /// Without their `*`.
+  /// The patterns that end in `*`, without the `*`. Both lists are sorted.
   std::vector<Granted> prefixes_;
 };
 
@@ -97,8 +97,8 @@ enum class Freshness : std::uint8_t {
   current
 };
 
-/// All users. Principal 0, who owns the directory, is none of them and may do everything.
-/// **Thread** any; constant.
+/// All users. Principal 0, the owner of the data directory, is not a user and has every right.
+/// **Thread** any; immutable.
 class Permissions {
  public:
   using UserPointer = std::shared_ptr<const User>;
@@ -113,7 +113,7 @@ class Permissions {
               [](const auto& a, const auto& b) { return a->principal() < b->principal(); });
   }
 
-  /// The same with this user as he is now; none = he is gone.
+  /// Returns a copy in which the user `name` is added or replaced by `now`, or removed if `now` is empty.
   Permissions with(std::string_view name, std::optional<engine::UserInfo> now) const {
     Permissions out = *this;
     if (const UserPointer former = find(name)) {
@@ -132,10 +132,10 @@ class Permissions {
   Freshness freshness() const noexcept { return freshness_; }
   void set_freshness(Freshness freshness) noexcept { freshness_ = freshness; }
 
-  /// Null = there is none.
+  /// Returns null if there is no such user.
   UserPointer find(std::string_view name) const { return at(by_name_, name, &User::name); }
   UserPointer find(PrincipalId principal) const { return at(by_principal_, principal, &User::principal); }
-  /// All, by name.
+  /// Returns all users, sorted by name.
   const std::vector<UserPointer>& users() const noexcept { return by_name_; }
 
   bool administrator(PrincipalId principal) const {
@@ -151,7 +151,7 @@ class Permissions {
   bool allowed(PrincipalId principal, Right right, std::string_view queue) const {
     return rights(principal, queue).has(right);
   }
-  /// **Errors** permission_denied, which names right and queue.
+  /// **Errors** permission_denied; the detail names the right and the queue.
   Error check(PrincipalId principal, Right right, std::string_view queue) const {
     return allowed(principal, right, queue) ? Error() : denied(right, queue);
   }
@@ -164,7 +164,7 @@ class Permissions {
  private:
   using List = std::vector<UserPointer>;
 
-  /// Where one of this key stands, or would.
+  /// Returns the position at which a user with this key is, or would be inserted.
   template <class Key, class Member>
   static List::const_iterator position_of(const List& list, const Key& key, Member member) {
     return std::partition_point(list.begin(), list.end(),

@@ -28,7 +28,7 @@
 
 namespace peerq::port {
 
-/// Versions of the protocol that this library speaks.
+/// The protocol versions that this library supports.
 inline constexpr std::uint16_t protocol_version_min = 1;
 inline constexpr std::uint16_t protocol_version_max = 1;
 /// Feature bit: the server checks `Call::expected_version` and `Call::repeated`. Others would ignore them.
@@ -38,18 +38,18 @@ using Nonce = std::array<std::byte, 32>;
 
 // The handshake: Hello, Greeting, Login, then Welcome or Refusal.
 
-/// First frame of the client.
+/// The client's first frame.
 struct Hello {
   std::uint16_t version_min = protocol_version_min;
   std::uint16_t version_max = protocol_version_max;
-  std::uint64_t features = 0;        ///< those that the client knows; the greeting has those that both know
-  std::optional<ClusterId> cluster;  ///< only this one will do; none = any
+  std::uint64_t features = 0;        ///< supported by the client; the greeting has the common ones
+  std::optional<ClusterId> cluster;  ///< the cluster that the client requires; unset = any
   Nonce nonce{};
 };
 
-/// First frame of the server.
+/// The server's first frame.
 struct Greeting {
-  /// The one that both speak from now on.
+  /// The version that both sides use from now on.
   std::uint16_t version = protocol_version_max;
   std::uint64_t features = 0;
   ClusterId cluster;
@@ -58,17 +58,17 @@ struct Greeting {
 };
 
 enum class LoginMethod : std::uint8_t {
-  none,      ///< the transport's word on who the client is will do
+  none,      ///< relies on the identity that the transport has verified
   password,  ///< `proof` is the password
   key,       ///< `proof` is an Ed25519 signature over both hellos and the channel
-  peer  ///< a peer of the cluster; `proof` is a signature with the cluster's key, where that is asked for
+  peer       ///< a cluster member; `proof` is a signature with the cluster key, if required
 };
 
 struct Login {
   LoginMethod method = LoginMethod::none;
   std::string user;
   std::string proof;
-  /// With `LoginMethod::peer`.
+  /// Set only with `LoginMethod::peer`.
   PeerId peer = {};
 };
 
@@ -76,10 +76,10 @@ struct Welcome {
   PrincipalId principal;
   /// The server's monotonic clock; see `Pong`.
   SteadyTime now;
-  /// To a peer: the same proof from the other side, and who is in the cluster as it is known there.
+  /// Sent only to a peer: the server's own proof, and the cluster members that the server knows.
   std::string proof = {};
   std::vector<Server> peers = {};
-  LogIndex peers_as_of = {};  ///< the log's entry that names them
+  LogIndex peers_as_of = {};  ///< the log entry that lists `peers`
 };
 
 /// The last frame before the connection ends.
@@ -87,43 +87,42 @@ struct Refusal {
   Error error;
 };
 
-// Afterwards.
+// Messages after the handshake.
 
-/// Either side may ask; the other answers at once. Who hears nothing for too long takes the other for gone.
+/// Either side may ping; the other answers at once. A side that stays silent too long is presumed gone.
 struct Ping {
   std::uint64_t number = 0;
 };
 struct Pong {
   std::uint64_t number = 0;
-  /// The answering side's monotonic clock. What happened there at time T happened here no earlier than T -
-  /// now + the time at which the ping was sent: so a deadline is never taken for later than it is (S65).
+  /// The responder's monotonic clock. Its time T is no earlier here than T - now + the time at which the ping
+  /// was sent, so a deadline is never assumed to be later than it is (S65).
   SteadyTime now;
-  std::optional<Server> leader = {};  ///< to a client, from a peer that passes calls on: who serves them
+  std::optional<Server> leader = {};  ///< to a client, from a peer that forwards calls: the active leader
   bool has_no_leader = false;         ///< to a client: this peer can neither serve nor forward calls now
 };
 
-/// What a lease must show besides its numbers: the epoch of its receipt, and the seal that the server gave
-/// with it.
+/// Authenticates a lease: the epoch of its receipt, and the seal (a MAC) that the server issued with it.
 struct LeaseProof {
   std::uint32_t epoch = 0;
   std::uint64_t seal = 0;
 };
 
-/// Questions that change nothing.
+/// Read-only queries. The comments name the fields of `Ask` that each one uses.
 enum class Question : std::uint8_t {
   find_queue,   ///< `name`
   list_queues,  ///< names with prefix `name`, after `after`, up to `max`
-  facts,        ///< of `queue`, as all that follow
+  facts,        ///< `queue`; the queries down to `outcome` use it too
   page,         ///< `page`
   get,          ///< `id`
   explain,      ///< `id`
   groups,       ///< after `after`, up to `max`
   redrive_status,
   schedules,
-  outcome,     ///< `id`: waits for what becomes of it
-  usage,       ///< of the server's disk
+  outcome,     ///< `id`; waits for the message's outcome
+  usage,       ///< the server's disk usage
   list_users,  ///< after `after`, up to `max`
-  cluster      ///< as the peer that is asked sees it
+  cluster      ///< the cluster as the queried peer sees it
 };
 
 struct Ask {
@@ -133,74 +132,74 @@ struct Ask {
   std::string_view after{};
   std::uint32_t max = 0;
   MessageId id{};
-  /// Carried with `Question::page` only, its own queue too.
+  /// Transmitted only with `Question::page`, including its own `queue`.
   engine::PageRequest page{};
   std::optional<GroupState> group_state{};  ///< groups: only those in this state
-  bool stale_ok = false;                    ///< the peer that is asked answers, however old its state is
+  bool stale_ok = false;                    ///< the queried peer answers, however stale its state is
 };
 
-/// A request. **Ownership** views point into the frame, or into what the encoder's caller holds.
+/// A request. **Ownership** the views point into the frame, or into memory of the encoder's caller.
 struct Call {
-  /// Chosen by the client, of each connection anew; the answer has it too.
+  /// Chosen by the client, separately for each connection. The answer has the same number.
   std::uint64_t number = 0;
   ShardId shard;
-  std::int64_t timeout_ms = 0;         ///< how long the caller still waits for the answer; 0 = for ever
+  std::int64_t timeout_ms = 0;         ///< how long the caller still waits for the answer; 0 = no limit
   std::int64_t wait_ms = 0;            ///< receive: how long to wait for a first message
-  std::span<const LeaseProof> proofs;  ///< of each lease that a settle or a transaction names, in order
+  std::span<const LeaseProof> proofs;  ///< one for each lease in a settle or a transaction, in order
   std::variant<engine::Command, Ask> body;
-  std::optional<PrincipalId> principal = {};  ///< from a peer: for whom it forwards the call
+  std::optional<PrincipalId> principal = {};  ///< from a peer: the principal of the forwarded call
   std::uint64_t expected_version = 0;         ///< update of a queue: only if it has this version; 0 = any
   bool repeated = false;                      ///< catalog change: an earlier attempt may have been applied
   SteadyTime deadline = {};                   ///< command: latest start, by the server's clock; 0 = none
   SteadyTime first_sent_at = {};              ///< catalog change: time of the first attempt; 0 = unknown
-  bool in_order = false;                      ///< send: not stored behind a higher number of its session
+  bool in_order = false;                      ///< send: never stored after a later send of its session
 };
 
-/// Gives a call up: it is answered all the same, soon.
+/// Cancels a call. The call is still answered, promptly.
 struct CancelCall {
   std::uint64_t number = 0;
-  bool may_ask_again = false;  ///< by who has gone: what a receive is granted meanwhile stays leased
+  bool may_ask_again = false;  ///< the caller left but may retry, so a receive keeps its leases
 };
 
-/// The answer to a call. Only what the call asked for is filled.
+/// The answer to a call. Only the fields that the call asked for are set.
 struct Answer {
   std::uint64_t number = 0;
   Error error;
-  /// `code`, `detail`, `config` and `to_configure` are not carried: `error` and `configs` are. Payloads of
-  /// grants are in memory.
+  /// `code`, `detail`, `config` and `to_configure` are not transmitted; `error` and `configs` replace them.
+  /// The payloads of grants are in memory.
   engine::Reply reply;
-  /// By the server's clock: the stamps of the entry that carried the call.
+  /// The timestamps of the entry that contained the call, by the server's clock.
   SteadyTime stamped_at;
   LeaseTime stamped_lease;
-  std::vector<LeaseProof> proofs;  ///< of each grant
+  std::vector<LeaseProof> proofs;  ///< one for each grant
 
   /// Queues that were found, created or changed.
   std::vector<engine::QueueConfig> configs;
   std::optional<engine::QueueFacts> facts;
-  /// page, get (one message). Payloads are in memory.
+  /// For page and get (one message). The payloads are in memory.
   std::optional<engine::MessagePage> page;
   std::optional<engine::Explanation> explanation;
-  LeaseProof explained;  ///< explain: of the first hold that names a lease
+  LeaseProof explained;  ///< explain: for the first hold that names a lease
   std::optional<engine::GroupPage> groups;
   std::optional<engine::RedriveRow> redrive;
   std::vector<engine::ScheduleInfo> schedules;
   std::optional<engine::OutcomeRow> outcome;
   std::optional<StoreUsage> usage;
   std::vector<engine::UserSummary> users;
-  std::optional<ClusterView> cluster;  ///< goes alone
+  std::optional<ClusterView> cluster;  ///< if set, only this and `number` are transmitted
 };
 
-/// From peer to peer.
+/// A batch of messages from one peer to another.
 struct PeerWords {
   std::vector<PeerWord> words;
 };
 
-/// From one founder of a cluster to another, as a question and as its answer.
+/// Exchanged between peers that bootstrap or join a cluster, as both the query and its answer.
 struct Founding {
-  /// Who says it.
+  /// The sender.
   PeerId peer;
-  /// With what every directory of the cluster begins; `peer` in it does not count. None: the cluster is not
-  /// formed, as far as is known there.
+  /// The identity that every data directory of the cluster starts with; its `peer` is ignored. Unset if, as
+  /// far as the sender knows, the cluster has not been formed.
   std::optional<Identity> identity = {};
   std::vector<Server> members = {};
 };
@@ -208,41 +207,41 @@ struct Founding {
 using ProtocolMessage = std::variant<Hello, Greeting, Login, Welcome, Refusal, Ping, Pong, Call, CancelCall,
                                      Answer, PeerWords, Founding>;
 
-/// What a frame said. Not longer than the decoder's next `decode` or `release`.
+/// A decoded frame. Valid until the decoder's next `decode` or `release`.
 struct DecodedFrame {
-  /// Whoever decoded it may move out of it.
+  /// The caller may move from it.
   ProtocolMessage* message = nullptr;
-  /// Slices of it may be kept: payloads are such slices, those of a call behind `SendItem::own`, as are
-  /// records and chunks of peers, and hold the whole buffer that the frame came in.
+  /// Slices of the frame may be kept. Payloads (in a call, `SendItem::own`), log records and snapshot chunks
+  /// are such slices, and each keeps alive the whole buffer that the frame arrived in.
   SharedBytes frame;
 };
 
-/// What a side sends before the other knows who it is fits in such a frame.
+/// The size limit for frames from a side that has not been authenticated yet.
 inline constexpr std::size_t handshake_size_max = 4 * 1024;
 
-/// Reads frames. Reusable: keeps its memory, and the last frame. **Thread** one at a time.
-/// Bytes of messages are given as they came: whether they are messages is for `Codec::read_message` to say,
-/// and so is what they count against limits.
+/// Decodes frames. It reuses its memory and keeps the last frame. **Thread** one at a time.
+/// Message payloads are returned unchecked: `Codec::read_message` validates them, and its result determines
+/// the size that counts against the limits.
 class FrameDecoder {
  public:
   virtual ~FrameDecoder() = default;
-  /// **Errors** frame_invalid: the connection is to be closed.
+  /// **Errors** frame_invalid: the caller must close the connection.
   virtual Result<DecodedFrame> decode(SharedBytes frame) = 0;
-  /// As `decode`, of a peer that has logged in; from others, what only peers say is frame_invalid at once.
+  /// Like `decode`, for a peer that has logged in. The other methods reject peer-only frames at once.
   virtual Result<DecodedFrame> decode_from_peer(SharedBytes frame) = 0;
-  /// As `decode`, of a client that has not logged in: anything but Hello, Login and Ping, or more than
-  /// `handshake_size_max` bytes, is frame_invalid before it is looked into.
+  /// Like `decode`, for a client that has not logged in. Any frame but Hello, Login and Ping, or one larger
+  /// than `handshake_size_max`, is frame_invalid before it is parsed.
   virtual Result<DecodedFrame> decode_handshake(SharedBytes frame) = 0;
-  /// Lets go of the last frame and what was read of it: for a connection that falls silent.
+  /// Frees the last frame and its decoded message. Call it when a connection becomes idle.
   virtual void release() = 0;
 };
 
-/// Writes frames, and makes readers. **Thread** any.
+/// Encodes frames and creates decoders. **Thread** any.
 class ProtocolCodec {
  public:
   virtual ~ProtocolCodec() = default;
-  /// The parts of one frame. Payloads that are buffers of their own (`SendItem::own`, `Payload::bytes`) are
-  /// parts as they are, not copied, unless they are so small that a part costs more than a copy.
+  /// Returns the parts of one frame. A payload with its own buffer (`SendItem::own`, `Payload::bytes`)
+  /// becomes a part without being copied, unless it is so small that a copy is cheaper.
   virtual std::vector<SharedBytes> encode(const ProtocolMessage& message) const = 0;
   virtual std::unique_ptr<FrameDecoder> make_decoder() const = 0;
 };

@@ -1,8 +1,8 @@
 #pragma once
-// Receipts: the text form of a lease, sealed so that it can be neither guessed nor moved to another queue or
-// principal. Two implementations (lib/security): the server's, which has the key of libsodium's short-input
-// MAC, and the client's, which has not: it makes and takes apart the same text, with seals that the server
-// gave.
+// A receipt is the text form of a lease. Its seal, a MAC, prevents it from being guessed or used for another
+// queue or principal. There are two implementations (lib/security). The server's has the key for libsodium's
+// short-input MAC. The client's has no key: it formats and parses the same text with the seals that the
+// server sent.
 
 #include <cstdint>
 #include <optional>
@@ -14,13 +14,13 @@
 
 namespace peerq::port {
 
-/// What a receipt says.
+/// The contents of a receipt.
 struct ReceiptParts {
   QueueId queue;
   engine::LeaseRef lease;
   std::uint32_t epoch = 0;
   PrincipalId principal;
-  /// Filled by `open`; what a client's `seal` writes.
+  /// The MAC. `open` sets it, and the client's `seal` writes it to the receipt.
   std::uint64_t seal = 0;
 
   friend bool operator==(const ReceiptParts&, const ReceiptParts&) = default;
@@ -30,12 +30,12 @@ struct ReceiptParts {
 class ReceiptSealer {
  public:
   virtual ~ReceiptSealer() = default;
-  /// At most 128 printable characters (S59).
+  /// Returns the receipt, of at most 128 printable characters (S59).
   virtual std::string seal(const ReceiptParts& parts) const = 0;
-  /// The seal alone; `parts.seal` does not count.
+  /// Returns only the MAC. The server computes it and ignores `parts.seal`; the client returns `parts.seal`.
   virtual std::uint64_t seal_of(const ReceiptParts& parts) const = 0;
-  /// None when the text is malformed or was not sealed here. A client cannot know the latter: the server
-  /// looks at the seal.
+  /// Parses a receipt. Returns nothing if it is malformed or its MAC is wrong. The client cannot verify the
+  /// MAC and leaves that to the server.
   virtual std::optional<ReceiptParts> open(std::string_view receipt) const = 0;
 };
 

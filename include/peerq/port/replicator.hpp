@@ -1,7 +1,7 @@
 #pragma once
-// How entries of one shard become committed. Event in, update out: no I/O, no clock, no threads inside.
-// Implementations: SingleReplicator, where one peer is enough; RaftReplicator, which is a `Consensus` too
-// (both lib/replication).
+// Commits the entries of one shard. Each event produces an update for the caller to carry out; a replicator
+// has no I/O, clock or threads. The implementations (lib/replication) are SingleReplicator, for a shard on
+// one peer, and RaftReplicator, which is also a `Consensus`.
 
 #include <vector>
 
@@ -13,7 +13,7 @@
 
 namespace peerq::port {
 
-/// Records that a peer needs and that are no longer in memory. Answered by `Consensus::provide`.
+/// Records that a peer needs and that are no longer in memory. Pass them to `Consensus::provide`.
 struct RecordsWanted {
   PeerId peer;
   Term term;
@@ -21,47 +21,49 @@ struct RecordsWanted {
   LogIndex last;
 };
 
-/// What the caller must carry out after an event, in the order of the members.
+/// What the caller must do after an event, in the order of the fields.
 struct ReplicatorUpdate {
-  /// To be made durable in this order, each whole or not at all, and each reported by `persisted`. Their
-  /// records are the log as it is from now on: to be applied when they are committed.
+  /// Make these durable in order, each atomically, and report each with `persisted`. Their records are part
+  /// of the log from now on, and are applied once they are committed.
   std::vector<LogWrite> writes;
-  /// Of `trim`: goes before all writes that wait, for which it may make the room, and is not reported.
+  /// Set by `trim`. It goes ahead of all pending writes, since it may free the space that they need, and is
+  /// not reported with `persisted`.
   std::optional<LogWrite> trim;
-  /// Everything up to here may be applied; never falls.
+  /// Entries up to this index may be applied. It never decreases.
   LogIndex committed;
 
-  // Of a `Consensus` only.
+  // Only a `Consensus` sets the remaining fields.
 
-  /// May leave now, in this order.
+  /// These may be sent now, in this order.
   std::vector<PeerMessage> messages;
   std::vector<RecordsWanted> wanted;
-  /// These miss entries that the log no longer has: they need the state. Said again until they have it.
+  /// Peers that need a snapshot, because the log no longer has the entries that they lack. They are listed
+  /// repeatedly until they have it.
   std::vector<PeerId> behind;
-  /// The state that `install` told of is the one to go on with, once the last of `writes` is durable.
+  /// The snapshot passed to `install` or `begin_anew` takes effect once the last of `writes` is durable.
   bool install = false;
 };
 
-/// Who decides on the log of one shard. **Thread** one at a time (the strand).
+/// Orders and commits the log of one shard. **Thread** one at a time (the shard's strand).
 class Replicator {
  public:
   virtual ~Replicator() = default;
 
-  /// Whether this peer decides what comes next, and takes entries now.
+  /// Returns whether this peer is the leader and currently accepts proposals.
   virtual bool takes_entries() const noexcept = 0;
   virtual Term term() const noexcept = 0;
-  /// Index of the newest entry proposed or stored.
+  /// Returns the index of the newest entry that was proposed or stored.
   virtual LogIndex last() const noexcept = 0;
 
-  /// Takes an entry; it gets index `last() + 1`. **Errors** no_quorum unless `takes_entries` (did not
-  /// happen).
+  /// Appends an entry at index `last() + 1`.
+  /// **Errors** no_quorum: `takes_entries` is false, and nothing was appended.
   virtual Result<LogIndex> propose(SteadyTime now, EntryType type, SharedBytes body,
                                    ReplicatorUpdate& update) = 0;
 
-  /// The oldest write that was asked for and not reported yet is durable.
+  /// Reports that the oldest pending write is durable.
   virtual void persisted(SteadyTime now, ReplicatorUpdate& update) = 0;
 
-  /// The state up to `checkpoint.index` is durable: the log forgets what nobody needs any more.
+  /// Reports that the state up to `checkpoint.index` is durable, so the log may drop unneeded entries.
   virtual void trim(SteadyTime now, const SnapshotMeta& checkpoint, ReplicatorUpdate& update) = 0;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// Copying an open store while it goes on. Implementation: the directory (lib/storage).
+// Copies a store while it is in use. The implementation is the data directory's (lib/storage).
 
 #include <cstdint>
 #include <string>
@@ -9,15 +9,15 @@
 
 namespace peerq::port {
 
-/// Told many times a second how far a long task is: bytes done, of how many. An error ends the task with it.
+/// Reports a long task's progress in bytes, many times a second. Returning an error ends the task with it.
 using Look = UniqueFunction<Result<void>(std::uint64_t done, std::uint64_t all)>;
 
 struct CopyOptions {
-  /// 0 = as fast as the disk is.
+  /// The rate limit; 0 = unlimited.
   std::uint64_t bytes_per_second = 0;
-  /// Read the copy back, and check every checksum in it.
+  /// Reads the copy back and verifies every checksum in it.
   bool check = true;
-  /// The files may be damaged, and are not checked.
+  /// Copies files that may be corrupt, even if the log and the state do not match.
   bool as_it_is = false;
   Look look = {};
 };
@@ -27,10 +27,11 @@ class StoreCopier {
  public:
   virtual ~StoreCopier() = default;
 
-  /// Makes `directory` a backup of the store as it is now: of what is durable in all shards at one moment.
-  /// What was made is removed after an error. Bytes written.
-  /// **Errors** invalid_argument: the directory is not empty; storage_full: there, or the store has no room
-  /// to keep what is being copied; corrupt; node_failed; `look`'s own. **Durable** on return.
+  /// Writes a backup to `directory`, containing what is durable in all shards at one moment. Returns the
+  /// number of bytes written. After an error, the partial copy is removed.
+  /// **Errors** invalid_argument: the directory is not empty; storage_full: the target is full, or the store
+  /// has no space to retain the data being copied; corrupt; node_failed; any error from `look`.
+  /// **Durable** on return.
   virtual Result<std::uint64_t> copy(const std::string& directory, CopyOptions options) = 0;
 };
 
