@@ -1,7 +1,6 @@
 #include "storage/tables/delta_budget.hpp"
 
 #include <algorithm>
-#include <numeric>
 
 namespace peerq::storage {
 
@@ -11,6 +10,8 @@ constexpr std::size_t freeze_pages_min = 32;
 constexpr std::size_t dirty_pages_min = 16;
 /// A small checkpoint is due at the usual thresholds divided by this.
 constexpr std::size_t small_divisor = 16;
+/// The figures are estimates and publish no other data, so they need no ordering.
+constexpr auto unordered = std::memory_order_relaxed;
 
 }  // namespace
 
@@ -36,46 +37,48 @@ DeltaBudget::DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes)
     : limits_(limits), available_bytes_(std::move(available_bytes)), dirty_pages_now_(limits.dirty_pages) {}
 
 void DeltaBudget::set_active(ShardId shard, std::size_t bytes, std::size_t dirty_pages) noexcept {
-  active_[shard.value] = bytes;
-  dirty_[shard.value] = dirty_pages;
-  update_total();
+  usage_[shard.value].active.store(bytes, unordered);
+  usage_[shard.value].dirty.store(dirty_pages, unordered);
 }
 
 void DeltaBudget::set_frozen(ShardId shard, std::size_t bytes) noexcept {
-  frozen_[shard.value] = bytes;
-  update_total();
+  usage_[shard.value].frozen.store(bytes, unordered);
 }
 
-void DeltaBudget::update_total() noexcept {
-  total_.store(active_sum() + std::accumulate(frozen_.begin(), frozen_.end(), std::size_t{0}),
-               std::memory_order_relaxed);
+std::size_t DeltaBudget::sum(Figure figure) const noexcept {
+  std::size_t out = 0;
+  for (const Usage& usage : usage_) out += (usage.*figure).load(unordered);
+  return out;
 }
 
-std::size_t DeltaBudget::active_sum() const noexcept {
-  return std::accumulate(active_.begin(), active_.end(), std::size_t{0});
+std::size_t DeltaBudget::largest(Figure figure) const noexcept {
+  std::size_t out = 0;
+  for (const Usage& usage : usage_) out = std::max(out, (usage.*figure).load(unordered));
+  return out;
 }
+
+std::size_t DeltaBudget::total() const noexcept { return sum(&Usage::active) + sum(&Usage::frozen); }
 
 bool DeltaBudget::freeze_due(ShardId shard, std::size_t dirty_pages, std::uint64_t log_bytes) const noexcept {
-  if (dirty_pages >= dirty_pages_now_ || log_bytes >= limits_.log_bytes) return true;
-  if (active_sum() < limits_.freeze_bytes) return false;
-  return active_[shard.value] >= *std::max_element(active_.begin(), active_.end());
+  if (dirty_pages >= dirty_pages_now_.load(unordered) || log_bytes >= limits_.log_bytes) return true;
+  if (sum(&Usage::active) < limits_.freeze_bytes) return false;
+  return usage_[shard.value].active.load(unordered) >= largest(&Usage::active);
 }
 
 bool DeltaBudget::small_freeze_due(ShardId shard, std::size_t dirty_pages) const noexcept {
-  return dirty_pages >= std::min(dirty_pages_now_, limits_.dirty_pages / small_divisor) ||
-         active_[shard.value] >= limits_.freeze_bytes / small_divisor;
+  return dirty_pages >= std::min(dirty_pages_now_.load(unordered), limits_.dirty_pages / small_divisor) ||
+         usage_[shard.value].active.load(unordered) >= limits_.freeze_bytes / small_divisor;
 }
 
 bool DeltaBudget::exceeded() const noexcept {
-  if (total() <= active_sum()) return false;
-  return total() >= limits_.total_bytes ||
-         *std::max_element(dirty_.begin(), dirty_.end()) >= limits_.dirty_pages_max;
+  if (sum(&Usage::frozen) == 0) return false;
+  return total() >= limits_.total_bytes || largest(&Usage::dirty) >= limits_.dirty_pages_max;
 }
 
 void DeltaBudget::poll_disk_space() {
   const std::uint64_t pages =
       available_bytes_ ? available_bytes_() / limits_.page_size : limits_.dirty_pages * 4;
-  dirty_pages_now_ = std::clamp<std::size_t>(pages / 4, dirty_pages_min, limits_.dirty_pages);
+  dirty_pages_now_.store(std::clamp<std::size_t>(pages / 4, dirty_pages_min, limits_.dirty_pages), unordered);
 }
 
 }  // namespace peerq::storage

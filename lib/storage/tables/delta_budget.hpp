@@ -9,6 +9,7 @@
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/unique_function.hpp"
+#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 
@@ -34,10 +35,11 @@ struct DeltaLimits {
 };
 
 /// Tracks the deltas of the durable shards against DeltaLimits.
-/// **Thread** the strand; `total` from any thread.
+/// **Thread** any, but the setters of a shard only on its strand. The figures of other shards may be slightly
+/// out of date, which can shift a checkpoint by a few entries.
 class DeltaBudget {
  public:
-  /// Returns how many more bytes the state file can take.
+  /// Returns how many more bytes the state file can take. Several threads may call it at once.
   using AvailableBytes = UniqueFunction<std::uint64_t()>;
 
   DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes);
@@ -55,27 +57,31 @@ class DeltaBudget {
   /// Whether entries must wait: a delta is frozen, and either `total_bytes` or `dirty_pages_max` is reached.
   bool exceeded() const noexcept;
   /// Active and frozen bytes of all shards.
-  std::size_t total() const noexcept { return total_.load(std::memory_order_relaxed); }
+  std::size_t total() const noexcept;
 
   /// Queries the available disk space. When it is low, checkpoints become smaller, so that their new pages
   /// fit before the old ones are freed.
   void poll_disk_space();
 
  private:
-  static constexpr std::size_t shards = 3;
+  /// The figures of one shard. They have their own cache line, because the shard updates them for each entry.
+  struct alignas(64) Usage {
+    /// The bytes of the active delta, its dirty pages, and the bytes of the frozen delta.
+    std::atomic<std::size_t> active{0};
+    std::atomic<std::size_t> dirty{0};
+    std::atomic<std::size_t> frozen{0};
+  };
+  using Figure = std::atomic<std::size_t> Usage::*;
 
-  void update_total() noexcept;
-  std::size_t active_sum() const noexcept;
+  /// The sum and the maximum of a figure over all shards.
+  std::size_t sum(Figure figure) const noexcept;
+  std::size_t largest(Figure figure) const noexcept;
 
+  std::array<Usage, durable_shards> usage_;
   DeltaLimits limits_;
   AvailableBytes available_bytes_;
   /// `limits_.dirty_pages`, reduced while disk space is low.
-  std::size_t dirty_pages_now_;
-  /// By shard: the bytes of the active delta, its dirty pages, and the bytes of the frozen delta.
-  std::array<std::size_t, shards> active_{};
-  std::array<std::size_t, shards> dirty_{};
-  std::array<std::size_t, shards> frozen_{};
-  std::atomic<std::size_t> total_{0};
+  std::atomic<std::size_t> dirty_pages_now_;
 };
 
 }  // namespace peerq::storage
