@@ -84,13 +84,13 @@ Result<void> LmdbLog::open_tables() {
     handle = *opened;
     return {};
   };
-  for (std::uint32_t shard = 0; shard < shards; ++shard) {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
     if (auto opened = open(fmt::format("{}.records", shard), records_[shard]); !opened) return opened;
   }
   if (auto opened = open("hard_states", hard_states_); !opened) return opened;
   if (auto opened = open("snapshots", snapshots_); !opened) return opened;
   if (auto opened = open("identity", identity_); !opened) return opened;
-  for (std::uint32_t shard = 0; shard < shards; ++shard) {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
     auto found = state_in(*transaction, ShardId(shard));
     if (!found) return std::move(found).error();
     tails_[shard] = {LogIndex(1), found->first, found->last, found->snapshot.generation};
@@ -116,7 +116,7 @@ Result<std::uint64_t> LmdbLog::contents(const LmdbTransaction& transaction) cons
     if (*value) add_value(**value);
     return {};
   };
-  for (std::uint32_t shard = 0; shard < shards; ++shard) {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
     const auto key = shard_key(ShardId(shard));
     if (auto added = add(hard_states_, key); !added) return std::move(added).error();
     if (auto added = add(snapshots_, key); !added) return std::move(added).error();
@@ -151,7 +151,7 @@ Result<port::ShardLogState> LmdbLog::state(ShardId shard) {
 
 Result<port::ShardLogState> LmdbLog::state_in(const LmdbTransaction& transaction, ShardId shard) const {
   port::ShardLogState out;
-  if (shard.value >= shards) return out;
+  if (shard.value >= durable_shards) return out;
   const auto key = shard_key(shard);
   auto hard = get(transaction, hard_states_, key);
   if (!hard) return std::move(hard).error();
@@ -215,7 +215,7 @@ std::uint64_t LmdbLog::size_of(const std::vector<port::LogWrite>& writes) const 
   const std::uint64_t page = environment_->page_size();
   std::uint64_t pages = commit_pages;
   std::uint64_t small = 0;
-  std::array<bool, shards> touched{};
+  std::array<bool, durable_shards> touched{};
   for (const port::LogWrite& write : writes) {
     if (!std::exchange(touched[write.shard.value], true)) pages += commit_pages_per_shard;
     for (const port::LogRecord& record : write.records) {
@@ -243,10 +243,10 @@ Result<void> LmdbLog::commit_with(const std::vector<port::LogWrite>& writes,
   if (!transaction) return std::move(transaction).error();
   Tails tails = tails_;
   for (const port::LogWrite& one : writes) {
-    PEERQ_ASSERT(one.shard.value < shards);
+    PEERQ_ASSERT(one.shard.value < durable_shards);
     if (auto written = write(*transaction, one, tails[one.shard.value]); !written) return written;
   }
-  for (std::uint32_t shard = 0; shard < shards; ++shard) {
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
     if (auto trimmed = trim(*transaction, ShardId(shard), tails[shard]); !trimmed) return trimmed;
   }
   if (identity != nullptr) {

@@ -19,14 +19,13 @@
 #include "storage/disk/disk_space.hpp"
 #include "storage/lmdb/lmdb_environment.hpp"
 #include "storage/log/log_record.hpp"
+#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 
 /// **Thread** see port::Log.
 class LmdbLog final : public port::Log {
  public:
-  static constexpr std::uint32_t shards = 3;
-
   /// `space` must outlive the log. **Errors** corrupt, version_mismatch, storage_full, node_failed.
   static Result<std::unique_ptr<LmdbLog>> open(const LmdbEnvironment::Options& options, DiskSpace& space);
 
@@ -54,7 +53,7 @@ class LmdbLog final : public port::Log {
     /// The generation in the shard's snapshot metadata. It never decreases.
     std::uint64_t generation = 0;
   };
-  using Tails = std::array<Tail, shards>;
+  using Tails = std::array<Tail, durable_shards>;
 
   LmdbLog(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space)
       : environment_(std::move(environment)), space_(&space) {}
@@ -77,7 +76,7 @@ class LmdbLog final : public port::Log {
 
   std::shared_ptr<LmdbEnvironment> environment_;
   DiskSpace* space_;
-  std::array<MDB_dbi, shards> records_{};
+  std::array<MDB_dbi, durable_shards> records_{};
   MDB_dbi hard_states_ = 0;
   MDB_dbi snapshots_ = 0;
   MDB_dbi identity_ = 0;
