@@ -1,6 +1,6 @@
 #pragma once
-// The durable log of all shards. Implementations: LMDB (lib/storage), none for memory shards, and the test
-// kit's, which loses and tears what was not synced. All pass tests/conformance.
+// The durable log of all shards except the in-memory one. Implementations: LMDB (lib/storage), and the test
+// kit's, which loses and tears writes that were not synced. Both pass tests/conformance.
 //
 // The port is a blocking group commit; the node's log writer makes it asynchronous
 // (docs/internals/rationale.md).
@@ -17,7 +17,7 @@
 
 namespace peerq::port {
 
-/// Numbers as libraft has them; bytes on disk.
+/// The values are libraft's, and are stored on disk.
 enum class EntryType : std::uint8_t { command = 1, barrier = 2, change = 3 };
 
 /// One entry of a shard's log.
@@ -28,7 +28,7 @@ struct LogRecord {
   SharedBytes body;
 };
 
-/// Term and vote, durable before anything is said in that term.
+/// The current term and vote. They are durable before any message of that term is sent.
 struct HardState {
   Term term;
   PeerId vote;
@@ -36,21 +36,21 @@ struct HardState {
   friend bool operator==(const HardState&, const HardState&) = default;
 };
 
-/// What stands in for the log's missing head: state up to `index` is durable in the tables.
+/// Describes the trimmed start of a log: the state up to `index` is durable in the tables.
 struct SnapshotMeta {
   LogIndex index;
   Term term;
   /// The last configuration entry at or below `index`.
   LogIndex configuration_index;
   std::string configuration;
-  /// Which generation of the state tables it describes. In the log it never falls: a lower one that is
-  /// written stands for the one there.
+  /// The generation of the state tables that it describes. It never decreases in the log: writing a lower
+  /// value keeps the stored one.
   std::uint64_t generation = 0;
 
   friend bool operator==(const SnapshotMeta&, const SnapshotMeta&) = default;
 };
 
-/// A shard's log as found at open. Empty: `last == first - 1`.
+/// The bounds and metadata of a shard's log. If it has no records, `last == first - 1`.
 struct ShardLogState {
   LogIndex first{1};
   LogIndex last{0};
@@ -59,15 +59,16 @@ struct ShardLogState {
   SnapshotMeta snapshot;
 };
 
-/// What one commit does to one shard, in this order: cut, append, hard state, trim.
+/// The changes of one commit to one shard, in this order: truncate, append, hard state, trim.
 struct LogWrite {
   ShardId shard;
-  /// Removes records from here on first.
+  /// Removes the records from this index on.
   std::optional<LogIndex> cut_from;
-  /// Consecutive, following what is there.
+  /// Must be consecutive and follow the last remaining record.
   std::vector<LogRecord> records;
   std::optional<HardState> hard;
-  /// Records the snapshot and removes records up to its index, which with `cut_from` may lie behind the last.
+  /// Records the snapshot and removes the records up to its index. If `cut_from` is set, that index may be
+  /// greater than the last record's.
   std::optional<SnapshotMeta> snapshot;
 };
 
@@ -77,25 +78,27 @@ struct LogUsage {
   std::uint64_t live_bytes = 0;
 };
 
-/// Durable log of every shard of a node.
+/// The durable log of a node's shards.
 ///
-/// **Thread** `commit` from one thread at a time (the writer lane); `read` and `usage` from any.
+/// **Thread** `commit` from one thread at a time (`Lane::writer`). The other methods from any thread,
+/// concurrently with each other and with a commit.
 class Log {
  public:
   using Visitor = UniqueFunction<Result<void>(const LogRecord&)>;
 
   virtual ~Log() = default;
 
-  /// The state of a shard; a shard never written is empty.
+  /// The state of a shard's log. A shard that was never written has an empty log.
   virtual Result<ShardLogState> state(ShardId shard) = 0;
 
   /// Makes all the writes durable together, or none of them.
-  /// **Durable** on return. **Errors** storage_full: nothing happened, may be tried again as it is;
-  /// node_failed: unknown, the log refuses everything from now on.
+  /// **Durable** on return.
+  /// **Errors** storage_full: nothing was changed, and the same writes may be retried; node_failed: the
+  /// outcome is unknown, and all later commits fail.
   virtual Result<void> commit(const std::vector<LogWrite>& writes) = 0;
 
-  /// Calls `visit` for each record of [first, last] in order. **Errors** corrupt, node_failed, the visitor's
-  /// own.
+  /// Calls `visit` for each record of [first, last] in order.
+  /// **Errors** corrupt, node_failed, and those that `visit` returns.
   virtual Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) = 0;
 
   virtual LogUsage usage() const = 0;
