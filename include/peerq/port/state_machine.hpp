@@ -1,6 +1,6 @@
 #pragma once
-// A shard's state: the engine over its tables, behind a seam, so that the node never sees tables or storage.
-// Implementations (lib/storage): over DeltaTables and LMDB, and over MemoryTables.
+// A shard's state machine: the engine and its tables behind an interface, so that the node does not depend on
+// storage. Implementations (lib/storage): over DeltaTables and LMDB, and over MemoryTables.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,104 +19,115 @@
 
 namespace peerq::port {
 
-/// The state of a shard at one moment, in chunks, for a place that lacks it (docs/internals/storage.md,
-/// snapshots).
+/// A snapshot of a shard in chunks, to be sent to another peer (docs/internals/storage.md, snapshots).
 class StateStream {
  public:
   virtual ~StateStream() = default;
-  /// The next chunk; an empty one after the last. **Errors** corrupt, node_failed; then there is no more.
-  /// **Thread** of a durable shard any, one at a time, and it may be let go anywhere; else the strand.
+  /// The next chunk, or an empty one after the last.
+  /// **Errors** corrupt, node_failed; either ends the stream.
+  /// **Thread** for a durable shard any, one at a time, and any thread may destroy the stream; otherwise the
+  /// shard's strand.
   virtual Result<SharedBytes> next() = 0;
 };
 
-/// State of one shard.
+/// The state of one shard.
 ///
-/// **Thread** all members on the strand, except `write_checkpoint` (checkpoint lane) while one is frozen.
-/// **Errors** after `corrupt` or `node_failed` the shard is poisoned: every member answers that error,
-/// nothing more is written to its tables (S55).
+/// **Thread** the shard's strand, except for `write_checkpoint`. Machines of different shards may run
+/// concurrently; port::Store states what needs the table lock.
+/// **Errors** `corrupt` and `node_failed` poison the machine: every method that can fail then returns that
+/// error, and nothing more is written to its tables (S55).
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
 
-  /// Applies the entry of this index: exactly `applied() + 1`. **Errors** corrupt, node_failed,
-  /// version_mismatch.
+  /// Applies an entry. `index` must be `applied() + 1`.
+  /// **Errors** corrupt, node_failed, version_mismatch.
   virtual Result<void> apply(LogIndex index, Term term, const engine::EntryView& entry,
                              engine::Effects& effects) = 0;
-  /// Passes an entry that is not a command (barrier, configuration).
+  /// Advances over an entry that is not a command (a barrier or a configuration).
   virtual Result<void> pass(LogIndex index, Term term, bool configuration, Bytes body) = 0;
 
-  /// What poisoned the shard; ok while it serves. Members that cannot answer an error find nothing then: ask
-  /// here before their answer is given on.
+  /// The error that poisoned the machine; `ok` while it is healthy. Methods that cannot return an error
+  /// return empty results once it is poisoned, so check this before passing their results on.
   virtual const Error& damage() const noexcept = 0;
 
   virtual LogIndex applied() const noexcept = 0;
   virtual Stamps stamps() const noexcept = 0;
-  /// Of every change up to `applied()`: a replica that has applied as much has the same, or one of the two is
-  /// wrong (I12). Of a shard in memory always the same.
+  /// A digest of all changes up to `applied()`. Replicas at the same index have the same digest unless one
+  /// has diverged (I12). It is constant for the in-memory shard.
   virtual StateDigest digest() const noexcept = 0;
   virtual engine::NextDue next_due() = 0;
 
-  // Checkpoint, one at a time: freeze (strand) -> write_checkpoint (checkpoint lane) -> finish_checkpoint
-  // (strand).
+  // A checkpoint has three steps: `freeze`, `write_checkpoint` and `finish_checkpoint`. At most one shard of
+  // a store has a frozen delta.
 
-  /// Whether one should start, by the size of the delta and the dirty pages it will cost.
+  /// Whether a checkpoint should start, given the size of the delta and the pages that it would make dirty.
+  /// The shards share one budget, so another shard's entries can change the answer.
   virtual bool checkpoint_due() const noexcept = 0;
-  /// New entries have to wait: the delta is at its budget while a checkpoint still runs.
+  /// Whether new entries must wait: the deltas are at their budget while a checkpoint of any shard is in
+  /// progress.
   virtual bool over_budget() const noexcept = 0;
-  /// It is used no more: what it has in memory holds up no other shard.
+  /// Marks the machine as unused, so that its deltas no longer count against the shared budget.
   virtual void stop() noexcept = 0;
-  /// Whether there is enough for a small one, which keeps others from the disk for less long. Rows are
-  /// reclaimed in portions of that size.
+  /// Whether the delta is large enough for a small checkpoint, which occupies the disk for less time. Rows
+  /// are reclaimed in portions of that size.
   virtual bool small_checkpoint_due() const noexcept = 0;
-  /// Sets aside the state at `applied()`; false when there is nothing new. `durable` is what the log holds:
-  /// a checkpoint never holds more, so it must be at least `applied()`.
+  /// Freezes the state at `applied()`. Returns false if nothing is new, or if `durable`, the last durable
+  /// index of the log, is below `applied()`: a checkpoint never gets ahead of the log.
   virtual bool freeze(LogIndex durable) = 0;
-  /// Writes what was frozen. **Durable** on return. **Errors** storage_full: nothing happened, try again;
-  /// node_failed. **Thread** checkpoint lane; blocks on the disk.
+  /// Writes the frozen delta.
+  /// **Durable** on return.
+  /// **Errors** storage_full: nothing was changed, and it may be retried; corrupt; node_failed.
+  /// **Thread** `Lane::checkpoint`; blocks on the disk.
   virtual Result<void> write_checkpoint() = 0;
-  /// Switches to the written state. What the log may now trim up to, and with what metadata.
+  /// Switches this shard to the written state. Returns the index up to which the log may be trimmed, with its
+  /// metadata.
   virtual Result<engine::Checkpoint> finish_checkpoint() = 0;
 
-  /// The state at the last checkpoint, in chunks of about `chunk_bytes`. The disk keeps that state for as
-  /// long as the stream lives. Must not be called while a checkpoint is being written. **Errors** of the
-  /// stream: not_supported for the memory shard, which has no replicas.
+  /// A snapshot of the last checkpoint, in chunks of about `chunk_bytes`. The disk keeps that state as long
+  /// as the stream lives. Must not be called while any shard's tables are being written.
+  /// **Errors** of the stream: not_supported for the in-memory shard, which has no replicas.
   virtual std::unique_ptr<StateStream> stream(std::size_t chunk_bytes) = 0;
 };
 
 /// A shard of queues.
 class QueueMachine : public StateMachine {
  public:
-  /// Forgets what was kept in memory of queues that were asked about, when that is much.
+  /// Evicts cached queues if there are many.
   virtual void trim() = 0;
-  /// The queue's parameters; null: this shard does not know it. Valid until the next `apply` or `trim`.
+  /// The queue's configuration, or null if it is not in this shard. Valid until the next `apply` or `trim`.
   virtual const engine::QueueConfig* config(QueueId queue) = 0;
-  /// How many messages a receive at `now` could get at once: ready, unless paused or at the in-flight cap.
+  /// How many messages a receive could get now: the ready ones, unless the queue is paused or at its
+  /// in-flight limit.
   virtual std::uint64_t deliverable(QueueId queue) = 0;
-  /// Groups of a FIFO queue that may give something now, as far as `max`.
+  /// The number of groups of a FIFO queue that can deliver now, counted up to `max`.
   virtual std::uint64_t open_groups(QueueId queue, std::uint64_t max) = 0;
-  /// The message under whose deduplication id a send at `now` would be a duplicate (S17).
+  /// The message that a send of `item` at `now` would duplicate, by its deduplication id (S17).
   virtual std::optional<MessageId> sent_as(QueueId queue, const engine::SendItem& item, WallTime now) = 0;
-  /// Whether a transaction at `now` would take this receipt (S76). **Errors** why not.
+  /// Checks that a transaction at `now` would accept this receipt (S76). **Errors** the reason if not.
   virtual Result<void> lease_state(QueueId queue, const engine::LeaseRef& lease, Stamps now) = 0;
-  /// What counts against its limits.
+  /// The amounts that count against the queue's limits.
   virtual engine::Depth depth(QueueId queue) = 0;
-  /// Whether leases of a receive with this attempt id may be live (S21).
+  /// Whether a receive with this attempt id may still have live leases (S21).
   virtual bool remembers(QueueId queue, std::string_view attempt_id) = 0;
-  /// Whether the session's request was answered, so that its repetition gets that answer (S18).
+  /// Whether a reply is stored for this request of a session, which a retry would get (S18).
   virtual bool remembers(const engine::Origin& origin) = 0;
-  /// A session that is open, or about to end.
+  /// The session, if it is open or has not been cleaned up yet.
   virtual std::optional<engine::SessionRow> session(SessionId id) = 0;
-  /// Epoch of the receipts now given (S58).
+  /// All sessions for which `session` returns a row, in ascending order.
+  virtual std::vector<SessionId> sessions() { return {}; }
+  /// The epoch of the receipts that the queue issues now (S58).
   virtual std::uint32_t receipt_epoch(QueueId queue) = 0;
   virtual Result<engine::QueueFacts> facts(QueueId queue, Stamps now) = 0;
   virtual Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) = 0;
   virtual Result<engine::MessageInfo> get(QueueId queue, MessageId id, Stamps now) = 0;
   virtual Result<engine::Explanation> explain(QueueId queue, MessageId id, Stamps now) = 0;
-  /// Up to `max` groups with names greater than `after`, in this state if any.
+  /// Up to `max` groups with names greater than `after`; only those in `state`, if it is set.
   virtual Result<engine::GroupPage> groups(QueueId queue, std::string_view after, std::size_t max,
                                            std::optional<GroupState> state) = 0;
   virtual Result<std::optional<engine::RedriveRow>> redrive(QueueId queue) = 0;
-  /// Messages for other shards, in the order of their chains; queues that have some (S41).
+  /// Messages that await a move to another shard, in the order of their chains. The next methods select them
+  /// by target, and list the targets and the queues that have any (S41).
   virtual std::vector<engine::MovingMessage> moving(QueueId queue, std::size_t max) = 0;
   virtual std::vector<engine::MovingMessage> moving(QueueId queue, QueueId target, std::size_t max) = 0;
   virtual std::vector<QueueId> targets_moving(QueueId queue) = 0;
@@ -125,9 +136,9 @@ class QueueMachine : public StateMachine {
   virtual Result<std::vector<engine::ScheduleInfo>> schedules(QueueId queue, std::string_view after,
                                                               std::size_t max) = 0;
   virtual Result<std::optional<engine::ScheduleRow>> schedule(const engine::ScheduleKey& key) = 0;
-  /// Of all queues of the shard.
+  /// The number of schedules in all queues of the shard.
   virtual std::uint64_t schedule_count() = 0;
-  /// Every queue of the shard with the version it has (recovery compares it with the catalog).
+  /// Every queue of the shard with its version. Recovery compares them with the catalog.
   virtual std::vector<std::pair<QueueId, std::uint64_t>> queues() = 0;
 };
 
@@ -136,16 +147,16 @@ class CatalogMachine : public StateMachine {
  public:
   virtual std::optional<engine::QueueConfig> find(std::string_view name) = 0;
   virtual std::optional<engine::QueueConfig> find(QueueId queue) = 0;
-  /// Up to `max` names greater than `after` that start with `prefix`.
+  /// Up to `max` queues whose names start with `prefix` and are greater than `after`.
   virtual std::vector<engine::QueueConfig> list(std::string_view prefix, std::string_view after,
                                                 std::size_t max) = 0;
-  /// No queue has this id or a greater one yet.
+  /// The next queue id to assign. No queue has this id or a greater one.
   virtual QueueId next_queue() = 0;
-  /// What data shards have not confirmed yet: to be configured again after a crash.
+  /// The configurations that queue shards have not confirmed yet. They are proposed again after a crash.
   virtual std::vector<engine::Configure> unconfirmed() = 0;
   virtual std::optional<engine::UserInfo> user(std::string_view name) = 0;
   virtual std::vector<engine::UserInfo> users() = 0;
-  /// Who is wanted in the cluster, by address. None: nobody has changed that yet.
+  /// The desired membership of the cluster, by address. Empty if it was never changed.
   virtual std::vector<engine::MemberInfo> members() = 0;
 };
 

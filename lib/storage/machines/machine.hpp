@@ -143,6 +143,9 @@ class QueueMachineOver final
   std::optional<engine::SessionRow> session(SessionId id) override {
     return this->guarded_or(std::optional<engine::SessionRow>{}, [&] { return this->engine_.session(id); });
   }
+  std::vector<SessionId> sessions() override {
+    return this->guarded_or(std::vector<SessionId>{}, [&] { return this->engine_.sessions(); });
+  }
   std::uint64_t deliverable(QueueId queue) override {
     return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.deliverable(queue); });
   }

@@ -88,6 +88,8 @@ class QueueEngine {
   bool remembers(const Origin& origin) const;
   /// The session, if it is open or has not been cleaned up yet.
   std::optional<SessionRow> session(SessionId id) const;
+  /// All sessions that `session` finds, in ascending order.
+  std::vector<SessionId> sessions() const { return sessions_.list(); }
   /// The epoch of the receipts that the queue issues now (S58).
   std::uint32_t receipt_epoch(QueueId queue) const;
   /// The queue's exact counters. **Errors** queue_not_found, queue_deleted.

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
@@ -91,6 +92,7 @@ class SessionRequests {
   }
 
   std::optional<SessionRow> find(SessionId session) const { return table_.find(session); }
+  std::vector<SessionId> list() const { return table_.list(); }
 
   bool has_reply(const Origin& origin) const {
     return tables_.template find<SessionReplyRow>({origin.session, origin.sequence}).has_value();

@@ -2,9 +2,12 @@
 // The session tables of a shard (S18). They let each request of a session be applied once, however often it
 // is retried. Like the engine, the class works on tables that it does not own.
 
+#include <cstdint>
+#include <limits>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
@@ -86,6 +89,19 @@ class Sessions {
 
   std::optional<SessionRow> find(SessionId session) const {
     return tables_->template find<SessionRow>({session});
+  }
+
+  /// All sessions in ascending order.
+  std::vector<SessionId> list() const {
+    constexpr SessionId greatest(std::numeric_limits<std::uint64_t>::max());
+    std::vector<SessionId> ids;
+    SessionKey from;
+    while (const auto row = tables_->template first<SessionRow>(from, {greatest})) {
+      ids.push_back(row->key.session);
+      from.session = SessionId(ids.back().value + 1);
+    }
+    if (find(greatest)) ids.push_back(greatest);  // the range excludes its end
+    return ids;
   }
 
   /// Makes the session expire at `now`.
