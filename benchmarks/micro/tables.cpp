@@ -74,7 +74,9 @@ class OnDisk {
                                          .tables_max = storage::StateTables::tables_max},
                                         0, space_)
                    .value()),
-        tables_(storage::DiskBase(data_shard, *state_)) {}
+        tables_(storage::DiskBase(data_shard, *state_)) {
+    state_->refresh(data_shard).value();
+  }
   ~OnDisk() {
     state_.reset();
     std::error_code ignored;

@@ -52,6 +52,7 @@ class DirectoryStore final : public port::Store {
   port::Log& log() noexcept override { return *log_; }
   port::CatalogMachine& catalog() noexcept override { return machines_->catalog(); }
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
+  Result<void> refresh(ShardId shard) override { return machines_->refresh(shard); }
   port::StoreUsage usage() override {
     const std::uint64_t available_bytes = space_->send_capacity(budget_->total());
     return {space_->end_bytes(DataFile::log), space_->end_bytes(DataFile::state), available_bytes > 0,

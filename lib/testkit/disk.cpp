@@ -151,6 +151,7 @@ class SimStore final : public port::Store {
   port::Log& log() noexcept override { return log_; }
   port::CatalogMachine& catalog() noexcept override { return machines_->catalog(); }
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
+  Result<void> refresh(ShardId shard) override { return machines_->refresh(shard); }
   port::StoreUsage usage() override {
     return {disk_->journal.live_bytes(), SimState::bytes(disk_->tables), !disk_->full};
   }

@@ -122,10 +122,7 @@ class SimSink final : public storage::RowSink {
 }  // namespace
 
 SimState::SimState(SimTables& durable, Sync sync, storage::SetsInUse in_use)
-    : durable_(durable),
-      sync_(std::move(sync)),
-      in_use_(in_use),
-      snapshot_(std::make_shared<SimSnapshot>(durable, in_use)) {}
+    : durable_(durable), sync_(std::move(sync)), in_use_(in_use) {}
 
 Result<void> SimState::write(ShardId shard, const storage::RowSource& rows) {
   return write_set(shard, in_use_[shard.value], rows);
@@ -139,8 +136,8 @@ Result<void> SimState::write_set(ShardId shard, storage::TableSet set, const sto
   return {};
 }
 
-Result<void> SimState::refresh() {
-  snapshot_ = std::make_shared<SimSnapshot>(durable_, in_use_);
+Result<void> SimState::refresh(ShardId shard) {
+  snapshots_[shard.value] = std::make_shared<SimSnapshot>(durable_, in_use_);
   return {};
 }
 

@@ -29,8 +29,10 @@ class SimState final : public storage::StagingStateStore {
   SimState(SimTables& durable, Sync sync, storage::SetsInUse in_use = {});
 
   Result<void> write(ShardId shard, const storage::RowSource& rows) override;
-  const std::shared_ptr<storage::Snapshot>& snapshot() const noexcept override { return snapshot_; }
-  Result<void> refresh() override;
+  const std::shared_ptr<storage::Snapshot>& snapshot(ShardId shard) const noexcept override {
+    return snapshots_[shard.value];
+  }
+  Result<void> refresh(ShardId shard) override;
   Result<std::shared_ptr<storage::Snapshot>> pin() override;
 
   Result<void> write_staging(ShardId shard, const storage::RowSource& rows) override;
@@ -47,7 +49,8 @@ class SimState final : public storage::StagingStateStore {
   SimTables& durable_;
   Sync sync_;
   storage::SetsInUse in_use_;
-  std::shared_ptr<storage::Snapshot> snapshot_;
+  /// By shard; null until its first refresh.
+  std::array<std::shared_ptr<storage::Snapshot>, storage::durable_shards> snapshots_;
 };
 
 }  // namespace peerq::testkit

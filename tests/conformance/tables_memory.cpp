@@ -26,7 +26,7 @@ class MemorySubject {
 class SimHome final : public StateHome {
  public:
   storage::StateStore& store() override { return state_.store(); }
-  void reopen() override { REQUIRE(store().refresh().has_value()); }
+  void reopen() override {}
   bool fail_next_write() override {
     state_.fail_next_write(Error(errc::storage_full));
     return true;

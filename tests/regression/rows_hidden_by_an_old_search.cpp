@@ -34,7 +34,7 @@ TEST_CASE("a row of a checkpoint is found after checkpoints of other shards") {
     REQUIRE(first().has_value());
     CHECK(first()->key == key_of(number + 1));
     insert_and_checkpoint(shard, number);
-    REQUIRE(state.store().refresh().has_value());  // another shard's
+    REQUIRE(state.store().refresh(data_shard).has_value());  // as after another shard's checkpoint
   }
   REQUIRE(first().has_value());
   CHECK(first()->key == key_of(1));

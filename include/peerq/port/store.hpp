@@ -1,5 +1,5 @@
 #pragma once
-// A data directory, opened: the log and the shards' state, recovered as far as the tables go.
+// An open data directory: the log, and the shards' state as of their last checkpoints.
 // Implementations: the directory (lib/storage) and the test kit's simulated disk.
 
 #include <array>
@@ -22,22 +22,22 @@
 
 namespace peerq::port {
 
-/// Who this directory is; written once, at creation.
+/// The identity of a data directory. It is written once, at creation.
 struct Identity {
   ClusterId cluster;
   PeerId peer{1};
-  /// Key of the receipts' seal.
+  /// The key for the MAC of receipts.
   std::array<std::byte, 16> receipt_key{};
-  /// First queue id of this directory: random, so that ids of two directories do not meet.
+  /// The first queue id. It is random, so that the ids of two directories do not collide.
   QueueId first_queue;
 };
 
-/// Of a directory that is alone.
+/// A new identity for a directory that is not part of a cluster.
 inline Identity new_identity(Entropy& entropy) {
   Identity out;
   entropy.fill(out.cluster.bytes);
   entropy.fill(out.receipt_key);
-  // A random multiple of 2^32, never 0, and small enough that ids can go on for ever.
+  // A random multiple of 2^32, never 0, and small enough that ids do not run out.
   out.first_queue = QueueId(((entropy.number() % 0x7fff'ffff) + 1) << 32);
   return out;
 }
@@ -47,85 +47,101 @@ struct StoreOptions {
   /// 0 = no limit but the disk.
   std::uint64_t max_disk_bytes = 0;
   std::size_t memory_budget = limits::memory_budget_default;
-  /// Of a peer: a damaged catalog or data shard is opened all the same, since others have it too. Its machine
-  /// answers the damage alone, until `take_over`.
+  /// For a cluster member: opens the store even if the catalog or data shard is corrupt, since other peers
+  /// have a copy. That shard's machine is poisoned until `take_over`.
   bool opens_damaged = false;
-  // Used at creation only.
+  // The following are used only at creation.
 
-  /// Body of the configuration entry with which every durable shard's log begins.
+  /// The body of the configuration entry with which every durable shard's log begins.
   SharedBytes initial_configuration = {};
-  /// Whose directory it is to be, in a cluster whose peers share all but `peer`; none = one of its own.
+  /// The identity of a cluster member; members share all fields but `peer`. If unset, a new one is generated.
   std::optional<Identity> identity = {};
 };
 
-/// Bytes on disk, and whether new data may come in (S54).
+/// The bytes on disk, and whether new messages fit (S54).
 struct StoreUsage {
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
-  /// False from when only the reserve is left: sends get `storage_full`; the rest goes on.
+  /// False once only the reserve is left. Sends then fail with `storage_full`; other operations continue.
   bool accepts_sends = true;
-  /// More bytes at once than this find no room.
+  /// The most bytes of new messages that fit now.
   std::uint64_t send_room = std::numeric_limits<std::uint64_t>::max();
 };
 
-/// Takes in the state of a shard that another peer streams, while the one here stays in use. Gone, it has
-/// given up what came, so it stays until `Store::take_over`. Not longer than the store lives.
+/// Receives a snapshot of a shard from another peer while the shard's current state stays in use. Destroying
+/// it abandons the received data, so keep it until `Store::take_over`. It must not outlive the store.
 class StateReceiver {
  public:
   virtual ~StateReceiver() = default;
-  /// The next chunk, as `StateStream::next` gave it. After an error nothing can be gone on with.
-  /// **Errors** corrupt: damaged, of another shard or stream, or not the next; version_mismatch;
-  /// storage_full: what room is left is for the state in use; node_failed.
-  /// **Thread** checkpoint lane; blocks on the disk.
+  /// Stores the next chunk from `StateStream::next`. After an error, all further calls fail.
+  /// **Errors** corrupt: the chunk is damaged, out of order, or from another shard or stream;
+  /// version_mismatch; storage_full: the remaining space is kept for the state in use; node_failed.
+  /// **Thread** `Lane::checkpoint`; blocks on the disk.
   virtual Result<void> put(Bytes chunk) = 0;
-  /// After the last chunk: what the log is to record. **Durable** on return. **Errors** corrupt: chunks are
-  /// missing; that of `put`. **Thread** as `put`.
+  /// Call it after the last chunk. Returns the metadata to record in the log.
+  /// **Durable** on return. **Errors** corrupt: chunks are missing; those of `put`. **Thread** as `put`.
   virtual Result<SnapshotMeta> finish() = 0;
 };
 
-/// **Thread** accessors any; what they return says its own.
+/// The log and the state machines of a node.
+///
+/// **Thread** any, unless stated otherwise. A shard's machine is obtained and used only on that shard's
+/// strand, and the strands of different shards may run concurrently.
+///
+/// The shards share the tables on disk, so the caller keeps one exclusive *table lock*. It holds it from
+/// `freeze` to `finish_checkpoint` (except while a frozen delta waits for disk space), and during
+/// `StateReceiver::put` and `finish`, `strip`, `take_over` and `StateMachine::stream`.
 class Store {
  public:
   virtual ~Store() = default;
   virtual const Identity& identity() const noexcept = 0;
   virtual Log& log() noexcept = 0;
   virtual CatalogMachine& catalog() noexcept = 0;
-  /// data, interval or memory shard.
+  /// The machine of the data, interval or memory shard.
   virtual QueueMachine& queues(ShardId shard) noexcept = 0;
+  /// Moves the shard's reads to the last commit of the tables, so that the pages of older commits can be
+  /// reused. After every write to the tables, call it for each durable shard before the next write starts,
+  /// even for a shard that is stopped or has a frozen delta.
+  /// **Errors** corrupt, node_failed: the shard keeps its previous read snapshot.
+  /// **Thread** the shard's strand, while no write to the tables is in progress.
+  virtual Result<void> refresh(ShardId) { return {}; }
   virtual StoreUsage usage() = 0;
   /// Describes the limit of the process, such as `ulimit -v`, that fills the store before the disk or
   /// `max_disk_bytes` does. Empty if there is none.
   virtual std::string capacity_limit() { return {}; }
-  /// Null: this store cannot be copied.
+  /// Null if this store cannot be copied.
   virtual std::shared_ptr<StoreCopier> copier() { return nullptr; }
 
-  // How a shard gets the state of another peer: `receive`, all chunks, `finish`; then one write to the log
-  // with `cut_from` its first entry and `snapshot` what `finish` gave; then `take_over`. A crash leaves the
-  // old state before that write, and the new one after it. `take_over` and `leftover` not while the
-  // checkpoint lane writes.
+  // To install another peer's snapshot: call `receive`, `put` every chunk, and call `finish`. Then commit one
+  // log write with `cut_from` set to the log's first index and `snapshot` to the result of `finish`, and call
+  // `take_over`. A crash leaves the old state before that commit, and the new one after it.
 
-  /// Begins. Null: what an earlier one left is still being removed, or in use: later.
-  /// **Errors** not_supported. **Thread** the strand.
+  /// Starts to receive a snapshot. Returns null while the tables of an earlier one are still in use or being
+  /// removed; try again later.
+  /// **Errors** not_supported. **Thread** the shard's strand.
   virtual Result<std::unique_ptr<StateReceiver>> receive(ShardId) { return errc::not_supported; }
 
-  /// After that write is durable: `catalog()` or `queues(shard)` is another machine from here on, over the
-  /// new state. The old one is gone, so no checkpoint of it may be under way.
-  /// **Errors** invalid_argument: the log does not name this state; corrupt, node_failed: the old machine is
-  /// still there, but the shard has to stop. **Thread** the strand.
+  /// Installs the snapshot once that commit is durable. `catalog()` or `queues(shard)` then returns a new
+  /// machine over the new state. The old one is destroyed, so it must have no checkpoint in progress.
+  /// **Errors** invalid_argument: the log does not record this snapshot; corrupt, node_failed: the old
+  /// machine remains, but the shard must stop.
+  /// **Thread** the shard's strand.
   virtual Result<void> take_over(ShardId, const SnapshotMeta&) { return errc::not_supported; }
 
-  /// A shard with tables that nobody uses any more: `strip` is to be called with it, and then this again.
-  /// **Errors** corrupt, node_failed. **Thread** the strand.
+  /// A shard that has obsolete tables, if any. Call `strip` with it, then ask again.
+  /// **Errors** corrupt, node_failed. **Thread** any; it does not need the table lock.
   virtual Result<std::optional<ShardId>> leftover() { return std::optional<ShardId>(); }
 
-  /// Removes a part of these tables, some milliseconds' worth. **Errors** storage_full: nothing happened;
-  /// corrupt; node_failed. **Thread** checkpoint lane; blocks on the disk.
+  /// Removes a part of the shard's obsolete tables, which takes a few milliseconds. Does nothing if it has
+  /// none.
+  /// **Errors** storage_full: nothing was changed; corrupt; node_failed.
+  /// **Thread** `Lane::checkpoint`; blocks on the disk.
   virtual Result<void> strip(ShardId) { return errc::not_supported; }
 
-  /// Copies the files, damaged as they are, to a place of their own for people to look at. Where that is;
-  /// empty: this store has none. `look` as in a copy.
-  /// **Errors** limit_exceeded: several lie there already; those of `StoreCopier::copy`. **Thread** any, one
-  /// at a time; blocks on the disk. **Durable** on return.
+  /// Quarantines an unverified copy of the corrupt files for later analysis. Returns its location, which is
+  /// empty if this store has no files. `look` is used as in `StoreCopier::copy`.
+  /// **Errors** limit_exceeded: there are too many such copies already; those of `StoreCopier::copy`.
+  /// **Thread** any, one at a time; blocks on the disk. **Durable** on return.
   virtual Result<std::string> set_aside(Look /*look*/) { return std::string(); }
 };
 

@@ -28,7 +28,8 @@ class VerifiedBuckets {
   }
 
  private:
-  static constexpr std::size_t buckets_max = 65'536;
+  /// Per shard. Only the two durable shards of queues are likely to reach it.
+  static constexpr std::size_t buckets_max = 32'768;
   std::unordered_set<std::string> known_;
 };
 

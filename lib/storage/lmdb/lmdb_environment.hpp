@@ -27,7 +27,8 @@ inline Bytes bytes_of(const MDB_val& value) noexcept {
   return {static_cast<const std::byte*>(value.mv_data), value.mv_size};
 }
 
-/// Enough for two read snapshots of all shards, and for the older ones pinned by pending payload reads.
+/// A read snapshot takes two readers. This is enough for the current and the next one of every durable shard,
+/// and for over a hundred older ones that streams and pending payload reads pin.
 inline constexpr unsigned lmdb_readers_max = 254;
 /// The size of `lock.mdb`: a header of three 64-byte lines, and one line for each reader but the first.
 inline constexpr std::uint64_t lmdb_lock_file_size = (lmdb_readers_max - 1) * 64 + 3 * 64;

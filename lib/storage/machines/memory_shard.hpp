@@ -13,7 +13,7 @@
 
 namespace peerq::storage {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class MemoryShard {
  public:
   using Tables = MemoryTables;

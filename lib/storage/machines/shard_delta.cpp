@@ -26,6 +26,7 @@ Result<void> ShardDelta::open() {
   // After a snapshot is installed, the budget still holds the figures of the previous state.
   budget_->set_active(shard_, 0, 0);
   budget_->set_frozen(shard_, 0);
+  if (auto refreshed = store_->refresh(shard_); !refreshed) return refreshed;
   try {
     if (auto row = tables_.find<ShardRow>({})) {
       saved_ = now_ = *row;
@@ -72,7 +73,8 @@ void ShardDelta::update_budget() {
 }
 
 bool ShardDelta::checkpoint_due() const noexcept {
-  if (phase_ != Phase::idle || now_.applied == saved_.applied) return false;
+  // Does not read `phase_`, which `write` may be changing on another thread.
+  if (tables_.frozen() != nullptr || now_.applied == saved_.applied) return false;
   return budget_->freeze_due(shard_, dirty_pages_, log_bytes_);
 }
 
@@ -114,7 +116,7 @@ Result<void> ShardDelta::write() {
 Result<engine::Checkpoint> ShardDelta::finish() {
   PEERQ_ASSERT(phase_ == Phase::written);
   // Refresh first: the old snapshot does not contain the rows of the frozen level.
-  if (auto refreshed = store_->refresh(); !refreshed) return std::move(refreshed).error();
+  if (auto refreshed = store_->refresh(shard_); !refreshed) return std::move(refreshed).error();
   tables_.drop_frozen();
   phase_ = Phase::idle;
   budget_->set_frozen(shard_, 0);

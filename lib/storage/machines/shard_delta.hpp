@@ -19,14 +19,15 @@
 
 namespace peerq::storage {
 
-/// The store and the budget must outlive it. **Thread** the strand, except for `write`.
+/// The store and the budget must outlive it. **Thread** the shard's strand, except for `write`.
 class ShardDelta {
  public:
   using Tables = DeltaTables<DiskBase>;
 
   ShardDelta(ShardId shard, StateStore& store, DeltaBudget& budget);
 
-  /// Loads the shard row of the last checkpoint. **Errors** corrupt, node_failed.
+  /// Refreshes the shard's read snapshot and loads the shard row of the last checkpoint. No write may be in
+  /// progress. **Errors** corrupt, node_failed.
   Result<void> open();
 
   Tables& tables() noexcept { return tables_; }

@@ -13,6 +13,7 @@ namespace peerq::storage {
 
 Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Dependencies dependencies) {
   std::unique_ptr<StoreMachines> machines(new StoreMachines(std::move(dependencies)));
+  machines->queues_.resize(durable_shards);
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
     auto log = machines->dependencies_.log->state(ShardId(shard));
     if (!log) return std::move(log).error();
@@ -21,13 +22,14 @@ Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Dependencies dependen
     const bool may_be_damaged = machines->dependencies_.opens_damaged && ShardId(shard) != interval_shard;
     if (auto made = machines->make(ShardId(shard), may_be_damaged); !made) return std::move(made).error();
   }
-  machines->queues_[memory_shard.value] = make_memory_queue_machine();
+  static_assert(memory_shard.value == durable_shards);
+  machines->queues_.push_back(make_memory_queue_machine());
   machines->dependencies_.budget->poll_disk_space();
   return machines;
 }
 
 port::QueueMachine& StoreMachines::queues(ShardId shard) noexcept {
-  PEERQ_ASSERT(shard.value >= 1 && shard.value < shard_count);
+  PEERQ_ASSERT(shard.value >= 1 && shard.value < queues_.size());
   return *queues_[shard.value];
 }
 
@@ -61,9 +63,14 @@ Result<void> StoreMachines::check_bounds(ShardId shard, const port::StateMachine
                   dependencies_.place, shard.value, applied.value, log->first.value, log->last.value));
 }
 
+Result<void> StoreMachines::refresh(ShardId shard) {
+  return shard.value < durable_shards ? dependencies_.state->refresh(shard) : Result<void>();
+}
+
 Result<std::unique_ptr<port::StateReceiver>> StoreMachines::receive(ShardId shard) {
   if (shard.value >= durable_shards)
     return Error(errc::not_supported, "an in-memory shard cannot install a snapshot");
+  const std::lock_guard lock(mutex_);
   const bool is_free = claims_[shard.value].expired() && !dependencies_.state->has_staging_rows(shard);
   if (!is_free) return std::unique_ptr<port::StateReceiver>();
   SnapshotReceiver::Options options{.shard = shard, .generation = generations_[shard.value] + 1};
@@ -85,34 +92,41 @@ Result<void> StoreMachines::take_over(ShardId shard, const port::SnapshotMeta& s
   if (!is_recorded)
     return Error(errc::invalid_argument, "cannot install a snapshot that is not recorded in the log");
   dependencies_.state->swap_sets(shard);
-  auto taken = dependencies_.state->refresh();
-  if (taken) taken = make(shard, false);
-  if (!taken) {
+  if (auto taken = make(shard, false); !taken) {
     // Restore the old tables for the old machine, which runs until the caller stops the shard.
     dependencies_.state->swap_sets(shard);
-    (void)dependencies_.state->refresh();
+    (void)refresh(shard);
     return taken;
   }
+  const std::lock_guard lock(mutex_);
   generations_[shard.value] = state.generation;
   claims_[shard.value].reset();
   return {};
 }
 
+/// Whether the staging set has rows that belong neither to a receiver nor to a snapshot awaiting `take_over`.
+Result<bool> StoreMachines::has_obsolete_tables(ShardId shard) {
+  const std::lock_guard lock(mutex_);
+  if (!dependencies_.state->has_staging_rows(shard) || !claims_[shard.value].expired()) return false;
+  auto log = dependencies_.log->state(shard);
+  if (!log) return std::move(log).error();
+  return log->snapshot.generation == generations_[shard.value];
+}
+
 Result<std::optional<ShardId>> StoreMachines::leftover() {
-  // Freed pages can be reused only once no read snapshot refers to them.
-  if (std::exchange(collected_, false)) {
-    if (auto refreshed = dependencies_.state->refresh(); !refreshed) return std::move(refreshed).error();
-  }
   for (std::uint32_t number = 0; number < durable_shards; ++number) {
-    const ShardId shard(number);
-    if (!dependencies_.state->has_staging_rows(shard) || !claims_[number].expired()) continue;
-    auto log = dependencies_.log->state(shard);
-    if (!log) return std::move(log).error();
-    if (log->snapshot.generation != generations_[number]) continue;  // awaits installation
-    collected_ = true;
-    return std::optional(shard);
+    auto obsolete = has_obsolete_tables(ShardId(number));
+    if (!obsolete) return std::move(obsolete).error();
+    if (*obsolete) return std::optional(ShardId(number));
   }
   return std::optional<ShardId>();
+}
+
+Result<void> StoreMachines::strip(ShardId shard) {
+  // `leftover` runs without the table lock, so the set may have been emptied and claimed since it answered.
+  auto obsolete = has_obsolete_tables(shard);
+  if (!obsolete) return std::move(obsolete).error();
+  return *obsolete ? dependencies_.state->collect_staging(shard) : Result<void>();
 }
 
 }  // namespace peerq::storage

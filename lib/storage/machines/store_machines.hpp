@@ -9,8 +9,10 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "peerq/port/store.hpp"
 #include "storage/state/state_store.hpp"
@@ -19,7 +21,7 @@
 
 namespace peerq::storage {
 
-/// The dependencies must outlive it. **Thread** the strand, unless stated otherwise.
+/// The dependencies must outlive it. **Thread** see port::Store.
 class StoreMachines {
  public:
   struct Dependencies {
@@ -43,27 +45,28 @@ class StoreMachines {
   port::QueueMachine& queues(ShardId shard) noexcept;
 
   // These implement the port::Store methods of the same names.
+  Result<void> refresh(ShardId shard);
   Result<std::unique_ptr<port::StateReceiver>> receive(ShardId shard);
   Result<void> take_over(ShardId shard, const port::SnapshotMeta& state);
   Result<std::optional<ShardId>> leftover();
-  /// **Thread** the checkpoint executor queue.
-  Result<void> strip(ShardId shard) { return dependencies_.state->collect_staging(shard); }
+  Result<void> strip(ShardId shard);
 
  private:
   explicit StoreMachines(Dependencies dependencies) : dependencies_(std::move(dependencies)) {}
   Result<void> make(ShardId shard, bool may_be_damaged);
   Result<void> check_bounds(ShardId shard, const port::StateMachine& machine) const;
+  Result<bool> has_obsolete_tables(ShardId shard);
 
   Dependencies dependencies_;
   std::unique_ptr<port::CatalogMachine> catalog_;
   /// By shard; the catalog's element is null.
-  std::array<std::unique_ptr<port::QueueMachine>, shard_count> queues_;
+  std::vector<std::unique_ptr<port::QueueMachine>> queues_;
+  /// Guards the members below. Only a shard's strand changes its elements, so it may read them unlocked.
+  std::mutex mutex_;
   /// By shard: the generation of the state in use.
   std::array<std::uint64_t, durable_shards> generations_{};
   /// By shard: not expired while a receiver has reserved the staging tables.
   std::array<std::weak_ptr<void>, durable_shards> claims_;
-  /// Whether `leftover` has named a shard to collect since it last refreshed the read snapshot.
-  bool collected_ = false;
 };
 
 }  // namespace peerq::storage

@@ -1,6 +1,6 @@
 #pragma once
 // A read snapshot of the state environment. It holds two LMDB read transactions of the same commit, one for
-// the strand and one for payload reads, because only one thread at a time may use a transaction.
+// a shard's strand and one for payload reads, because only one thread at a time may use a transaction.
 
 #include <array>
 #include <memory>

@@ -22,7 +22,6 @@ Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Option
   state->root_checksum_ = *opened;
   attach_environment(space, DataFile::state, state->environment_);
   if (auto found = state->scan_staging_sets(); !found) return std::move(found).error();
-  if (auto refreshed = state->refresh(); !refreshed) return std::move(refreshed).error();
   state->report_pages();
   return state;
 }
@@ -30,9 +29,11 @@ Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Option
 LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets)
     : environment_(std::move(environment)),
       space_(&space),
-      known_(std::make_shared<VerifiedBuckets>()),
       before_second_set_(std::move(sets.before_second_set)) {
-  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) in_use_[shard] = sets.in_use[shard];
+  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
+    in_use_[shard] = sets.in_use[shard];
+    known_[shard] = std::make_shared<VerifiedBuckets>();
+  }
 }
 
 void LmdbState::report_pages() {
@@ -101,14 +102,14 @@ Result<std::shared_ptr<Snapshot>> LmdbState::open_snapshot(std::shared_ptr<Verif
   return std::shared_ptr<Snapshot>(std::move(*snapshot));
 }
 
-Result<void> LmdbState::refresh() {
-  auto snapshot = open_snapshot(known_);
+Result<void> LmdbState::refresh(ShardId shard) {
+  auto snapshot = open_snapshot(known_[shard.value]);
   if (!snapshot) return std::move(snapshot).error();
-  snapshot_ = std::move(*snapshot);
+  snapshots_[shard.value] = std::move(*snapshot);
   return {};
 }
 
-/// The cache of verified buckets is confined to the strand, so a pinned snapshot gets its own.
+/// A shard's cache of verified buckets is confined to its strand, so a pinned snapshot gets its own.
 Result<std::shared_ptr<Snapshot>> LmdbState::pin() {
   return open_snapshot(std::make_shared<VerifiedBuckets>());
 }

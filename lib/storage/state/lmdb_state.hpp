@@ -34,8 +34,10 @@ class LmdbState final : public StagingStateStore {
                                                  std::uint32_t format, DiskSpace& space, StateSets sets = {});
 
   Result<void> write(ShardId shard, const RowSource& rows) override;
-  const std::shared_ptr<Snapshot>& snapshot() const noexcept override { return snapshot_; }
-  Result<void> refresh() override;
+  const std::shared_ptr<Snapshot>& snapshot(ShardId shard) const noexcept override {
+    return snapshots_[shard.value];
+  }
+  Result<void> refresh(ShardId shard) override;
   Result<std::shared_ptr<Snapshot>> pin() override;
 
   Result<void> write_staging(ShardId shard, const RowSource& rows) override;
@@ -63,9 +65,10 @@ class LmdbState final : public StagingStateStore {
   std::shared_ptr<LmdbEnvironment> environment_;
   DiskSpace* space_;
   std::shared_ptr<StateTables> tables_ = std::make_shared<StateTables>();
-  /// Shared by the strand's successive snapshots, so that a refresh does not repeat verification.
-  std::shared_ptr<VerifiedBuckets> known_;
-  std::shared_ptr<Snapshot> snapshot_;
+  /// By shard: shared by its successive snapshots, so that a refresh does not repeat verification.
+  std::array<std::shared_ptr<VerifiedBuckets>, durable_shards> known_;
+  /// By shard. Null until its first refresh, so that a shard without a machine pins no pages.
+  std::array<std::shared_ptr<Snapshot>, durable_shards> snapshots_;
   /// By shard: the set in use, and whether the other set may contain rows.
   std::array<std::atomic<TableSet>, durable_shards> in_use_;
   std::array<std::atomic<bool>, durable_shards> has_staging_rows_{};

@@ -16,7 +16,7 @@ namespace peerq::storage {
 /// A read snapshot: the tables of all shards at one point in time.
 ///
 /// **Thread** `payload` from any thread, one at a time, concurrently with the other methods; those on the
-/// strand. It may be destroyed on any thread.
+/// strand of the shard that owns it. It may be destroyed on any thread.
 /// **Errors** `get` and `next` throw engine::TablesFailure if the disk cannot be read.
 class Snapshot {
  public:
@@ -69,17 +69,21 @@ class StateStore {
   /// **Thread** the checkpoint executor queue.
   virtual Result<void> write(ShardId shard, const RowSource& rows) = 0;
 
-  /// The snapshot that all shards read. **Thread** the strand.
-  virtual const std::shared_ptr<Snapshot>& snapshot() const noexcept = 0;
+  /// The snapshot that a durable shard reads. The shard must have been refreshed at least once.
+  /// **Thread** the shard's strand.
+  virtual const std::shared_ptr<Snapshot>& snapshot(ShardId shard) const noexcept = 0;
 
   // `refresh` and `pin` must not be called while a write is in progress.
 
-  /// Moves all shards to a snapshot of the last commit. **Errors** node_failed. **Thread** the strand.
-  virtual Result<void> refresh() = 0;
+  /// Moves the shard to a snapshot of the last commit. Until all shards have left a commit, the pages that
+  /// later commits free cannot be reused.
+  /// **Errors** corrupt, node_failed.
+  /// **Thread** the shard's strand, concurrently with the reads and refreshes of other shards.
+  virtual Result<void> refresh(ShardId shard) = 0;
 
   /// A separate snapshot of the last commit, for use outside the strand by one thread at a time.
   /// **Errors** node_failed.
-  /// **Thread** the strand.
+  /// **Thread** any.
   virtual Result<std::shared_ptr<Snapshot>> pin() = 0;
 };
 
@@ -100,8 +104,8 @@ class StagingStateStore : public StateStore {
   /// Whether the staging set still has to be emptied before it can receive a snapshot. **Thread** any.
   virtual bool has_staging_rows(ShardId shard) const noexcept = 0;
 
-  /// Exchanges the staging set and the set in use. Readers see the change after the next `refresh`.
-  /// **Thread** the strand, while no write of this shard is in progress.
+  /// Exchanges the staging set and the set in use. The shard sees the change after its next `refresh`.
+  /// **Thread** the shard's strand, while no write of this shard is in progress.
   virtual void swap_sets(ShardId shard) noexcept = 0;
 };
 

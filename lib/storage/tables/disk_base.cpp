@@ -21,7 +21,7 @@ class DiskPayload final : public engine::PayloadSource {
 }  // namespace
 
 std::shared_ptr<engine::PayloadSource> DiskBase::payload(MessageId id) const {
-  return std::make_shared<DiskPayload>(store_->snapshot(), shard_, id);
+  return std::make_shared<DiskPayload>(store_->snapshot(shard_), shard_, id);
 }
 
 void DiskBase::reset_cache(const std::shared_ptr<Snapshot>& now) const {

@@ -18,7 +18,7 @@
 namespace peerq::storage {
 
 /// One shard's tables on disk.
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 /// **Errors** throws engine::TablesFailure: corrupt, node_failed.
 class DiskBase {
  public:
@@ -96,9 +96,9 @@ class DiskBase {
       return last_;
     }
   }
-  /// The store's current snapshot. Clears the cached searches if it has changed.
+  /// The shard's current snapshot. Clears the cached searches if it has changed.
   Snapshot& current() const {
-    const auto& now = store_->snapshot();
+    const auto& now = store_->snapshot(shard_);
     // Compare owners, not addresses: a new snapshot may reuse the address of a destroyed one.
     if (now.owner_before(seen_) || seen_.owner_before(now)) reset_cache(now);
     return *now;

@@ -56,6 +56,7 @@ TEST_CASE("a state of 300 MiB is taken over, and the one before removed, in 32 M
     REQUIRE(meta.has_value());
     REQUIRE(test::name_in_log(driver.store().log(), data_shard, *meta).has_value());
     REQUIRE(driver.store().take_over(data_shard, *meta).has_value());
+    REQUIRE(test::refresh_all(driver.store()).has_value());
     CHECK(driver.machine().applied() == LogIndex(round * 100));
     std::chrono::nanoseconds longest{0};
     std::size_t parts = 0;
@@ -63,6 +64,7 @@ TEST_CASE("a state of 300 MiB is taken over, and the one before removed, in 32 M
       const auto start = std::chrono::steady_clock::now();
       REQUIRE(driver.store().strip(*shard).has_value());
       longest = std::max<std::chrono::nanoseconds>(longest, std::chrono::steady_clock::now() - start);
+      REQUIRE(test::refresh_all(driver.store()).has_value());
       ++parts;
       peak.look();
     }

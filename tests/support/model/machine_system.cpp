@@ -25,11 +25,8 @@ T need(Result<T> result, const char* what) {
 class MemoryHome final : public StateHome {
  public:
   storage::StagingStateStore& store() override { return state_.store(); }
-  void reopen() override { need(state_.store().refresh(), "refresh"); }
-  void swap_sets() override {
-    state_.store().swap_sets(data_shard);
-    reopen();
-  }
+  void reopen() override {}
+  void swap_sets() override { state_.store().swap_sets(data_shard); }
 
  private:
   test::MemoryState state_;
@@ -45,7 +42,6 @@ class LmdbHome final : public StateHome {
   }
   void swap_sets() override {
     state_->swap_sets(data_shard);
-    need(state_->refresh(), "refresh");
     in_use_[data_shard.value] = storage::other_set(in_use_[data_shard.value]);
   }
 

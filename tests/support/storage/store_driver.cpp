@@ -5,6 +5,7 @@
 #include "security/system_entropy.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
+#include "support/storage/streamed_state.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::test {
@@ -159,6 +160,7 @@ Result<void> StoreDriver::checkpoint(ShardId shard) {
   if (auto written = machine.write_checkpoint(); !written) return written;
   auto finished = machine.finish_checkpoint();
   if (!finished) return std::move(finished).error();
+  if (auto refreshed = refresh_all(*store_); !refreshed) return refreshed;
   std::vector<port::LogWrite> writes(1);
   writes[0].shard = shard;
   writes[0].snapshot = port::SnapshotMeta{finished->index, finished->term, finished->configuration_index,

@@ -55,16 +55,25 @@ Result<void> replace_state(port::Store& store, ShardId shard, const Chunks& chun
   auto state = (*receiver)->finish();
   if (!state) return std::move(state).error();
   if (auto named = name_in_log(store.log(), shard, *state); !named) return named;
-  return store.take_over(shard, *state);
+  if (auto taken = store.take_over(shard, *state); !taken) return taken;
+  return refresh_all(store);
 }
 
 Result<std::size_t> strip_all(port::Store& store) {
   for (std::size_t parts = 0;; ++parts) {
+    if (auto refreshed = refresh_all(store); !refreshed) return std::move(refreshed).error();
     auto shard = store.leftover();
     if (!shard) return std::move(shard).error();
     if (!*shard) return parts;
     if (auto stripped = store.strip(**shard); !stripped) return std::move(stripped).error();
   }
+}
+
+Result<void> refresh_all(port::Store& store) {
+  for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
+    if (auto refreshed = store.refresh(shard); !refreshed) return refreshed;
+  }
+  return {};
 }
 
 }  // namespace peerq::test

@@ -44,4 +44,7 @@ Result<void> replace_state(port::Store& store, ShardId shard, const Chunks& chun
 /// Strips until nothing is left over; how many parts.
 Result<std::size_t> strip_all(port::Store& store);
 
+/// Refreshes every durable shard, as a node does after each write to the tables.
+Result<void> refresh_all(port::Store& store);
+
 }  // namespace peerq::test

@@ -47,8 +47,8 @@ class UnreadableState final : public storage::StateStore {
     std::uint64_t pages_per_row(ShardId, engine::TableId) const noexcept override { return 0; }
   };
   Result<void> write(ShardId, const storage::RowSource&) override { return errc::node_failed; }
-  const std::shared_ptr<storage::Snapshot>& snapshot() const noexcept override { return snapshot_; }
-  Result<void> refresh() override { return {}; }
+  const std::shared_ptr<storage::Snapshot>& snapshot(ShardId) const noexcept override { return snapshot_; }
+  Result<void> refresh(ShardId) override { return {}; }
   Result<std::shared_ptr<storage::Snapshot>> pin() override { return snapshot_; }
 
  private:

@@ -53,7 +53,6 @@ struct Target {
     auto received = test::receive_state(stream, data_shard, state.store(), write_bytes);
     if (!received) return std::move(received).error();
     state.store().swap_sets(data_shard);
-    if (auto refreshed = state.store().refresh(); !refreshed) return std::move(refreshed).error();
     return storage::make_queue_machine(data_shard, state.store(), budget);
   }
 };

@@ -119,6 +119,7 @@ void take_over(StoreDriver& driver, const Chunks& chunks, const std::function<vo
   must(test::name_in_log(store.log(), data_shard, *state));
   visit(Step::named);
   must(store.take_over(data_shard, *state));
+  must(test::refresh_all(store));
   receiver.reset();
   visit(Step::taken);
   must(store.strip(store.leftover().value().value()));
