@@ -39,15 +39,12 @@ class Browser {
   Result<MessageInfo> get(QueueId id, MessageId message, Stamps now) const {
     const QueueContext* queue = queues_.inspect(id);
     if (Error error = check_live(queue); error.code != errc::ok) return error;
-    const auto sequence = messages_.locate(*queue, message);
-    if (!sequence || !queue->contains(*sequence)) return errc::message_not_found;
-    const MessageKey key{id, *sequence};
-    const auto row = tables_.template find<MessageRow>(key);
-    if (!row || row->id(key) != message) return errc::message_not_found;
+    const auto found = messages_.find_by_id(*queue, message);
+    if (!found) return errc::message_not_found;
     PageRequest request;
     request.queue = id;
-    if (!matches(*queue, *row, {&request, now})) return errc::message_not_found;
-    return describe(key, *row, now, true);
+    if (!matches(*queue, found->row, {&request, now})) return errc::message_not_found;
+    return describe(found->key, found->row, now, true);
   }
 
   /// `applied` is the log index that the page reports.

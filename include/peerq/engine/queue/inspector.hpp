@@ -18,10 +18,6 @@ namespace peerq::engine {
 inline namespace v1 {
 namespace detail {
 
-inline void keep_earliest(std::optional<WallTime>& earliest, std::optional<WallTime> time) noexcept {
-  if (time && (!earliest || *time < *earliest)) earliest = time;
-}
-
 /// Serves statistics and diagnostics. It changes no table.
 template <Tables T>
 class Inspector {
@@ -51,15 +47,12 @@ class Inspector {
   Result<Explanation> explain(QueueId id, MessageId message, Stamps now) const {
     const QueueContext* queue = queues_.inspect(id);
     if (Error error = check_live(queue); error.code != errc::ok) return error;
-    const auto sequence = messages_.locate(*queue, message);
-    if (!sequence || !queue->contains(*sequence)) return errc::message_not_found;
-    const MessageKey key{id, *sequence};
-    const auto row = tables_.template find<MessageRow>(key);
-    if (!row || row->id(key) != message) return errc::message_not_found;
+    const auto found = messages_.find_by_id(*queue, message);
+    if (!found) return errc::message_not_found;
     Explanation out;
-    out.state = row->state;
-    explain_message(*queue, key, *row, now, out);
-    if (row->group != 0) explain_group(*queue, key, *row, now, out);
+    out.state = found->row.state;
+    explain_message(*queue, found->key, found->row, now, out);
+    if (found->row.group != 0) explain_group(*queue, found->key, found->row, now, out);
     explain_queue(*queue, now, out);
     return out;
   }

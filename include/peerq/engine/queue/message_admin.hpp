@@ -5,7 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <string>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/commands/command.hpp"
@@ -31,10 +30,8 @@ class MessageAdmin {
 
   /// Makes parked messages ready.
   void kick(const Kick& command, Reply& reply) {
-    if (command.ids.size() > limits::batch_max) {
-      return fail(reply, errc::batch_too_large,
-                  "at most " + std::to_string(limits::batch_max) + " messages in a kick");
-    }
+    if (command.ids.size() > limits::batch_max)
+      return fail_batch_too_large(reply, limits::batch_max, "messages in a kick");
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     if (command.ids.empty()) return kick_front(*queue, command.max_messages, reply);
@@ -46,10 +43,8 @@ class MessageAdmin {
   void cancel(const Cancel& command, Reply& reply) {
     if (command.ids.empty())
       return fail(reply, errc::invalid_argument, "a cancel needs at least one message");
-    if (command.ids.size() > limits::batch_max) {
-      return fail(reply, errc::batch_too_large,
-                  "at most " + std::to_string(limits::batch_max) + " messages in a cancel");
-    }
+    if (command.ids.size() > limits::batch_max)
+      return fail_batch_too_large(reply, limits::batch_max, "messages in a cancel");
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     reply.items.reserve(command.ids.size());

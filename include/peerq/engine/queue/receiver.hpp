@@ -121,6 +121,9 @@ class Receiver {
     std::uint64_t following = 0;
     /// Bit n is set while level n may still have a message.
     std::uint16_t levels = (1U << limits::priority_count) - 1;
+
+    /// Notes that this level has no message left.
+    void drop_level(int level) noexcept { levels = static_cast<std::uint16_t>(levels & ~(1U << level)); }
   };
 
   /// One queue's part in a receive from several.
@@ -298,7 +301,7 @@ class Receiver {
       const auto level = static_cast<std::uint8_t>(std::bit_width(batch.levels) - 1);
       auto candidate = next_at_level(queue, level, batch);
       if (candidate || batch.budget == 0) return candidate;
-      batch.levels = static_cast<std::uint16_t>(batch.levels & ~(1U << level));
+      batch.drop_level(level);
     }
     return std::nullopt;
   }
@@ -322,7 +325,7 @@ class Receiver {
       }
       auto candidate = next_at_level(queue, static_cast<std::uint8_t>(best), batch);
       if (candidate || batch.budget == 0) return candidate;
-      batch.levels = static_cast<std::uint16_t>(batch.levels & ~(1U << best));
+      batch.drop_level(best);
     }
     return std::nullopt;
   }
@@ -333,7 +336,7 @@ class Receiver {
       const auto level = static_cast<std::uint8_t>(std::bit_width(batch.levels) - 1);
       if (next_at_level(queue, level, batch)) return true;
       if (batch.budget == 0) return false;
-      batch.levels = static_cast<std::uint16_t>(batch.levels & ~(1U << level));
+      batch.drop_level(level);
     }
     return false;
   }
@@ -348,7 +351,7 @@ class Receiver {
       auto candidate = next_at_level(queue, level, batch);
       if (batch.budget == 0) return std::nullopt;
       if (!candidate) {
-        batch.levels = static_cast<std::uint16_t>(batch.levels & ~(1U << level));
+        batch.drop_level(level);
         continue;
       }
       const auto waited = (entry_.wall() - candidate->found.row.retention_base()).count();

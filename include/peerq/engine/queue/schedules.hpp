@@ -81,19 +81,10 @@ class Schedules {
     } else {
       ++count.count;
     }
-    if (first) {
-      tables_.template insert<ScheduleCountRow>(SingleKey{}, count);
-    } else {
-      tables_.template update<ScheduleCountRow>(SingleKey{}, count);
-    }
+    write_row<ScheduleCountRow>(tables_, !first, SingleKey{}, count);
     add_runs(row, command.runs_ms);
-    if (before) {
-      tables_.template update<ScheduleRow>(key, row);
-      tables_.template update<ScheduleBodyRow>(key, body);
-    } else {
-      tables_.template insert<ScheduleRow>(key, row);
-      tables_.template insert<ScheduleBodyRow>(key, body);
-    }
+    write_row<ScheduleRow>(tables_, before.has_value(), key, row);
+    write_row<ScheduleBodyRow>(tables_, before.has_value(), key, body);
     arm(key, row);
   }
 

@@ -35,10 +35,8 @@ class Sender {
   void send(const Send& command, Reply& reply) {
     if (command.items.empty())
       return fail(reply, errc::invalid_argument, "a send needs at least one message");
-    if (command.items.size() > limits::send_entries_max) {
-      return fail(reply, errc::batch_too_large,
-                  "at most " + std::to_string(limits::send_entries_max) + " messages in a send");
-    }
+    if (command.items.size() > limits::send_entries_max)
+      return fail_batch_too_large(reply, limits::send_entries_max, "messages in a send");
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     if (command.atomic && !prepare_atomic(*queue, command, reply)) return;

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <string>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
@@ -35,10 +34,8 @@ class Settler {
   void settle(const Settle& command, bool whole, Reply& reply) {
     if (command.items.empty())
       return fail(reply, errc::invalid_argument, "a batch needs at least one receipt");
-    if (command.items.size() > limits::batch_max) {
-      return fail(reply, errc::batch_too_large,
-                  "at most " + std::to_string(limits::batch_max) + " receipts in a batch");
-    }
+    if (command.items.size() > limits::batch_max)
+      return fail_batch_too_large(reply, limits::batch_max, "receipts in a batch");
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     reply.items.reserve(command.items.size());

@@ -145,11 +145,9 @@ class Sweeper {
     if (entry_.is_expiry_suspended(queue))
       return timers_.arm_retention_at(queue, entry_.wall() + limits::full_disk_respite);
     std::optional<WallTime> head;
-    const auto consider = [&](std::optional<WallTime> base) {
-      if (base && (!head || *base < *head)) head = base;
-    };
-    for (std::uint8_t lane = 0; lane < limits::lane_count; ++lane) consider(expire_fresh(queue, lane, at));
-    consider(expire_aged(queue, at));
+    for (std::uint8_t lane = 0; lane < limits::lane_count; ++lane)
+      keep_earliest(head, expire_fresh(queue, lane, at));
+    keep_earliest(head, expire_aged(queue, at));
     if (entry_.due_budget == 0) return timers_.arm_retention_at(queue, at);
     if (head) timers_.arm_retention(queue, *head);
   }

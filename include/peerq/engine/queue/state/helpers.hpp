@@ -1,12 +1,14 @@
 #pragma once
 // Stateless helpers for error replies and row access, used by all parts of the queue engine.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "peerq/base/errc.hpp"
+#include "peerq/base/time.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/queue_context.hpp"
 #include "peerq/engine/rows/tables.hpp"
@@ -22,6 +24,11 @@ inline void fail(Reply& reply, errc code, std::string detail = {}) {
 }
 
 inline void fail(Reply& reply, Error error) { fail(reply, error.code, std::move(error.detail)); }
+
+/// Rejects a batch of more than `max` items. `items` completes the detail, as in "messages in a send".
+inline void fail_batch_too_large(Reply& reply, std::size_t max, const char* items) {
+  fail(reply, errc::batch_too_large, "at most " + std::to_string(max) + " " + items);
+}
 
 /// Reports rows that contradict each other, which stops the shard (S55).
 [[noreturn]] inline void throw_corrupt(const char* what, const MessageKey& key) {
@@ -39,6 +46,11 @@ inline Error check_live(const QueueContext* queue) {
 /// A message without a group stores no priority: its lane is its priority.
 inline std::uint8_t priority_of(const MessageKey& key, const MessageRow& row) noexcept {
   return row.group != 0 ? row.priority : key.sequence.lane();
+}
+
+/// Lowers `earliest` to `time`. An empty value stands for no time.
+inline void keep_earliest(std::optional<WallTime>& earliest, std::optional<WallTime> time) noexcept {
+  if (time && (!earliest || *time < *earliest)) earliest = time;
 }
 
 /// Like `first`, but allows `from` to be at or beyond `to`.

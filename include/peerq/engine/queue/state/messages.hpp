@@ -59,8 +59,7 @@ class Messages {
       tables_.template insert<MessageRow>(key, row);
       return enter_ready(queue, key, row);
     }
-    if (row.expires.ms != 0)
-      timers_.insert_message_timer({row.expires, key.queue, key.sequence, WallDue::time_to_live});
+    arm_time_to_live(key, row);
     if (row.due.ms != 0) {
       if (row.group == 0) lane.add_other();
       row.state = MessageState::delayed;
@@ -95,8 +94,7 @@ class Messages {
     row.state = MessageState::delayed;
     ++queue.row.delayed;
     timers_.insert_message_timer({row.due, key.queue, key.sequence, WallDue::delay});
-    if (row.expires.ms != 0)
-      timers_.insert_message_timer({row.expires, key.queue, key.sequence, WallDue::time_to_live});
+    arm_time_to_live(key, row);
     tables_.template update<MessageRow>(key, row);
   }
 
@@ -176,6 +174,16 @@ class Messages {
     const auto foreign = tables_.template find<ForeignRow>({queue.id, id});
     if (!foreign) return std::nullopt;
     return foreign->sequence;
+  }
+
+  /// Returns the stored message with this id, unless it was purged. Does not apply what is overdue.
+  std::optional<Found<MessageRow>> find_by_id(const QueueContext& queue, MessageId id) const {
+    const auto sequence = locate(queue, id);
+    if (!sequence || !queue.contains(*sequence)) return std::nullopt;
+    const MessageKey key{queue.id, *sequence};
+    const auto row = tables_.template find<MessageRow>(key);
+    if (!row || row->id(key) != id) return std::nullopt;
+    return Found<MessageRow>{key, *row};
   }
 
   /// The lane's first ready message that is not fresh, or the end of the lane.
@@ -262,14 +270,19 @@ class Messages {
     }
   }
 
+  /// Sets the time-to-live timer if the message has a time-to-live.
+  void arm_time_to_live(const MessageKey& key, const MessageRow& row) {
+    if (row.expires.ms != 0)
+      timers_.insert_message_timer({row.expires, key.queue, key.sequence, WallDue::time_to_live});
+  }
+
   /// Indexes a ready or parked message for retention and time-to-live.
   void insert_expiry_rows(QueueContext& queue, const MessageKey& key, const MessageRow& row) {
     const AgedRow::Key aged{key.queue, row.retention_base(), key.sequence};
     tables_.template insert<AgedRow>(aged, AgedRow{});
     queue.aged.note(aged);
     timers_.arm_retention(queue, row.retention_base());
-    if (row.expires.ms != 0)
-      timers_.insert_message_timer({row.expires, key.queue, key.sequence, WallDue::time_to_live});
+    arm_time_to_live(key, row);
   }
 
   void erase_message_rows(QueueContext& queue, const MessageKey& key, const MessageRow& row) {
