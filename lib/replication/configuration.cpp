@@ -92,11 +92,7 @@ Result<std::vector<Server>> decode_configuration(Bytes bytes) {
 Result<LoggedConfigurations> configurations_in(port::Log& log, ShardId shard,
                                                const port::ShardLogState& found) {
   LoggedConfigurations out;
-  const port::SnapshotMeta& snapshot = found.snapshot;
-  if (!snapshot.configuration.empty()) {
-    out.records.push_back({snapshot.configuration_index, snapshot.term, port::EntryType::change,
-                           SharedBytes::copy(as_bytes(snapshot.configuration))});
-  }
+  if (!found.snapshot.configuration.empty()) out.records.push_back(configuration_of(found.snapshot));
   for (LogIndex at = found.first; at <= found.last; at = next(at)) {
     const auto read = log.read(shard, at, found.last, [&](const port::LogRecord& record) {
       if (record.type == port::EntryType::change) out.records.push_back(record);

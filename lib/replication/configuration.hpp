@@ -3,6 +3,7 @@
 // libraft 0.22 writes and reads for RAFT_CHANGE, so that a log of one peer can become a Raft peer's log as it
 // is. Format: docs/internals/wire_formats.md, configuration.
 
+#include <algorithm>
 #include <vector>
 
 #include "peerq/base/bytes.hpp"
@@ -15,6 +16,25 @@ namespace peerq::replication {
 
 using port::Server;
 using port::ServerRole;
+
+inline bool is_voter(const Server& server) noexcept { return server.role == ServerRole::voter; }
+
+/// Null if no server has this id.
+inline const Server* find_server(const std::vector<Server>& servers, PeerId id) noexcept {
+  const auto found = std::ranges::find(servers, id, &Server::id);
+  return found == servers.end() ? nullptr : &*found;
+}
+
+inline bool has_voter(const std::vector<Server>& servers, PeerId id) noexcept {
+  const Server* const server = find_server(servers, id);
+  return server != nullptr && is_voter(*server);
+}
+
+/// The snapshot's configuration as a record. It has the snapshot's term.
+inline port::LogRecord configuration_of(const port::SnapshotMeta& snapshot) {
+  return {snapshot.configuration_index, snapshot.term, port::EntryType::change,
+          SharedBytes::copy(as_bytes(snapshot.configuration))};
+}
 
 /// The servers, in the order that the cluster agreed on: at least one, ids and addresses distinct.
 SharedBytes encode_configuration(const std::vector<Server>& servers);

@@ -1,6 +1,6 @@
 #pragma once
-// How many bytes of records a log has behind each of its entries, without reading it: 8 bytes an entry, much
-// less than the engine keeps of it.
+// The total size of the records after any entry of a log, without reading them. It costs 8 bytes per entry,
+// much less than libraft keeps.
 
 #include <cstddef>
 #include <cstdint>
@@ -12,17 +12,17 @@ namespace peerq::replication {
 
 class LogSizes {
  public:
-  /// The log holds nothing yet, and begins behind this entry.
+  /// An empty log that begins after this entry.
   explicit LogSizes(LogIndex before) noexcept : before_(before) {}
 
   void append(std::size_t record_bytes) { ends_.push_back(end() + record_bytes); }
 
-  /// Forgets everything from here on.
+  /// Removes the entries from `from` on.
   void cut(LogIndex from) noexcept {
     while (!ends_.empty() && last() >= from) ends_.pop_back();
   }
 
-  /// The log begins behind `index` from now on.
+  /// Removes the entries up to `index`.
   void trim(LogIndex index) noexcept {
     for (; !ends_.empty() && before_ < index; before_ = next(before_)) {
       begin_ = ends_.front();
@@ -30,7 +30,7 @@ class LogSizes {
     }
   }
 
-  /// Of the records after `index`, as far as the log still has them.
+  /// The bytes of the records after `index` that are still in the log.
   std::uint64_t behind(LogIndex index) const noexcept {
     if (index >= last()) return 0;
     return end() - (index <= before_ ? begin_ : ends_[index.value - before_.value - 1]);
@@ -41,7 +41,7 @@ class LogSizes {
   std::uint64_t end() const noexcept { return ends_.empty() ? begin_ : ends_.back(); }
 
   LogIndex before_;
-  /// Where the first record begins and each one ends, counted from the first that there ever was here.
+  /// The offsets at which the first record begins and each one ends, from the first that was ever appended.
   std::uint64_t begin_ = 0;
   std::deque<std::uint64_t> ends_;
 };

@@ -28,13 +28,6 @@ struct RaftEngine {
   size_t messages_max;
 };
 
-/* A process without memory cannot keep a promise to other peers. */
-static void* grown(void* memory, size_t count, size_t size) {
-  void* out = realloc(memory, count * size);
-  if (out == NULL) abort();
-  return out;
-}
-
 static struct raft_configuration configuration_of(const void* bytes, size_t size) {
   struct raft_configuration out;
   struct raft_buffer buffer = {(void*)bytes, size};
@@ -74,13 +67,7 @@ static RaftEngineMessage message_of(const struct raft_message* message) {
   out.type = (int)message->type;
   out.peer = message->server_id;
   switch (message->type) {
-    case RAFT_APPEND_ENTRIES:
-      out.term = message->append_entries.term;
-      out.index = message->append_entries.prev_log_index;
-      out.index_term = message->append_entries.prev_log_term;
-      out.commit = message->append_entries.leader_commit;
-      out.entry_count = message->append_entries.n_entries;
-      break;
+    case RAFT_APPEND_ENTRIES: out.index = message->append_entries.prev_log_index; break;
     case RAFT_APPEND_ENTRIES_RESULT:
       out.term = message->append_entries_result.term;
       out.index = message->append_entries_result.last_log_index;
@@ -91,18 +78,14 @@ static RaftEngineMessage message_of(const struct raft_message* message) {
       out.index = message->request_vote.last_log_index;
       out.index_term = message->request_vote.last_log_term;
       out.disrupts_leader = message->request_vote.disrupt_leader;
-      out.is_trial = message->request_vote.pre_vote;
+      out.is_pre_vote = message->request_vote.pre_vote;
       break;
     case RAFT_REQUEST_VOTE_RESULT:
       out.term = message->request_vote_result.term;
       out.granted = message->request_vote_result.vote_granted;
-      out.is_trial = message->request_vote_result.pre_vote;
+      out.is_pre_vote = message->request_vote_result.pre_vote;
       break;
-    case RAFT_INSTALL_SNAPSHOT:
-      out.term = message->install_snapshot.term;
-      out.index = message->install_snapshot.last_index;
-      out.index_term = message->install_snapshot.last_term;
-      break;
+    case RAFT_INSTALL_SNAPSHOT: break;
     case RAFT_TIMEOUT_NOW:
       out.term = message->timeout_now.term;
       out.index = message->timeout_now.last_log_index;
@@ -116,7 +99,8 @@ static void report_messages(RaftEngine* engine, const struct raft_update* from, 
   if ((from->flags & changed_messages) == 0) return;
   if (from->messages.n > engine->messages_max) {
     engine->messages_max = from->messages.n;
-    engine->messages = grown(engine->messages, engine->messages_max, sizeof(*engine->messages));
+    engine->messages = realloc(engine->messages, engine->messages_max * sizeof(*engine->messages));
+    if (engine->messages == NULL) abort(); /* without memory this peer cannot keep its promises */
   }
   for (unsigned i = 0; i < from->messages.n; ++i) engine->messages[i] = message_of(&from->messages.batch[i]);
   to->messages = engine->messages;
@@ -153,20 +137,29 @@ static struct raft_event event_of(enum raft_event_type type) {
   return event;
 }
 
+static struct raft_message message_from(uint64_t peer, enum raft_message_type type) {
+  struct raft_message message;
+  memset(&message, 0, sizeof(message));
+  message.type = type;
+  message.server_id = peer;
+  message.server_address = "";
+  return message;
+}
+
 bool raft_engine_is_supported(void) { return raft_probe_ownership(); }
 
-RaftEngine* raft_engine_open(const RaftEngineOptions* options) {
+RaftEngine* raft_engine_open(uint64_t id, unsigned seed, unsigned election_timeout_ms) {
   RaftEngine* engine = calloc(1, sizeof(*engine));
   if (engine == NULL) return NULL;
-  if (raft_init(&engine->raft, NULL, NULL, options->id, "") != 0) {
+  if (raft_init(&engine->raft, NULL, NULL, id, "") != 0) {
     free(engine);
     return NULL;
   }
   /* Before any step: the one it comes with writes into memory that all threads share. */
   engine->raft.tracer = NULL;
-  raft_seed(&engine->raft, options->seed);
+  raft_seed(&engine->raft, seed);
   raft_set_pre_vote(&engine->raft, true);
-  raft_set_election_timeout(&engine->raft, options->election_timeout_ms);
+  raft_set_election_timeout(&engine->raft, election_timeout_ms);
   return engine;
 }
 
@@ -238,11 +231,7 @@ static int step_as_voter(RaftEngine* engine, uint64_t now, struct raft_event* ev
 
 int raft_engine_receive(RaftEngine* engine, uint64_t now, const RaftEngineMessage* message,
                         RaftEngineUpdate* update) {
-  struct raft_message received;
-  memset(&received, 0, sizeof(received));
-  received.type = (enum raft_message_type)message->type;
-  received.server_id = message->peer;
-  received.server_address = "";
+  struct raft_message received = message_from(message->peer, (enum raft_message_type)message->type);
   struct raft_event event = event_of(RAFT_RECEIVE);
   event.receive.message = &received;
   switch (received.type) {
@@ -251,7 +240,6 @@ int raft_engine_receive(RaftEngine* engine, uint64_t now, const RaftEngineMessag
       received.append_entries_result.version = result_version;
       received.append_entries_result.term = message->term;
       received.append_entries_result.last_log_index = message->index;
-      received.append_entries_result.rejected = message->rejected;
       break;
     case RAFT_REQUEST_VOTE:
       received.request_vote.version = vote_version;
@@ -260,14 +248,14 @@ int raft_engine_receive(RaftEngine* engine, uint64_t now, const RaftEngineMessag
       received.request_vote.last_log_index = message->index;
       received.request_vote.last_log_term = message->index_term;
       received.request_vote.disrupt_leader = message->disrupts_leader;
-      received.request_vote.pre_vote = message->is_trial;
-      if (message->from_listener) return step_as_voter(engine, now, &event, update);
+      received.request_vote.pre_vote = message->is_pre_vote;
+      if (message->as_voter) return step_as_voter(engine, now, &event, update);
       break;
     case RAFT_REQUEST_VOTE_RESULT:
       received.request_vote_result.version = vote_version;
       received.request_vote_result.term = message->term;
       received.request_vote_result.vote_granted = message->granted;
-      received.request_vote_result.pre_vote = message->is_trial;
+      received.request_vote_result.pre_vote = message->is_pre_vote;
       break;
     case RAFT_TIMEOUT_NOW:
       received.timeout_now.term = message->term;
@@ -315,20 +303,15 @@ int raft_engine_configured(RaftEngine* engine, uint64_t now, uint64_t index, con
 }
 
 int raft_engine_snapshot(RaftEngine* engine, uint64_t now, const RaftEngineSnapshot* snapshot,
-                         unsigned trailing, RaftEngineUpdate* update) {
+                         RaftEngineUpdate* update) {
   struct raft_event event = event_of(RAFT_SNAPSHOT);
   event.snapshot.metadata = metadata_of(snapshot);
-  event.snapshot.trailing = trailing;
   return step(engine, now, &event, update);
 }
 
 int raft_engine_install(RaftEngine* engine, uint64_t now, uint64_t leader, uint64_t term,
                         const RaftEngineSnapshot* snapshot, RaftEngineUpdate* update) {
-  struct raft_message received;
-  memset(&received, 0, sizeof(received));
-  received.type = RAFT_INSTALL_SNAPSHOT;
-  received.server_id = leader;
-  received.server_address = "";
+  struct raft_message received = message_from(leader, RAFT_INSTALL_SNAPSHOT);
   received.install_snapshot.term = term;
   received.install_snapshot.last_index = snapshot->index;
   received.install_snapshot.last_term = snapshot->term;

@@ -27,7 +27,7 @@ enum RaftEngineMessageType {
   raft_message_vote = 3,
   raft_message_vote_result = 4,
   raft_message_install = 5,
-  raft_message_take_over = 6,
+  raft_message_timeout_now = 6,
 };
 
 typedef struct {
@@ -44,24 +44,24 @@ typedef struct {
   /* From whom, or to whom. */
   uint64_t peer;
   uint64_t term;
-  /* append: the entry before the first; append_result: the last one that is stored; vote, take_over: the last
-   * one; install: the last one that the state holds. */
+  /* append: the entry before the first; append_result: the last one that is stored; vote, timeout_now: the
+   * last one in the log. */
   uint64_t index;
   uint64_t index_term;
-  /* append only: what the leader knows to be committed, and the entries. In a message to be sent only their
-   * number is known: they are those that follow `index` in the log. */
+  /* A received append only: the leader's commit index, and the entries. An outgoing append has only `peer`
+   * and `index`. */
   uint64_t commit;
   const RaftEngineEntry* entries;
   size_t entry_count;
-  /* append_result: 0, or the `index` that did not fit. */
+  /* An outgoing append_result: 0, or the `index` that did not match. */
   uint64_t rejected;
   bool granted;
-  /* vote, vote_result: asks who would vote, before there is a new term. */
-  bool is_trial;
-  /* vote: the leader itself gave way. */
+  /* vote, vote_result: part of a pre-vote, which begins no term. */
+  bool is_pre_vote;
+  /* vote: vote even if a leader is known, as in a leadership transfer. */
   bool disrupts_leader;
-  /* vote: the answer is that of one that votes, though this peer only listens. */
-  bool from_listener;
+  /* vote: answer as a voter, although this peer is a learner. */
+  bool as_voter;
 } RaftEngineMessage;
 
 typedef struct {
@@ -86,12 +86,6 @@ typedef struct {
   size_t message_count;
 } RaftEngineUpdate;
 
-typedef struct {
-  uint64_t id;
-  unsigned seed;
-  unsigned election_timeout_ms;
-} RaftEngineOptions;
-
 enum RaftEngineState {
   raft_state_follower = 1,
   raft_state_candidate = 2,
@@ -102,7 +96,7 @@ enum RaftEngineState {
 bool raft_engine_is_supported(void);
 
 /* Null without memory. */
-RaftEngine* raft_engine_open(const RaftEngineOptions* options);
+RaftEngine* raft_engine_open(uint64_t id, unsigned seed, unsigned election_timeout_ms);
 void raft_engine_close(RaftEngine* engine);
 
 /* The first event. `snapshot` may be null. */
@@ -118,9 +112,9 @@ int raft_engine_persisted(RaftEngine* engine, uint64_t now, uint64_t index, Raft
 /* The configuration at `index` is committed. */
 int raft_engine_configured(RaftEngine* engine, uint64_t now, uint64_t index, const void* configuration,
                            size_t configuration_size, RaftEngineUpdate* update);
-/* State up to `snapshot` is durable; `trailing` entries up to it stay in the log. */
+/* The tables are durable up to `snapshot`, and the entries up to it leave the log. */
 int raft_engine_snapshot(RaftEngine* engine, uint64_t now, const RaftEngineSnapshot* snapshot,
-                         unsigned trailing, RaftEngineUpdate* update);
+                         RaftEngineUpdate* update);
 /* A state that `leader` sent in `term` is complete here, and is durable. */
 int raft_engine_install(RaftEngine* engine, uint64_t now, uint64_t leader, uint64_t term,
                         const RaftEngineSnapshot* snapshot, RaftEngineUpdate* update);

@@ -1,29 +1,90 @@
 #include "replication/raft_replicator.hpp"
 
 #include <algorithm>
+#include <cstddef>
 #include <string>
 #include <utility>
+#include <variant>
 
 #include "peerq/base/plant.hpp"
 
 namespace peerq::replication {
 
-RaftReplicator::RaftReplicator(const RaftOptions& options, const port::ShardLogState& found)
-    : options_(options),
-      terms_(LogIndex(found.first.value - 1),
-             found.first == next(found.snapshot.index) ? found.snapshot.term : Term()),
-      sizes_(terms_.last()),
-      checkpoint_(found.snapshot.index),
-      checkpoint_term_(found.snapshot.term),
-      generation_(found.snapshot.generation),
-      committed_(found.snapshot.index) {
-  const RaftEngineOptions engine{
-      .id = options.self.value,
-      .seed = options.seed,
-      .election_timeout_ms = static_cast<unsigned>(options.election_timeout.count())};
-  engine_.reset(raft_engine_open(&engine));
-  PEERQ_ASSERT(engine_ != nullptr);
+namespace {
+
+bool is_sole_voter(const std::vector<Server>& members, PeerId peer) {
+  return has_voter(members, peer) && std::count_if(members.begin(), members.end(), is_voter) == 1;
 }
+
+/// Whether a log can continue after this snapshot.
+bool is_complete(const port::SnapshotMeta& snapshot) {
+  return snapshot.term > Term(0) && snapshot.configuration_index > LogIndex(0) &&
+         snapshot.configuration_index <= snapshot.index &&
+         decode_configuration(as_bytes(snapshot.configuration)).has_value();
+}
+
+/// The result points into the snapshot's configuration.
+RaftEngineSnapshot to_engine_snapshot(const port::SnapshotMeta& snapshot) noexcept {
+  return {snapshot.index.value, snapshot.term.value, snapshot.configuration_index.value,
+          snapshot.configuration.data(), snapshot.configuration.size()};
+}
+
+/// No real term or index comes near this, and arithmetic on smaller numbers cannot overflow.
+constexpr std::uint64_t number_max = std::uint64_t{1} << 62;
+
+bool is_sane(LogIndex index, Term term) noexcept {
+  return index.value <= number_max && (index == LogIndex(0)) == (term == Term(0));
+}
+
+const char* invalid_field(const port::AppendResult& result, Term /*term*/) noexcept {
+  if (result.last.value > number_max || result.rejected.value > number_max) return "index";
+  if (result.rejected > LogIndex(0) && result.last >= result.rejected) return "retry index";
+  return nullptr;
+}
+
+/// For RequestVote and TimeoutNow.
+template <class Body>
+const char* invalid_field(const Body& body, Term /*term*/) noexcept {
+  return is_sane(body.last, body.last_term) ? nullptr : "last log index or term";
+}
+
+const char* invalid_field(const port::VoteResult& /*result*/, Term /*term*/) noexcept { return nullptr; }
+
+const char* invalid_field(const port::AppendEntries& append, Term term) {
+  if (!is_sane(append.previous, append.previous_term)) return "previous log index or term";
+  if (append.committed.value > number_max) return "commit index";
+  Term newest = append.previous_term;
+  LogIndex index = append.previous;
+  for (const auto& record : append.records) {
+    index = next(index);
+    if (record.index != index) return "entry index";
+    if (record.term == Term(0) || record.term < newest || record.term > term) return "entry term";
+    newest = record.term;
+    if (record.type < port::EntryType::command || record.type > port::EntryType::change) return "entry type";
+    const bool is_change = record.type == port::EntryType::change;
+    if (is_change && !decode_configuration(record.body.bytes())) return "configuration";
+  }
+  return newest > term ? "previous log term" : nullptr;
+}
+
+/// Names the field that no correct peer would send, or returns null (R9). The packaged libraft has no
+/// assertions, so it must never see such a message.
+const char* find_invalid_field(const port::PeerMessage& message, PeerId self) {
+  if (message.peer == PeerId(0) || message.peer == self) return "sender";
+  if (message.term == Term(0) || message.term.value > number_max) return "term";
+  return std::visit([&](const auto& body) { return invalid_field(body, message.term); }, message.body);
+}
+
+/// Drops the entries that the checkpoint covers, which are committed and therefore the same everywhere. The
+/// log may no longer have them, and libraft would take a late copy for new entries (R11).
+void skip_checkpointed(port::AppendEntries& append, const RaftLog& log) {
+  if (append.previous >= log.checkpoint() || PEERQ_PLANTED(raft_trimmed_entries_accepted)) return;
+  std::erase_if(append.records, [&](const auto& record) { return record.index <= log.checkpoint(); });
+  append.previous = log.checkpoint();
+  append.previous_term = log.checkpoint_term();
+}
+
+}  // namespace
 
 Result<std::unique_ptr<RaftReplicator>> RaftReplicator::open(port::Log& log, const RaftOptions& options,
                                                              SteadyTime now, RaftUpdate& update) {
@@ -31,255 +92,385 @@ Result<std::unique_ptr<RaftReplicator>> RaftReplicator::open(port::Log& log, con
   auto found = log.state(options.shard);
   if (!found) return std::move(found).error();
   std::unique_ptr<RaftReplicator> replicator(new RaftReplicator(options, *found));
-  replicator->at(now);
-  if (auto started = replicator->start(log, *found, update); !started) return std::move(started).error();
+  if (auto started = replicator->start(log, *found, now, update); !started) return std::move(started).error();
   return replicator;
 }
 
-Result<void> RaftReplicator::start(port::Log& log, const port::ShardLogState& found, RaftUpdate& update) {
+/// libraft is told that a snapshot covers the whole log, so that no record is needed.
+std::unique_ptr<RaftReplicator> RaftReplicator::open_damaged(port::Log& log, const RaftOptions& options,
+                                                             SteadyTime now) {
+  const auto found = log.state(options.shard);
+  if (!found) return nullptr;
+  const auto known = configurations_in(log, options.shard, *found);
+  if (!known || known->damage.code == errc::ok || known->records.empty()) return nullptr;
+  const port::LogRecord& newest = known->records.back();
+  port::ShardLogState covered = *found;
+  covered.first = next(found->last);
+  covered.snapshot = {.index = found->last,
+                      .term = found->last_term,
+                      .configuration_index = newest.index,
+                      .configuration = std::string(as_text(newest.body.bytes())),
+                      .generation = found->snapshot.generation};
+  std::unique_ptr<RaftReplicator> replicator(new RaftReplicator(options, covered));
+  RaftUpdate ignored;
+  if (!replicator->start(log, covered, now, ignored) || is_sole_voter(replicator->members(), options.self))
+    return nullptr;
+  // The configurations serve to find the other peers. One that may be uncommitted must not count as settled.
+  replicator->log_.replace_configurations(known->records);
+  replicator->log_.reset_commit(found->snapshot.index);
+  return replicator;
+}
+
+Result<void> RaftReplicator::start(port::Log& log, const port::ShardLogState& found, SteadyTime now,
+                                   RaftUpdate& update) {
+  raft_.advance(now);
   std::vector<RaftEngineEntry> entries;
-  std::vector<port::LogRecord> changes;
+  std::vector<port::LogRecord> changes;  // owns the bodies that `entries` points to
   auto read = log.read(options_.shard, found.first, found.last, [&](const port::LogRecord& record) {
-    terms_.append(record.term);
-    sizes_.append(record.body.size());
+    log_.track(record, found.snapshot.configuration_index);
     entries.push_back({record.term.value, static_cast<int>(record.type), nullptr, 0});
-    if (record.type == port::EntryType::change) {
-      changes.push_back(record);
-      entries.back() = entry_of(changes.back());
-    }
+    if (record.type == port::EntryType::change)
+      entries.back() = to_engine_entry(changes.emplace_back(record));
     return Result<void>();
   });
   if (!read) return read;
-  const bool begins_well = found.first > LogIndex(1) || entries.empty() ||
-                           (!changes.empty() && changes.front().index == LogIndex(1));
-  if (!begins_well) return Error(errc::corrupt, "the log does not begin with a configuration");
-  durable_ = terms_.last();
-  if (found.snapshot.configuration_index > LogIndex(0)) {
-    configurations_.push_back({found.snapshot.configuration_index, found.snapshot.term,
-                               port::EntryType::change,
-                               SharedBytes::copy(as_bytes(found.snapshot.configuration))});
-  }
-  for (const auto& change : changes) {
-    if (change.index <= found.snapshot.configuration_index) continue;
-    changes_.push_back(change);
-    configurations_.push_back(change);
-  }
+  const bool has_configuration = found.first > LogIndex(1) || entries.empty() ||
+                                 (!changes.empty() && changes.front().index == LogIndex(1));
+  if (!has_configuration) return Error(errc::corrupt, "the log does not begin with a configuration");
+  writes_.on_loaded();
 
-  const RaftEngineSnapshot snapshot = snapshot_of(found.snapshot);
-  const bool has_snapshot = found.snapshot.index > LogIndex(0);
-  // Who votes alone leads at once. It does so in a new term: of the last one a peer that only listens can
-  // have an entry that got lost here, and would take another of the same place and term for it.
-  port::HardState hard = found.hard;
-  const bool alone = votes_alone();
-  if (alone) hard = {Term(hard.term.value + 1), options_.self};
-  RaftEngineUpdate step;
-  const int status = raft_engine_start(engine_.get(), now_ms_, hard.term.value, hard.vote.value,
-                                       has_snapshot ? &snapshot : nullptr, found.first.value, entries.data(),
-                                       entries.size(), &step);
-  if (!check(status, "start")) return stopped_;
-  step.hard_changed = step.hard_changed || alone;
-  carry_out(step, {}, update);
+  // A sole voter leads at once, in a new term (R6). A learner may hold an entry of the old term that was lost
+  // here, and would mistake a new entry with the same index and term for it.
+  const bool alone = is_sole_voter(members(), options_.self);
+  const auto hard = alone ? port::HardState{Term(found.hard.term.value + 1), options_.self} : found.hard;
+  const RaftEngineSnapshot snapshot = to_engine_snapshot(found.snapshot);
+  auto step = raft_.step("start", raft_engine_start, hard.term.value, hard.vote.value,
+                         found.snapshot.index > LogIndex(0) ? &snapshot : nullptr, found.first.value,
+                         entries.data(), entries.size());
+  if (!step) return stopped();
+  step->hard_changed = step->hard_changed || alone;
+  process(step, update);
   return {};
-}
-
-bool RaftReplicator::votes() const {
-  const auto servers = members();
-  return std::any_of(servers.begin(), servers.end(), [this](const port::Server& server) {
-    return server.id == options_.self && server.role == port::ServerRole::voter;
-  });
-}
-
-bool RaftReplicator::votes_alone() const {
-  const auto servers = members();
-  const auto voters = std::count_if(servers.begin(), servers.end(), [](const port::Server& server) {
-    return server.role == port::ServerRole::voter;
-  });
-  return voters == 1 && votes();
-}
-
-std::size_t RaftReplicator::bytes_of(const port::LogRecord& record) noexcept {
-  return sizeof(record) + record.body.size();
-}
-
-/// **Ownership** the record's.
-RaftEngineEntry RaftReplicator::entry_of(const port::LogRecord& record) noexcept {
-  const Bytes body = record.body.bytes();
-  return {record.term.value, static_cast<int>(record.type), body.data(), body.size()};
-}
-
-std::uint64_t RaftReplicator::at(SteadyTime now) noexcept {
-  now_ms_ = std::max(now_ms_, static_cast<std::uint64_t>(std::max<std::int64_t>(now.ns, 0)) / 1'000'000);
-  return now_ms_;
-}
-
-/// An engine that returned an error must not be used again.
-bool RaftReplicator::check(int status, const char* event) {
-  if (status == 0) return true;
-  stopped_ = Error(errc::corrupt, "replication stopped: libraft returned error " + std::to_string(status) +
-                                      " for the event \"" + event + "\"");
-  return false;
 }
 
 Result<LogIndex> RaftReplicator::propose(SteadyTime now, port::EntryType type, SharedBytes body,
                                          RaftUpdate& update) {
-  if (stopped_.code != errc::ok) return stopped_;
-  if (!leading() || gives_way()) return errc::no_quorum;
+  if (raft_.has_stopped()) return stopped();
+  if (!takes_entries()) return errc::no_quorum;
+  raft_.advance(now);
   const port::LogRecord record{next(last()), term(), type, std::move(body)};
-  const RaftEngineEntry entry = entry_of(record);
-  RaftEngineUpdate step;
-  if (raft_engine_submit(engine_.get(), at(now), &entry, &step) != 0) return errc::no_quorum;
-  carry_out(step, std::span(&record, 1), update);
+  const RaftEngineEntry entry = to_engine_entry(record);
+  const auto step = raft_.try_step(raft_engine_submit, &entry);
+  if (!step) return errc::no_quorum;
+  process(step, update, std::span(&record, 1));
   return record.index;
 }
 
 void RaftReplicator::persisted(SteadyTime now, RaftUpdate& update) {
-  PEERQ_ASSERT(!writes_.empty());
-  const Write done = writes_.front();
-  writes_.pop_front();
-  ++writes_done_;
-  if (done.cut_from) durable_ = LogIndex(std::min(durable_.value, done.cut_from->value - 1));
-  if (done.last) durable_ = *done.last;
-  if (stopped_.code != errc::ok) return;
-  at(now);
-  if (done.installs) installed(update);
-  report_stored(update);
-  release(update);
-  replicate(update);
-  tell_committed(update);
-}
-
-/// A state that is taken over cuts even what is committed: it holds that.
-void RaftReplicator::tell_committed(RaftUpdate& update) {
-  const bool is_alone = PEERQ_PLANTED(ack_before_quorum) && leading();
-  const LogIndex here = PEERQ_PLANTED(raft_commit_ahead_of_disk) ? committed_ : stable();
-  told_ = std::max(told_, is_alone ? stable() : std::min(committed_, here));
-  update.committed = told_;
-}
-
-/// The end of what is durable and will stay.
-LogIndex RaftReplicator::stable() const noexcept {
-  if (PEERQ_PLANTED(ack_before_sync)) return last();
-  LogIndex out = durable_;
-  for (const auto& write : writes_) {
-    if (write.cut_from && *write.cut_from <= out) out = LogIndex(write.cut_from->value - 1);
+  const bool installed = writes_.complete_oldest();
+  if (raft_.has_stopped()) return;
+  raft_.advance(now);
+  if (installed) {
+    const auto meta = std::exchange(installing_, std::nullopt);
+    const RaftEngineSnapshot snapshot = to_engine_snapshot(*meta);
+    process(raft_.step("installed", raft_engine_installed, &snapshot), update);
   }
-  return out;
+  report_stored(update);
+  writes_.release_messages(update);
+  followers_.replicate(update);
+  publish_commit(update);
 }
 
-void RaftReplicator::report_stored(RaftUpdate& update) {
-  const LogIndex stored = PEERQ_PLANTED(raft_stale_tail_acknowledged) ? durable_ : stable();
-  if (installing_ || stored.value <= raft_engine_stored(engine_.get())) return;
-  RaftEngineUpdate step;
-  if (check(raft_engine_persisted(engine_.get(), now_ms_, stored.value, &step), "persisted"))
-    carry_out(step, {}, update);
+void RaftReplicator::provide(SteadyTime now, const RecordsWanted& wanted,
+                             std::vector<port::LogRecord>&& records, RaftUpdate& update) {
+  raft_.advance(now);
+  followers_.on_read(wanted, std::move(records), update);
 }
 
 SteadyTime RaftReplicator::wake_at() const noexcept {
-  if (leading() || stopped_.code != errc::ok) return SteadyTime::never();
-  const std::uint64_t due = std::max(raft_engine_timeout_at(engine_.get()), now_ms_ + 1);
+  if (leading() || raft_.has_stopped()) return SteadyTime::never();
+  const std::uint64_t due = std::max(raft_.election_deadline_ms(), raft_.now_ms() + 1);
   return SteadyTime{static_cast<std::int64_t>(due) * 1'000'000};
 }
 
 void RaftReplicator::wake(SteadyTime now, RaftUpdate& update) {
-  at(now);
-  if (leading() || stopped_.code != errc::ok || now_ms_ < raft_engine_timeout_at(engine_.get())) return;
-  RaftEngineUpdate step;
-  if (check(raft_engine_timeout(engine_.get(), now_ms_, &step), "timeout")) carry_out(step, {}, update);
+  raft_.advance(now);
+  if (leading() || raft_.has_stopped() || raft_.now_ms() < raft_.election_deadline_ms()) return;
+  process(raft_.step("timeout", raft_engine_timeout), update);
 }
 
 void RaftReplicator::beat(SteadyTime now, RaftUpdate& update) {
-  at(now);
-  if (!leading() || stopped_.code != errc::ok) return;
-  for (auto& [peer, follower] : followers_) {
-    follower.needs_heartbeat = true;
-    follower.progress.on_heartbeat();
-  }
-  RaftEngineUpdate step;
-  if (check(raft_engine_timeout(engine_.get(), now_ms_, &step), "heartbeat")) carry_out(step, {}, update);
+  raft_.advance(now);
+  if (!leading() || raft_.has_stopped()) return;
+  followers_.schedule_heartbeats();
+  process(raft_.step("heartbeat", raft_engine_timeout), update);
 }
 
-/// Everything that a step asks for. **Source** docs/internals/replication.md, writing and committing.
-void RaftReplicator::carry_out(const RaftEngineUpdate& step, std::span<const port::LogRecord> offered,
-                               RaftUpdate& update) {
-  store(step, offered, update);
-  for (std::size_t i = 0; i < step.message_count; ++i) send(step.messages[i], update);
-  // The engine's own word may run ahead of the disk here, and even go back.
-  if (PEERQ_PLANTED(raft_commit_falls)) committed_ = told_ = LogIndex();
-  committed_ = std::max(committed_, LogIndex(raft_engine_commit(engine_.get())));
-  confirm_changes(committed_, update);
-  replicate(update);
-  give_way(update);
-  tell_committed(update);
-  if (PEERQ_PLANTED(ack_before_sync) && step.entry_count > 0) report_stored(update);
+void RaftReplicator::trim(SteadyTime now, const port::SnapshotMeta& checkpoint, RaftUpdate& update) {
+  const LogIndex limit = log_.cache().empty() ? checkpoint.index : LogIndex(log_.first_cached().value - 1);
+  trim(now, std::min(checkpoint.index, limit), update);
 }
 
-void RaftReplicator::store(const RaftEngineUpdate& step, std::span<const port::LogRecord> offered,
-                           RaftUpdate& update) {
-  if (!step.hard_changed && step.entry_count == 0) return;
-  auto& write = update.writes.emplace_back();
+void RaftReplicator::trim(SteadyTime now, LogIndex index, RaftUpdate& update) {
+  raft_.advance(now);
+  if (raft_.has_stopped() || installing_ || index <= log_.checkpoint()) return;
+  PEERQ_ASSERT(index <= log_.committed() && index <= writes_.stable());
+  port::SnapshotMeta meta = describe(index);
+  const RaftEngineSnapshot snapshot = to_engine_snapshot(meta);
+  const auto step = raft_.step("snapshot", raft_engine_snapshot, &snapshot);
+  if (!step) return;
+  log_.trim(index);
+  process(step, update);
+  auto& write = update.trim.emplace();
   write.shard = options_.shard;
-  if (step.hard_changed) write.hard = {term(), PeerId(raft_engine_voted_for(engine_.get()))};
-  const LogIndex first(step.entries_index);
-  if (step.entry_count > 0 && first <= last()) {
-    write.cut_from = first;
-    cut(first);
-  }
-  for (std::size_t i = 0; i < step.entry_count; ++i) {
-    const LogIndex index(first.value + i);
-    if (step.own_entry) {
-      write.records.push_back({index, term(), port::EntryType::barrier, {}});
-    } else {
-      write.records.push_back(offered[index.value - offered.front().index.value]);
-    }
-    keep(write.records.back());
-  }
-  ++writes_begun_;
-  if (step.hard_changed) gate_ = writes_begun_;
-  writes_.push_back(
-      {.cut_from = write.cut_from, .last = write.records.empty() ? std::nullopt : std::optional(last())});
+  write.snapshot = std::move(meta);
 }
 
-void RaftReplicator::keep(const port::LogRecord& record) {
-  PEERQ_ASSERT(record.index == next(last()));
-  terms_.append(record.term);
-  sizes_.append(record.body.size());
-  if (record.type == port::EntryType::change) {
-    changes_.push_back(record);
-    configurations_.push_back(record);
+void RaftReplicator::install(SteadyTime now, PeerId leader, Term term, const port::SnapshotMeta& snapshot,
+                             RaftUpdate& update) {
+  raft_.advance(now);
+  const bool is_useful = is_complete(snapshot) && snapshot.term <= term && !raft_.has_stopped() &&
+                         !installing_ && term == this->term() && !leading() &&
+                         snapshot.index > log_.committed();
+  if (!is_useful) return;
+  const RaftEngineSnapshot offer = to_engine_snapshot(snapshot);
+  const auto step = raft_.step("install", raft_engine_install, leader.value, term.value, &offer);
+  process(step, update);
+  if (!step || !step->install) return;  // libraft declines if the log has caught up meanwhile
+  writes_.install(snapshot, update);
+  installing_ = snapshot;
+}
+
+/// Everything up to the snapshot's index is decided, so each entry that this peer acknowledged is either in
+/// the snapshot or will never be committed (R34). libraft is bypassed, because it would acknowledge the
+/// corrupt entries again.
+void RaftReplicator::begin_anew(const port::SnapshotMeta& snapshot, RaftUpdate& update) {
+  if (!is_complete(snapshot) || raft_.has_stopped() || snapshot.index <= last()) return;
+  port::LogWrite& write = writes_.request_snapshot(snapshot, update);
+  if (snapshot.term > term()) write.hard = port::HardState{snapshot.term, PeerId(0)};
+}
+
+port::Membership RaftReplicator::settled_members() const {
+  return log_.membership_at(std::max(log_.committed(), options_.applied));
+}
+
+Result<MemberStep> RaftReplicator::pursue(SteadyTime now, const std::vector<Server>& wanted,
+                                          RaftUpdate& update) {
+  raft_.advance(now);
+  if (raft_.has_stopped()) return stopped();
+  if (!leading()) return errc::no_quorum;
+  if (transfer_.in_progress()) return MemberStep::giving_way;
+  auto plan = planner_.plan(wanted);
+  if (!plan) return std::move(plan).error();
+  if (plan->step == MemberStep::giving_way) (void)transfer(now, PeerId(0), update);
+  if (plan->needs_barrier) (void)propose(now, port::EntryType::barrier, {}, update);
+  if (plan->configuration.empty()) return plan->step;
+  if (!propose(now, port::EntryType::change, encode_configuration(plan->configuration), update))
+    return MemberStep::settling;
+  planner_.on_proposed();
+  if (plan->step == MemberStep::removing) followers_.forget_contact(plan->peer);
+  return plan->step;
+}
+
+Result<void> RaftReplicator::transfer(SteadyTime now, PeerId peer, RaftUpdate& update) {
+  if (raft_.has_stopped()) return stopped();
+  if (!leading()) return errc::no_quorum;
+  if (transfer_.in_progress()) return {};
+  if (auto checked = transfer_.check(peer); !checked) return checked;
+  raft_.advance(now);
+  transfer_.begin(peer);
+  poll_transfer(update);
+  return {};
+}
+
+/// Does everything that a step asks for, and nothing if the step failed. `offered` holds the records that its
+/// event passed to libraft. Confirming a configuration or starting a transfer is another step, which is
+/// processed recursively.
+void RaftReplicator::process(const Libraft::Step& step, RaftUpdate& update,
+                             std::span<const port::LogRecord> offered) {
+  if (!step) return;
+  writes_.store(*step, offered, update);
+  for (std::size_t i = 0; i < step->message_count; ++i) send(step->messages[i], update);
+  if (PEERQ_PLANTED(raft_commit_falls)) log_.reset_commit(published_commit_ = LogIndex());
+  log_.commit(raft_.committed());
+  confirm_configurations(log_.committed(), update);
+  followers_.replicate(update);
+  poll_transfer(update);
+  publish_commit(update);
+  if (PEERQ_PLANTED(ack_before_sync) && step->entry_count > 0) report_stored(update);
+}
+
+/// Sends one of libraft's messages once the term and vote are durable.
+void RaftReplicator::send(const RaftEngineMessage& message, RaftUpdate& update) {
+  port::PeerMessage out{PeerId(message.peer), Term(message.term), {}};
+  const LogIndex index(message.index);
+  const Term index_term(message.index_term);
+  switch (message.type) {
+    // `Followers` makes its own AppendEntries. libraft's first one of a term only introduces the follower.
+    case raft_message_append: return followers_.add(out.peer, index);
+    case raft_message_append_result: out.body = port::AppendResult{index, LogIndex(message.rejected)}; break;
+    case raft_message_vote:
+      out.body = port::RequestVote{index, index_term, message.is_pre_vote, message.disrupts_leader};
+      break;
+    case raft_message_vote_result:
+      out.body = port::VoteResult{message.granted, message.is_pre_vote};
+      // A candidate with an older term must learn this one, or it keeps asking in vain (R14).
+      if (message.is_pre_vote && !message.granted && !PEERQ_PLANTED(raft_denied_trial_in_old_term))
+        out.term = std::max(out.term, term());
+      break;
+    case raft_message_timeout_now: out.body = port::TakeOver{index, index_term}; break;
+    default: return;  // `Followers::on_result` reports a follower that needs a snapshot
   }
-  cache_.push_back(record);
-  cache_bytes_ += bytes_of(record);
-  while (cache_bytes_ > options_.cache_bytes_max && cache_.front().index <= stable()) {
-    cache_bytes_ -= bytes_of(cache_.front());
-    cache_.pop_front();
+  writes_.send_when_durable(std::move(out), update);
+}
+
+/// Tells libraft how far the log is stable (R1).
+void RaftReplicator::report_stored(RaftUpdate& update) {
+  const LogIndex stored = PEERQ_PLANTED(raft_stale_tail_acknowledged) ? writes_.durable() : writes_.stable();
+  if (installing_ || stored <= raft_.stored()) return;
+  process(raft_.step("persisted", raft_engine_persisted, stored.value), update);
+}
+
+/// Tells libraft, on leaders and followers alike, that the configurations up to this index are committed.
+void RaftReplicator::confirm_configurations(LogIndex up_to, RaftUpdate& update) {
+  while (!raft_.has_stopped()) {
+    const auto change = log_.take_unconfirmed(up_to);
+    if (!change) return;
+    const Bytes body = change->body.bytes();
+    process(raft_.step("configured", raft_engine_configured, change->index.value, body.data(), body.size()),
+            update);
   }
 }
 
-void RaftReplicator::cut(LogIndex from) {
-  PEERQ_ASSERT(from > committed_);
-  terms_.cut(from);
-  sizes_.cut(from);
-  for (auto* line : {&changes_, &configurations_}) {
-    while (!line->empty() && line->back().index >= from) line->pop_back();
-  }
-  while (!cache_.empty() && cache_.back().index >= from) {
-    cache_bytes_ -= bytes_of(cache_.back());
-    cache_.pop_back();
-  }
+/// Tells the caller what it may apply (R8). The maximum is needed because installing a snapshot truncates
+/// even committed entries, which the snapshot contains.
+void RaftReplicator::publish_commit(RaftUpdate& update) {
+  const bool skips_quorum = PEERQ_PLANTED(ack_before_quorum) && leading();
+  const LogIndex local = PEERQ_PLANTED(raft_commit_ahead_of_disk) ? log_.committed() : writes_.stable();
+  published_commit_ =
+      std::max(published_commit_, skips_quorum ? writes_.stable() : std::min(log_.committed(), local));
+  update.committed = published_commit_;
 }
 
-/// The engine learns on every peer which configurations are settled.
-void RaftReplicator::confirm_changes(LogIndex up_to, RaftUpdate& update) {
-  while (!changes_.empty() && changes_.front().index <= up_to && stopped_.code == errc::ok) {
-    const port::LogRecord change = std::move(changes_.front());
-    changes_.pop_front();
-    const Bytes body = change.body.bytes();
-    RaftEngineUpdate step;
-    if (check(raft_engine_configured(engine_.get(), now_ms_, change.index.value, body.data(), body.size(),
-                                     &step),
-              "configured"))
-      carry_out(step, {}, update);
+void RaftReplicator::poll_transfer(RaftUpdate& update) {
+  if (const auto target = transfer_.poll())
+    process(raft_.try_step(raft_engine_transfer, target->value), update);
+}
+
+Result<void> RaftReplicator::receive(SteadyTime now, port::PeerMessage&& message, RaftUpdate& update) {
+  if (raft_.has_stopped()) return stopped();
+  if (const char* field = find_invalid_field(message, options_.self); field != nullptr)
+    return Error(errc::frame_invalid, std::string("a Raft message from peer ")
+                                          .append(std::to_string(message.peer.value))
+                                          .append(" has an invalid ")
+                                          .append(field));
+  raft_.advance(now);
+  RaftEngineMessage head{};
+  head.peer = message.peer.value;
+  head.term = message.term.value;
+  std::visit([&](auto& body) { handle(head, body, update); }, message.body);
+  return {};
+}
+
+void RaftReplicator::handle(RaftEngineMessage& head, port::AppendEntries& append, RaftUpdate& update) {
+  if (Term(head.term) < term() && !PEERQ_PLANTED(raft_old_leader_answered_by_engine)) {
+    // libraft's own answer could be a false acknowledgement (R10).
+    const LogIndex rejected(std::max<std::uint64_t>(append.previous.value, 1));
+    return writes_.send_when_durable(
+        {PeerId(head.peer), term(), port::AppendResult{LogIndex(rejected.value - 1), rejected}}, update);
   }
+  if (Term(head.term) == term() && leading()) return;  // a term has only one leader
+  leader_contact_ms_ = raft_.now_ms();
+  skip_checkpointed(append, log_);
+  head.type = raft_message_append;
+  head.index = append.previous.value;
+  head.index_term = append.previous_term.value;
+  head.commit = append.committed.value;
+
+  // The message is split before each configuration, because libraft would record it at the index of the first
+  // entry that it is given (R12).
+  const bool whole = PEERQ_PLANTED(raft_change_among_others);
+  std::span<const port::LogRecord> rest(append.records);
+  do {
+    std::size_t count = std::min<std::size_t>(1, rest.size());
+    while (count < rest.size() && (whole || rest[count].type != port::EntryType::change)) ++count;
+    deliver_entries(head, rest.first(count), update);
+    if (count == rest.size() || log_.term_at(rest[count - 1].index) != rest[count - 1].term) return;
+    head.index = rest[count - 1].index.value;
+    head.index_term = rest[count - 1].term.value;
+    rest = rest.subspan(count);
+  } while (!raft_.has_stopped());
+}
+
+/// Gives libraft an AppendEntries with these records, of which only the first may be a configuration.
+void RaftReplicator::deliver_entries(RaftEngineMessage message, std::span<const port::LogRecord> part,
+                                     RaftUpdate& update) {
+  // A leader proposes a configuration only after the previous one is committed.
+  const LogIndex previous(message.index);
+  const bool matches = previous == LogIndex(0) || log_.term_at(previous) == Term(message.index_term);
+  const bool has_change = !part.empty() && part.front().type == port::EntryType::change;
+  if (has_change && matches && !PEERQ_PLANTED(raft_change_left_open))
+    confirm_configurations(previous, update);
+
+  std::vector<RaftEngineEntry> entries;
+  entries.reserve(part.size());
+  for (const auto& record : part) entries.push_back(to_engine_entry(record));
+  // libraft would lower a higher commit index itself, even to less than it has reported before.
+  if (!PEERQ_PLANTED(raft_commit_falls))
+    message.commit = std::min(message.commit, previous.value + part.size());
+  message.entries = entries.data();
+  message.entry_count = entries.size();
+  process(raft_.receive(message), update, part);
+}
+
+void RaftReplicator::handle(RaftEngineMessage& head, const port::AppendResult& result, RaftUpdate& update) {
+  const PeerId peer(head.peer);
+  const auto matched = raft_.find_match(peer);
+  const bool is_current = Term(head.term) == term();
+  const bool is_rejection = result.rejected > LogIndex(0);
+  followers_.on_contact(peer);
+  // A late rejection of an entry that the follower has acknowledged since (R13).
+  const bool is_late = is_current && is_rejection && matched && result.rejected <= *matched;
+  if (is_late && !PEERQ_PLANTED(raft_late_rejection_accepted)) return;
+  // libraft never counts the replicas of an entry of an earlier term (R2).
+  if (PEERQ_PLANTED(raft_old_term_committed) && matched && !is_rejection)
+    log_.commit(std::min(result.last, writes_.stable()));
+  if (is_current) followers_.on_result(peer, result, update);
+  // libraft does not choose what is sent, so a rejection tells it only the follower's term and that the
+  // follower is alive.
+  head.type = raft_message_append_result;
+  head.index = is_rejection ? 0 : result.last.value;
+  process(raft_.receive(head), update);
+}
+
+/// A learner answers like a voter, because it may be the last to learn of its promotion (R21). It never
+/// campaigns, so libraft would remember a dead leader for ever; an election timeout of silence overrides
+/// that.
+void RaftReplicator::handle(RaftEngineMessage& head, const port::RequestVote& vote, RaftUpdate& update) {
+  head.type = raft_message_vote;
+  head.index = vote.last.value;
+  head.index_term = vote.last_term.value;
+  head.is_pre_vote = vote.is_trial;
+  head.as_voter = !has_voter(members(), options_.self) && !PEERQ_PLANTED(raft_listener_denies_vote);
+  head.disrupts_leader = vote.disrupts_leader || (head.as_voter && raft_.timed_out(leader_contact_ms_));
+  process(raft_.receive(head), update);
+}
+
+void RaftReplicator::handle(RaftEngineMessage& head, const port::VoteResult& result, RaftUpdate& update) {
+  if (!raft_.is_candidate()) return;
+  // A pre-vote is granted for the term that the election would begin.
+  if (result.is_trial && result.granted && head.term != term().value + 1) return;
+  head.type = raft_message_vote_result;
+  head.granted = result.granted;
+  head.is_pre_vote = result.is_trial;
+  process(raft_.receive(head), update);
+}
+
+void RaftReplicator::handle(RaftEngineMessage& head, const port::TakeOver& timeout_now, RaftUpdate& update) {
+  head.type = raft_message_timeout_now;
+  head.index = timeout_now.last.value;
+  head.index_term = timeout_now.last_term.value;
+  process(raft_.receive(head), update);
 }
 
 }  // namespace peerq::replication
