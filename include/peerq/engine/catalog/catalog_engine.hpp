@@ -9,16 +9,16 @@
 // - A deleted queue's name is free at once, but the deletion is kept until its shard has confirmed it.
 // - Every grant belongs to an existing user.
 //
-// The methods are defined in catalog_engine_{apply,dead_letter,users,members}.ipp.
+// The methods are defined in catalog_engine_{apply,dead_letter}.ipp. Users and their rights are a
+// separate part, `CatalogUsers`.
 
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
+#include "peerq/engine/catalog/catalog_users.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/engine/commands/reply.hpp"
@@ -37,7 +37,7 @@ template <Tables T>
 class CatalogEngine {
  public:
   /// `first_queue` is the id of the first queue. It is ignored once the tables hold the catalog's counters.
-  CatalogEngine(T& tables, QueueId first_queue) noexcept : tables_(&tables), first_queue_(first_queue) {}
+  CatalogEngine(T& tables, QueueId first_queue) noexcept : tables_(&tables), counters_(tables, first_queue) {}
   CatalogEngine(const CatalogEngine&) = delete;
   CatalogEngine& operator=(const CatalogEngine&) = delete;
 
@@ -51,35 +51,48 @@ class CatalogEngine {
   std::vector<QueueConfig> list(std::string_view prefix, std::string_view after, std::size_t max) const;
   /// The configurations that data shards have not confirmed: live queues by name, then deleted ones by id.
   std::vector<Configure> unconfirmed() const;
-  std::optional<UserInfo> user(std::string_view name) const;
+  std::optional<UserInfo> user(std::string_view name) const { return users_.find(name); }
   /// All users, ordered by name.
-  std::vector<UserInfo> users() const;
+  std::vector<UserInfo> users() const { return users_.list(); }
   /// The desired membership, ordered by address. Empty until the first membership change.
   std::vector<MemberInfo> members() const;
   /// The id that the next queue will get.
-  QueueId next_queue() const { return counters().next_queue; }
+  QueueId next_queue() const { return counters_.load().next_queue; }
   /// The catalog has no timers.
   NextDue next_due() const { return {}; }
 
  private:
+  // One overload for each command of the catalog; the template rejects all others.
+  void execute(const CreateQueue& command, Reply& reply);
+  void execute(const UpdateQueue& command, Reply& reply);
+  void execute(const PauseQueue& command, Reply& reply);
+  void execute(const DeleteQueue& command, Reply& reply);
+  void execute(const Configured& command, Reply& reply);
+  void execute(const NewEpoch& command, Reply& reply);
+  void execute(const ChangeMembers& command, Reply& reply);
+  void execute(const PutUser& put, Reply& reply) {
+    finish(put.name, users_.put(put, header_.stamps.wall), reply);
+  }
+  void execute(const RemoveUser& remove, Reply& reply) { finish(remove.name, users_.remove(remove), reply); }
+  void execute(const GrantRights& grant, Reply& reply) { finish(grant.user, users_.grant(grant), reply); }
+  void execute(const RevokeRights& revoke, Reply& reply) {
+    finish(revoke.user, users_.revoke(revoke), reply);
+  }
+  void execute(const Tick&, Reply&) {}
+  template <class Body>
+  void execute(const Body&, Reply& reply) {
+    detail::fail(reply, {errc::invalid_argument, "a queue command was sent to the catalog shard"});
+  }
+  void finish(std::string_view user_name, Error outcome, Reply& reply);
+
   // Queues.
-  void dispatch(const Command& command, Reply& reply);
-  void create(const CreateQueue& command, Reply& reply);
   void create_new(const CreateQueue& command, Reply& reply);
-  void update(const UpdateQueue& command, Reply& reply);
   void change_options(CatalogQueueRow row, const QueueOptions& options, Reply& reply);
-  void pause(const PauseQueue& command, Reply& reply);
-  void remove(const DeleteQueue& command, Reply& reply);
-  void confirm(const Configured& command);
-  void new_epoch(const NewEpoch& command);
   std::optional<CatalogQueueRow> find_queue(std::string_view name, QueueId queue, Reply& reply) const;
   CatalogQueueRow insert_queue(std::string_view name, const QueueOptions& options, QueueId dead_letter);
   void save_queue(const CatalogQueueRow& row);
-  CatalogCountersRow counters() const;
-  void save_counters(const CatalogCountersRow& row);
   std::optional<CatalogQueueRow> find_by_id(QueueId queue) const;
   static void reply_with(const CatalogQueueRow& row, Reply& reply);
-  static void fail(Reply& reply, Error error);
 
   // Dead-letter queues.
   struct DeadLetterTarget {
@@ -99,21 +112,9 @@ class CatalogEngine {
   std::optional<QueueId> first_source(QueueId target, QueueId after) const;
   void unlink_sources(QueueId target, Reply& reply);
 
-  // Users and rights.
-  void put_user(const PutUser& command, Reply& reply);
-  std::optional<UserRow> allocate_user(Reply& reply);
-  void remove_user(const RemoveUser& command, Reply& reply);
-  void grant(const GrantRights& command, Reply& reply);
-  void revoke(const RevokeRights& command, Reply& reply);
-  bool count_patterns(std::string_view name, UserRow& user, int change, Reply& reply);
-  std::optional<UserRow> find_user(std::string_view name, Reply& reply) const;
-  std::vector<std::pair<std::string, Rights>> rights_of(PrincipalId principal) const;
-
-  // Membership.
-  void change_members(const ChangeMembers& command, Reply& reply);
-
   T* tables_;
-  QueueId first_queue_;
+  detail::CatalogCounters<T> counters_;
+  detail::CatalogUsers<T> users_{*tables_, counters_};
   EntryHeader header_;
   /// The effects of the current entry; null between entries.
   Effects* effects_ = nullptr;
@@ -124,5 +125,3 @@ class CatalogEngine {
 
 #include "peerq/engine/catalog/catalog_engine_apply.ipp"
 #include "peerq/engine/catalog/catalog_engine_dead_letter.ipp"
-#include "peerq/engine/catalog/catalog_engine_members.ipp"
-#include "peerq/engine/catalog/catalog_engine_users.ipp"

@@ -1,12 +1,15 @@
 #pragma once
-// CatalogEngine: command dispatch and queues (S5-S7, S9-S11, S83).
+// CatalogEngine: command dispatch, queues (S5-S7, S9-S11, S83) and the desired cluster membership.
 
 #include <algorithm>
-#include <type_traits>
+#include <cstdint>
+#include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "peerq/engine/catalog/catalog_engine.hpp"
+#include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -19,57 +22,33 @@ void CatalogEngine<T>::apply(LogIndex, const EntryView& entry, Effects& effects)
   effects.replies.reserve(entry.commands.size());
   header_ = entry.header;
   effects_ = &effects;
-  for (const Command& command : entry.commands) dispatch(command, effects.replies.emplace_back());
+  for (const Command& command : entry.commands)
+    std::visit([&](const auto& body) { this->execute(body, effects.replies.emplace_back()); }, command.body);
   effects_ = nullptr;
 }
 
+/// Replies with the error of a command on a user, or else lists that user as changed.
 template <Tables T>
-void CatalogEngine<T>::dispatch(const Command& command, Reply& reply) {
-  std::visit(
-      [&](const auto& body) {
-        using Body = std::remove_cvref_t<decltype(body)>;
-        if constexpr (std::is_same_v<Body, CreateQueue>) {
-          create(body, reply);
-        } else if constexpr (std::is_same_v<Body, UpdateQueue>) {
-          update(body, reply);
-        } else if constexpr (std::is_same_v<Body, PauseQueue>) {
-          pause(body, reply);
-        } else if constexpr (std::is_same_v<Body, DeleteQueue>) {
-          remove(body, reply);
-        } else if constexpr (std::is_same_v<Body, Configured>) {
-          confirm(body);
-        } else if constexpr (std::is_same_v<Body, PutUser>) {
-          put_user(body, reply);
-        } else if constexpr (std::is_same_v<Body, RemoveUser>) {
-          remove_user(body, reply);
-        } else if constexpr (std::is_same_v<Body, GrantRights>) {
-          grant(body, reply);
-        } else if constexpr (std::is_same_v<Body, RevokeRights>) {
-          revoke(body, reply);
-        } else if constexpr (std::is_same_v<Body, ChangeMembers>) {
-          change_members(body, reply);
-        } else if constexpr (std::is_same_v<Body, NewEpoch>) {
-          new_epoch(body);
-        } else if constexpr (!std::is_same_v<Body, Tick>) {
-          fail(reply, {errc::invalid_argument, "a queue command was sent to the catalog shard"});
-        }
-      },
-      command.body);
+void CatalogEngine<T>::finish(std::string_view user_name, Error outcome, Reply& reply) {
+  if (outcome.code != errc::ok) return detail::fail(reply, std::move(outcome));
+  effects_->users.emplace_back(user_name);
 }
 
 /// Also succeeds if a queue with the same name and options exists (S6).
 template <Tables T>
-void CatalogEngine<T>::create(const CreateQueue& command, Reply& reply) {
+void CatalogEngine<T>::execute(const CreateQueue& command, Reply& reply) {
   if (Error error = validate_any_name(command.name); error.code != errc::ok)
-    return fail(reply, std::move(error));
-  if (Error error = validate(command.options); error.code != errc::ok) return fail(reply, std::move(error));
+    return detail::fail(reply, std::move(error));
+  if (Error error = validate(command.options); error.code != errc::ok)
+    return detail::fail(reply, std::move(error));
   const auto existing = tables_->template find<CatalogQueueRow>(TextKey{std::string(command.name)});
   if (!existing) return create_new(command, reply);
   const QueueOptions& stored = existing->config.options;
   const std::string difference = first_difference(stored, at_home(stored, command.options, command.any_home));
   if (!difference.empty()) {
-    return fail(reply, {errc::queue_exists, "queue " + in_quotes(command.name) +
-                                                " already exists with different options: " + difference});
+    return detail::fail(reply,
+                        {errc::queue_exists, "queue " + in_quotes(command.name) +
+                                                 " already exists with different options: " + difference});
   }
   reply_with(*existing, reply);
 }
@@ -77,10 +56,10 @@ void CatalogEngine<T>::create(const CreateQueue& command, Reply& reply) {
 template <Tables T>
 void CatalogEngine<T>::create_new(const CreateQueue& command, Reply& reply) {
   const DeadLetterTarget target = check_dead_letter(command.name, QueueId{0}, command.options);
-  if (target.error.code != errc::ok) return fail(reply, target.error);
+  if (target.error.code != errc::ok) return detail::fail(reply, target.error);
   const std::uint64_t more = target.missing ? 2 : 1;
-  if (counters().queue_count + more > limits::queues_max) {
-    return fail(reply, limit_reached(limits::queues_max, "queues"));
+  if (counters_.load().queue_count + more > limits::queues_max) {
+    return detail::fail(reply, limit_reached(limits::queues_max, "queues"));
   }
   const QueueId dead_letter = ensure_dead_letter(target, command.options, reply);
   const CatalogQueueRow row = insert_queue(command.name, command.options, dead_letter);
@@ -89,8 +68,9 @@ void CatalogEngine<T>::create_new(const CreateQueue& command, Reply& reply) {
 }
 
 template <Tables T>
-void CatalogEngine<T>::update(const UpdateQueue& command, Reply& reply) {
-  if (Error error = validate(command.options); error.code != errc::ok) return fail(reply, std::move(error));
+void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
+  if (Error error = validate(command.options); error.code != errc::ok)
+    return detail::fail(reply, std::move(error));
   auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   const QueueOptions& now = row->config.options;
@@ -102,8 +82,8 @@ void CatalogEngine<T>::update(const UpdateQueue& command, Reply& reply) {
   fixed.partitions = wanted.partitions;
   fixed.deduplication_scope = wanted.deduplication_scope;
   if (const std::string difference = first_difference(now, fixed); !difference.empty()) {
-    return fail(reply,
-                {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"});
+    return detail::fail(
+        reply, {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"});
   }
   if (now == wanted) return reply_with(*row, reply);
   change_options(std::move(*row), wanted, reply);
@@ -114,9 +94,9 @@ void CatalogEngine<T>::change_options(CatalogQueueRow row, const QueueOptions& o
   QueueConfig& config = row.config;
   if (options.dead_letter_queue != config.options.dead_letter_queue) {
     const DeadLetterTarget target = check_dead_letter(config.name, config.id, options);
-    if (target.error.code != errc::ok) return fail(reply, target.error);
-    if (target.missing && counters().queue_count + 1 > limits::queues_max) {
-      return fail(reply, limit_reached(limits::queues_max, "queues"));
+    if (target.error.code != errc::ok) return detail::fail(reply, target.error);
+    if (target.missing && counters_.load().queue_count + 1 > limits::queues_max) {
+      return detail::fail(reply, limit_reached(limits::queues_max, "queues"));
     }
     if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
     config.dead_letter = ensure_dead_letter(target, options, reply);
@@ -129,7 +109,7 @@ void CatalogEngine<T>::change_options(CatalogQueueRow row, const QueueOptions& o
 }
 
 template <Tables T>
-void CatalogEngine<T>::pause(const PauseQueue& command, Reply& reply) {
+void CatalogEngine<T>::execute(const PauseQueue& command, Reply& reply) {
   auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   if (row->config.paused != command.paused) {
@@ -142,15 +122,16 @@ void CatalogEngine<T>::pause(const PauseQueue& command, Reply& reply) {
 
 /// Frees the name at once, and keeps telling the queue's shard until it confirms (S7, S11).
 template <Tables T>
-void CatalogEngine<T>::remove(const DeleteQueue& command, Reply& reply) {
+void CatalogEngine<T>::execute(const DeleteQueue& command, Reply& reply) {
   auto row = find_queue(command.name, command.queue, reply);
   if (!row) return;
   QueueConfig& config = row->config;
   if (const auto source = first_source(config.id, QueueId{0}); source && !command.force) {
     const auto user = find_by_id(*source);
-    return fail(reply, {errc::in_use, "queue " + in_quotes(config.name) + " is the dead-letter queue of " +
-                                          in_quotes(user.value_or(CatalogQueueRow{}).config.name) +
-                                          "; update that queue first, or delete with force"});
+    return detail::fail(reply,
+                        {errc::in_use, "queue " + in_quotes(config.name) + " is the dead-letter queue of " +
+                                           in_quotes(user.value_or(CatalogQueueRow{}).config.name) +
+                                           "; update that queue first, or delete with force"});
   }
   unlink_sources(config.id, reply);
   if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
@@ -158,15 +139,15 @@ void CatalogEngine<T>::remove(const DeleteQueue& command, Reply& reply) {
   tables_->template erase<CatalogIdRow>(QueueKey{config.id});
   ++config.version;
   tables_->template insert<CatalogRemovedRow>(QueueKey{config.id}, CatalogRemovedRow{config});
-  CatalogCountersRow totals = counters();
+  CatalogCountersRow totals = counters_.load();
   --totals.queue_count;
-  save_counters(totals);
+  counters_.save(totals);
   reply.config = config;
   reply.to_configure.push_back({config, true});
 }
 
 template <Tables T>
-void CatalogEngine<T>::confirm(const Configured& command) {
+void CatalogEngine<T>::execute(const Configured& command, Reply&) {
   if (auto row = find_by_id(command.queue)) {
     if (command.version <= row->confirmed) return;
     row->confirmed = std::min(command.version, row->config.version);
@@ -179,11 +160,11 @@ void CatalogEngine<T>::confirm(const Configured& command) {
 
 /// After a restore, moves new queue ids beyond those that the original may have assigned (S58).
 template <Tables T>
-void CatalogEngine<T>::new_epoch(const NewEpoch& command) {
-  CatalogCountersRow totals = counters();
+void CatalogEngine<T>::execute(const NewEpoch& command, Reply&) {
+  CatalogCountersRow totals = counters_.load();
   if (command.number_floor <= totals.next_queue.value) return;
   totals.next_queue = QueueId(command.number_floor);
-  save_counters(totals);
+  counters_.save(totals);
 }
 
 /// Returns the live queue with this name, which must have the id `queue` unless that is 0. Otherwise sets the
@@ -200,7 +181,7 @@ std::optional<CatalogQueueRow> CatalogEngine<T>::find_queue(std::string_view nam
 template <Tables T>
 CatalogQueueRow CatalogEngine<T>::insert_queue(std::string_view name, const QueueOptions& options,
                                                QueueId dead_letter) {
-  CatalogCountersRow totals = counters();
+  CatalogCountersRow totals = counters_.load();
   CatalogQueueRow row;
   row.config.id = totals.next_queue;
   row.config.version = 1;
@@ -212,28 +193,13 @@ CatalogQueueRow CatalogEngine<T>::insert_queue(std::string_view name, const Queu
   tables_->template insert<CatalogIdRow>(QueueKey{row.config.id}, CatalogIdRow{row.config.name});
   ++totals.next_queue.value;
   ++totals.queue_count;
-  save_counters(totals);
+  counters_.save(totals);
   return row;
 }
 
 template <Tables T>
 void CatalogEngine<T>::save_queue(const CatalogQueueRow& row) {
   tables_->template update<CatalogQueueRow>(TextKey{row.config.name}, row);
-}
-
-template <Tables T>
-CatalogCountersRow CatalogEngine<T>::counters() const {
-  return tables_->template find<CatalogCountersRow>(SingleKey{})
-      .value_or(CatalogCountersRow{first_queue_, 0});
-}
-
-template <Tables T>
-void CatalogEngine<T>::save_counters(const CatalogCountersRow& row) {
-  if (tables_->template find<CatalogCountersRow>(SingleKey{})) {
-    tables_->template update<CatalogCountersRow>(SingleKey{}, row);
-  } else {
-    tables_->template insert<CatalogCountersRow>(SingleKey{}, row);
-  }
 }
 
 template <Tables T>
@@ -251,12 +217,6 @@ template <Tables T>
 void CatalogEngine<T>::reply_with(const CatalogQueueRow& row, Reply& reply) {
   reply.config = row.config;
   if (row.confirmed < row.config.version) reply.to_configure.push_back({row.config, false});
-}
-
-template <Tables T>
-void CatalogEngine<T>::fail(Reply& reply, Error error) {
-  reply.code = error.code;
-  reply.detail = std::move(error.detail);
 }
 
 template <Tables T>
@@ -303,6 +263,39 @@ std::vector<Configure> CatalogEngine<T>::unconfirmed() const {
   while (auto found = tables_->template first<CatalogRemovedRow>(from, end)) {
     from.queue.value = found->key.queue.value + 1;
     out.push_back({std::move(found->row.config), true});
+  }
+  return out;
+}
+
+template <Tables T>
+void CatalogEngine<T>::execute(const ChangeMembers& command, Reply& reply) {
+  const std::vector<MemberInfo> before = members();
+  std::vector<MemberInfo> now = before;
+  if (Error error = apply_change(command, now); error.code != errc::ok)
+    return detail::fail(reply, std::move(error));
+  const auto row_in = [](const std::vector<MemberInfo>& in, const std::string& address) -> const MemberRow* {
+    const auto found = std::ranges::find(in, address, &MemberInfo::address);
+    return found == in.end() ? nullptr : &found->row;
+  };
+  for (const MemberInfo& member : before) {
+    if (row_in(now, member.address) == nullptr) tables_->template erase<MemberRow>(TextKey{member.address});
+  }
+  for (const MemberInfo& member : now) {
+    const MemberRow* const had = row_in(before, member.address);
+    if (had == nullptr || *had != member.row)
+      detail::write_row<MemberRow>(*tables_, had != nullptr, TextKey{member.address}, member.row);
+  }
+  effects_->members = true;
+}
+
+template <Tables T>
+std::vector<MemberInfo> CatalogEngine<T>::members() const {
+  std::vector<MemberInfo> out;
+  const TextKey end{"\x7f"};
+  TextKey from;
+  while (auto found = tables_->template first<MemberRow>(from, end)) {
+    from.text = found->key.text + '\0';
+    out.push_back({std::move(found->key.text), found->row});
   }
   return out;
 }

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "peerq/base/bytes.hpp"
@@ -147,5 +148,16 @@ struct Effects {
   }
 };
 
+namespace detail {
+
+/// Rejects a command. Sessions store `detail`, so its wording is replicated state and must not change.
+inline void fail(Reply& reply, errc code, std::string detail = {}) {
+  reply.code = code;
+  reply.detail = std::move(detail);
+}
+
+inline void fail(Reply& reply, Error error) { fail(reply, error.code, std::move(error.detail)); }
+
+}  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine

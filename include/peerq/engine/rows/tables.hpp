@@ -77,5 +77,15 @@ concept Tables =
       { constant.payload(id) } -> std::same_as<Payload>;
     };
 
+namespace detail {
+
+/// Updates the row if it is `stored` already, and inserts it otherwise.
+template <class Row, class T>
+void write_row(T& tables, bool stored, const typename Row::Key& key, const Row& row) {
+  if (stored) return tables.template update<Row>(key, row);
+  tables.template insert<Row>(key, row);
+}
+
+}  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine

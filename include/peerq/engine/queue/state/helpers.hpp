@@ -17,14 +17,6 @@ namespace peerq::engine {
 inline namespace v1 {
 namespace detail {
 
-/// Rejects a command. Sessions store `detail`, so its wording is replicated state and must not change.
-inline void fail(Reply& reply, errc code, std::string detail = {}) {
-  reply.code = code;
-  reply.detail = std::move(detail);
-}
-
-inline void fail(Reply& reply, Error error) { fail(reply, error.code, std::move(error.detail)); }
-
 /// Rejects a batch of more than `max` items. `items` completes the detail, as in "messages in a send".
 inline void fail_batch_too_large(Reply& reply, std::size_t max, const char* items) {
   fail(reply, errc::batch_too_large, "at most " + std::to_string(max) + " " + items);
@@ -58,13 +50,6 @@ template <class Row, class T>
 std::optional<Found<Row>> first_between(const T& tables, const typename Row::Key& from,
                                         const typename Row::Key& to) {
   return from < to ? tables.template first<Row>(from, to) : std::nullopt;
-}
-
-/// Updates the row if it is `stored` already, and inserts it otherwise.
-template <class Row, class T>
-void write_row(T& tables, bool stored, const typename Row::Key& key, const Row& row) {
-  if (stored) return tables.template update<Row>(key, row);
-  tables.template insert<Row>(key, row);
 }
 
 /// Reads a message that another row refers to. A missing message is corruption.

@@ -1,0 +1,155 @@
+#pragma once
+// The part of the catalog that holds users and their rights. A command that returns an error changes nothing.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "peerq/engine/catalog/catalog_counters.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/commands/validate_users.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+namespace detail {
+
+template <Tables T>
+class CatalogUsers {
+ public:
+  CatalogUsers(T& tables, CatalogCounters<T>& counters) noexcept : tables_(&tables), counters_(&counters) {}
+
+  /// Creates or changes a user. A new user gets an unused principal id, and `now` as its creation time.
+  Error put(const PutUser& command, WallTime now) {
+    if (Error error = validate(command); error.code != errc::ok) return error;
+    const TextKey key{std::string(command.name)};
+    auto row = tables_->template find<UserRow>(key);
+    if (command.create && row) return {errc::user_exists, "user " + in_quotes(key.text) + " already exists"};
+    if (!command.create && !row) return no_such_user(key.text);
+    if (command.create) {
+      CatalogCountersRow totals = counters_->load();
+      if (totals.user_count >= limits::users_max) return limit_reached(limits::users_max, "users");
+      ++totals.user_count;
+      ++totals.last_principal.value;
+      counters_->save(totals);
+      row = UserRow();
+      row->principal = totals.last_principal;
+      row->created = now;
+    }
+    if (command.administrator) row->administrator = *command.administrator;
+    if (command.password) row->password = *command.password;
+    if (command.keys) row->keys.assign(command.keys->begin(), command.keys->end());
+    write_row<UserRow>(*tables_, !command.create, key, *row);
+    return {};
+  }
+
+  Error remove(const RemoveUser& command) {
+    const auto row = find_row(command.name);
+    if (!row) return no_such_user(command.name);
+    for (const auto& [pattern, rights] : rights_of(row->principal)) {
+      tables_->template erase<UserRightRow>({row->principal, pattern});
+    }
+    tables_->template erase<UserRow>(TextKey{std::string(command.name)});
+    CatalogCountersRow totals = counters_->load();
+    --totals.user_count;
+    totals.pattern_count -= row->patterns;
+    counters_->save(totals);
+    return {};
+  }
+
+  Error grant(const GrantRights& command) {
+    if (Error error = validate_pattern(command.pattern); error.code != errc::ok) return error;
+    if (command.rights.empty())
+      return {errc::invalid_argument, "no rights are given; choose from send, receive, manage and look"};
+    auto user = find_row(command.user);
+    if (!user) return no_such_user(command.user);
+    const UserRightRow::Key key{user->principal, std::string(command.pattern)};
+    if (const auto had = tables_->template find<UserRightRow>(key)) {
+      tables_->template update<UserRightRow>(key, {had->rights | command.rights});
+      return {};
+    }
+    if (Error error = count_patterns(command.user, *user, 1); error.code != errc::ok) return error;
+    tables_->template insert<UserRightRow>(key, {command.rights});
+    return {};
+  }
+
+  /// Revoking rights that were never granted is an error. A success would let the operator believe that the
+  /// user has fewer rights than they do.
+  Error revoke(const RevokeRights& command) {
+    auto user = find_row(command.user);
+    if (!user) return no_such_user(command.user);
+    const UserRightRow::Key key{user->principal, std::string(command.pattern)};
+    const auto had = tables_->template find<UserRightRow>(key);
+    if (!had || (had->rights & command.rights).empty()) {
+      return {errc::invalid_argument, "user " + in_quotes(command.user) + " has no grant of [" +
+                                          to_string(command.rights) + "] for the exact pattern " +
+                                          in_quotes(command.pattern)};
+    }
+    const Rights left = had->rights.without(command.rights);
+    if (left.empty()) {
+      tables_->template erase<UserRightRow>(key);
+      return count_patterns(command.user, *user, -1);
+    }
+    tables_->template update<UserRightRow>(key, {left});
+    return {};
+  }
+
+  std::optional<UserInfo> find(std::string_view name) const {
+    auto row = find_row(name);
+    if (!row) return std::nullopt;
+    auto rights = rights_of(row->principal);
+    return UserInfo{std::string(name), std::move(*row), std::move(rights)};
+  }
+
+  /// All users, ordered by name.
+  std::vector<UserInfo> list() const {
+    std::vector<UserInfo> out;
+    const TextKey end{"\x7f"};
+    TextKey from;
+    while (auto found = tables_->template first<UserRow>(from, end)) {
+      from.text = found->key.text + '\0';
+      auto rights = rights_of(found->row.principal);
+      out.push_back({std::move(found->key.text), std::move(found->row), std::move(rights)});
+    }
+    return out;
+  }
+
+ private:
+  std::optional<UserRow> find_row(std::string_view name) const {
+    return tables_->template find<UserRow>(TextKey{std::string(name)});
+  }
+
+  /// Adds `change` (1 or -1) to the pattern counts. Only an increase can fail, at a limit.
+  Error count_patterns(std::string_view name, UserRow& user, int change) {
+    CatalogCountersRow totals = counters_->load();
+    if (change > 0 && user.patterns >= limits::user_patterns_max)
+      return limit_reached(limits::user_patterns_max, "patterns per user");
+    if (change > 0 && totals.pattern_count >= limits::patterns_max)
+      return limit_reached(limits::patterns_max, "patterns for all users");
+    totals.pattern_count = totals.pattern_count + static_cast<std::uint64_t>(change);
+    counters_->save(totals);
+    user.patterns = user.patterns + static_cast<std::uint32_t>(change);
+    tables_->template update<UserRow>(TextKey{std::string(name)}, user);
+    return {};
+  }
+
+  std::vector<std::pair<std::string, Rights>> rights_of(PrincipalId principal) const {
+    std::vector<std::pair<std::string, Rights>> out;
+    const UserRightRow::Key end{PrincipalId(principal.value + 1), {}};
+    UserRightRow::Key from{principal, {}};
+    while (auto found = tables_->template first<UserRightRow>(from, end)) {
+      from.pattern = found->key.pattern + '\0';
+      out.emplace_back(std::move(found->key.pattern), found->row.rights);
+    }
+    return out;
+  }
+
+  T* tables_;
+  CatalogCounters<T>* counters_;
+};
+
+}  // namespace detail
+}  // namespace v1
+}  // namespace peerq::engine
