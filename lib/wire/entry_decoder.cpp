@@ -10,6 +10,7 @@
 
 #include "wire/entry.hpp"
 #include "wire/pool.hpp"
+#include "wire/protocol_reading.hpp"
 #include "wire/queue_options.hpp"
 #include "wire/segment.hpp"
 
@@ -22,13 +23,6 @@ using engine::CommandBody;
 using engine::SendItem;
 using engine::SettleItem;
 
-/// An optional column: absent, or one element for each item.
-template <class List>
-bool present(const List& column, unsigned count) {
-  require(column.size() == 0 || column.size() == count, "wrong column length");
-  return column.size() != 0;
-}
-
 class Decoder final : public port::EntryDecoder {
  public:
   Decoder(PayloadsAs payloads, std::size_t commands_max) noexcept
@@ -40,7 +34,6 @@ class Decoder final : public port::EntryDecoder {
   void read_body(schema::Command::Reader command, CommandBody& out);
   void read_second_body(schema::Command::Reader command, CommandBody& out);
   engine::Send read_send(QueueId queue, schema::Send::Reader send);
-  void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items);
   engine::Settle read_settle(QueueId queue, schema::Settle::Reader settle);
   engine::ReceiveSeveral read_several(schema::ReceiveSeveral::Reader receive);
   engine::Transact read_transact(capnp::List<schema::Part>::Reader parts);
@@ -100,7 +93,7 @@ Result<engine::EntryView> Decoder::read(schema::Entry::Reader entry, SharedBytes
   view.header.proposer = PeerId(entry.getProposer());
 
   const auto commands = entry.getCommands();
-  require(commands.size() <= words_ / capnp::sizeInWords<schema::Command>(), "more commands than fit");
+  require(fits<schema::Command>(commands.size(), words_), "more commands than fit");
   require(commands.size() <= commands_max_, "more commands than allowed");
   commands_.reserve(commands.size());
   for (const auto command : commands) {
@@ -136,8 +129,13 @@ void read_configure(QueueId queue, schema::Configure::Reader configure, engine::
   require(read_options(configure.getOptions(), out.config.options), "invalid queue options");
 }
 
+/// Reads a command that names a queue. The schema has one flag, whose meaning depends on the command.
 template <class Named>
-void read_named(schema::NamedQueue::Reader named, Named& out) {
+void read_named(QueueId queue, schema::NamedQueue::Reader named, Named& out) {
+  if constexpr (requires { out.queue; }) out.queue = queue;
+  if constexpr (requires { out.any_home; }) out.any_home = named.getFlag();
+  if constexpr (requires { out.paused; }) out.paused = named.getFlag();
+  if constexpr (requires { out.force; }) out.force = named.getFlag();
   out.name = from_text(named.getName());
   if constexpr (requires { out.options; }) {
     require(read_options(named.getOptions(), out.options), "invalid queue options");
@@ -145,12 +143,8 @@ void read_named(schema::NamedQueue::Reader named, Named& out) {
 }
 
 engine::ChangeGroup read_change(QueueId queue, schema::ChangeGroup::Reader change) {
-  require(change.getVerb() <= static_cast<std::uint8_t>(engine::GroupVerb::unpark), "an unknown verb");
-  return {queue, static_cast<engine::GroupVerb>(change.getVerb()), from_data(change.getGroupId())};
-}
-
-MessageId read_id(schema::Kick::Id::Reader id) {
-  return {QueueId(id.getIncarnation()), Sequence{id.getSequence()}};
+  const auto verb = enumerator(change.getVerb(), engine::GroupVerb::unpark, "an unknown verb");
+  return {queue, verb, from_data(change.getGroupId())};
 }
 
 engine::StartRedrive read_redrive(QueueId queue, schema::StartRedrive::Reader start) {
@@ -165,7 +159,7 @@ engine::StartRedrive read_redrive(QueueId queue, schema::StartRedrive::Reader st
 engine::Arrive read_arrive(QueueId queue, schema::Arrive::Reader arrive) {
   engine::Arrive out;
   out.queue = queue;
-  out.id = read_id(arrive.getId());
+  out.id = message_id(arrive.getId());
   out.from = QueueId(arrive.getFrom());
   out.transfer = arrive.getTransfer();
   out.after = arrive.getAfter();
@@ -208,31 +202,14 @@ void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
     case schema::Command::PURGE: return void(out = engine::Purge{queue});
     case schema::Command::CONFIGURE:
       return read_configure(queue, command.getConfigure(), out.emplace<engine::Configure>());
-    case schema::Command::CREATE_QUEUE: {
-      auto& create = out.emplace<engine::CreateQueue>();
-      const auto named = command.getCreateQueue();
-      create.any_home = named.getFlag();
-      return read_named(named, create);
-    }
-    case schema::Command::UPDATE_QUEUE: {
-      auto& update = out.emplace<engine::UpdateQueue>();
-      update.queue = queue;
-      return read_named(command.getUpdateQueue(), update);
-    }
-    case schema::Command::PAUSE_QUEUE: {
-      auto& pause = out.emplace<engine::PauseQueue>();
-      const auto named = command.getPauseQueue();
-      pause.queue = queue;
-      pause.paused = named.getFlag();
-      return read_named(named, pause);
-    }
-    case schema::Command::DELETE_QUEUE: {
-      auto& remove = out.emplace<engine::DeleteQueue>();
-      const auto named = command.getDeleteQueue();
-      remove.queue = queue;
-      remove.force = named.getFlag();
-      return read_named(named, remove);
-    }
+    case schema::Command::CREATE_QUEUE:
+      return read_named(queue, command.getCreateQueue(), out.emplace<engine::CreateQueue>());
+    case schema::Command::UPDATE_QUEUE:
+      return read_named(queue, command.getUpdateQueue(), out.emplace<engine::UpdateQueue>());
+    case schema::Command::PAUSE_QUEUE:
+      return read_named(queue, command.getPauseQueue(), out.emplace<engine::PauseQueue>());
+    case schema::Command::DELETE_QUEUE:
+      return read_named(queue, command.getDeleteQueue(), out.emplace<engine::DeleteQueue>());
     case schema::Command::CONFIGURED:
       return void(out = engine::Configured{queue, command.getConfigured().getVersion()});
     case schema::Command::NEW_EPOCH:
@@ -329,14 +306,13 @@ engine::PutUser Decoder::read_user(schema::PutUser::Reader put) {
 }
 
 engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change) {
-  require(change.getVerb() <= static_cast<std::uint8_t>(engine::MemberVerb::begin), "an unknown verb");
+  const auto verb = enumerator(change.getVerb(), engine::MemberVerb::begin, "an unknown verb");
   const auto from = change.getPresent();
-  require(from.size() <= words_ / capnp::sizeInWords<schema::ChangeMembers::Member>(),
-          "more members than fit");
+  require(fits<schema::ChangeMembers::Member>(from.size(), words_), "more members than fit");
   const auto present = members_.take(from.size());
   for (unsigned i = 0; i < from.size(); ++i)
     present[i] = {PeerId(from[i].getPeer()), from_text(from[i].getAddress()), from[i].getVotes()};
-  return {.verb = static_cast<engine::MemberVerb>(change.getVerb()),
+  return {.verb = verb,
           .peer = PeerId(change.getPeer()),
           .address = from_text(change.getAddress()),
           .votes = change.getVotes(),
@@ -344,13 +320,12 @@ engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change
 }
 
 engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::Reader put) {
-  require(put.getMissed() <= static_cast<std::uint8_t>(MissedRuns::all), "an unknown policy for missed runs");
   engine::PutSchedule out;
+  out.missed = enumerator(put.getMissed(), MissedRuns::all, "an unknown policy for missed runs");
   out.queue = queue;
   out.name = from_text(put.getName());
   out.specification = from_text(put.getSpecification());
   out.zone = from_text(put.getZone());
-  out.missed = static_cast<MissedRuns>(put.getMissed());
   out.anchor = {put.getAnchorMs()};
   out.item.payload = from_data(put.getPayload());
   out.item.counted_bytes = put.getCountedBytes();
@@ -360,6 +335,16 @@ engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::R
   out.runs_ms = read_times(put.getRunsMs());
   out.elsewhere = put.getElsewhere();
   return out;
+}
+
+void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items) {
+  read_column(extras.getPriorities(), items, [](auto& item, auto priority) { item.priority = priority; });
+  read_column(extras.getDueMs(), items, [](auto& item, auto ms) { item.due = {ms}; });
+  read_column(extras.getTimeToLiveMs(), items, [](auto& item, auto ms) { item.time_to_live_ms = ms; });
+  read_column(extras.getGroupIds(), items, [](auto& item, auto id) { item.group_id = from_data(id); });
+  read_column(extras.getDeduplicationIds(), items,
+              [](auto& item, auto id) { item.deduplication_id = from_data(id); });
+  read_column(extras.getOutcomeUntilMs(), items, [](auto& item, auto ms) { item.outcome_until = {ms}; });
 }
 
 engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {
@@ -378,49 +363,21 @@ engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {
   return {.queue = queue, .atomic = send.getAtomic(), .items = items};
 }
 
-void Decoder::read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items) {
-  const auto count = static_cast<unsigned>(items.size());
-  if (const auto column = extras.getPriorities(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].priority = column[i];
-  }
-  if (const auto column = extras.getDueMs(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].due = {column[i]};
-  }
-  if (const auto column = extras.getTimeToLiveMs(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].time_to_live_ms = column[i];
-  }
-  if (const auto column = extras.getGroupIds(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].group_id = from_data(column[i]);
-  }
-  if (const auto column = extras.getDeduplicationIds(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].deduplication_id = from_data(column[i]);
-  }
-  if (const auto column = extras.getOutcomeUntilMs(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].outcome_until = {column[i]};
-  }
-}
-
 engine::Settle Decoder::read_settle(QueueId queue, schema::Settle::Reader settle) {
-  require(settle.getVerb() <= static_cast<std::uint8_t>(engine::Verb::reject), "an unknown verb");
+  const auto verb = enumerator(settle.getVerb(), engine::Verb::reject, "an unknown verb");
   const auto leases = settle.getLeases();
   const unsigned count = leases.size();
-  require(count <= words_ / capnp::sizeInWords<schema::Settle::Lease>(), "more leases than fit");
+  require(fits<schema::Settle::Lease>(count, words_), "more leases than fit");
   const auto items = settles_.take(count);
   for (unsigned i = 0; i < count; ++i) {
     const auto lease = leases[i];
     auto& item = items[i] = SettleItem{};
     item.lease = {{lease.getSequence()}, lease.getAttempt()};
   }
-  if (const auto column = settle.getValuesMs(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].value_ms = column[i];
-  }
-  if (const auto column = settle.getReasons(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].reason = from_data(column[i]);
-  }
-  if (const auto column = settle.getResults(); present(column, count)) {
-    for (unsigned i = 0; i < count; ++i) items[i].result = from_data(column[i]);
-  }
-  return {.queue = queue, .verb = static_cast<engine::Verb>(settle.getVerb()), .items = items};
+  read_column(settle.getValuesMs(), items, [](auto& item, auto ms) { item.value_ms = ms; });
+  read_column(settle.getReasons(), items, [](auto& item, auto reason) { item.reason = from_data(reason); });
+  read_column(settle.getResults(), items, [](auto& item, auto result) { item.result = from_data(result); });
+  return {.queue = queue, .verb = verb, .items = items};
 }
 
 std::span<const std::int64_t> Decoder::read_times(capnp::List<std::int64_t>::Reader from) {
@@ -431,9 +388,9 @@ std::span<const std::int64_t> Decoder::read_times(capnp::List<std::int64_t>::Rea
 }
 
 std::span<const MessageId> Decoder::read_ids(capnp::List<schema::Kick::Id>::Reader from) {
-  require(from.size() <= words_ / capnp::sizeInWords<schema::Kick::Id>(), "more ids than fit");
+  require(fits<schema::Kick::Id>(from.size(), words_), "more ids than fit");
   const auto ids = ids_.take(from.size());
-  for (unsigned i = 0; i < from.size(); ++i) ids[i] = read_id(from[i]);
+  for (unsigned i = 0; i < from.size(); ++i) ids[i] = message_id(from[i]);
   return ids;
 }
 

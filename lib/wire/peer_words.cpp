@@ -6,7 +6,6 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/limits.hpp"
-#include "wire/payload_reader.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/segment.hpp"

@@ -2,7 +2,6 @@
 #include <string>
 
 #include "peerq/engine/rows/layout.hpp"
-#include "wire/payload_reader.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/queue_options.hpp"
@@ -26,13 +25,6 @@ void read_note(capnp::Data::Reader from, engine::NoteRow& note) {
   read_row(from, note);
   const auto known = [](const auto& failure) { return failure.cause <= engine::Cause::overflow; };
   require(known(note) && std::ranges::all_of(note.history, known), "an unknown cause");
-}
-
-/// An optional column, as in entries.
-template <class List, class Set>
-void read_column(const List& column, std::vector<engine::ItemReply>& items, Set&& set) {
-  require(column.size() == 0 || column.size() == items.size(), "wrong column length");
-  for (unsigned i = 0; i < column.size(); ++i) set(items[i], column[i]);
 }
 
 void read_items(Answer::Items::Reader from, std::size_t words, std::vector<engine::ItemReply>& items) {

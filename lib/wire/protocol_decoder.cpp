@@ -153,8 +153,6 @@ class MessageDecoder final : public port::FrameDecoder {
   Result<port::DecodedFrame> decode(const Frame& frame, SharedBytes whole);
   void read(const Frame& frame);
   void read_forwarded(PrincipalId principal, const SharedBytes& call);
-  template <class Root>
-  typename Root::Reader head_alone(SegmentReader& head, const Frame& frame);
   template <class Reader>
   void read_call(Reader from, port::Call& call);
   void read_command(const Frame& frame, port::Call& call);
@@ -213,7 +211,7 @@ Result<port::DecodedFrame> MessageDecoder::decode(const Frame& frame, SharedByte
 }
 
 template <class Root>
-typename Root::Reader MessageDecoder::head_alone(SegmentReader& head, const Frame& frame) {
+typename Root::Reader head_alone(SegmentReader& head, const Frame& frame) {
   require(frame.rest.empty(), "unexpected bytes after the header");
   return head.root<Root>();
 }
@@ -236,6 +234,7 @@ void read_conditions(schema::GuardedCall::Reader from, port::Call& call) {
 
 void MessageDecoder::read(const Frame& frame) {
   SegmentReader head(frame.head);
+  const std::size_t words = frame.head.size() / word_size;
   if (frame.kind != FrameKind::call) release_entry();
   switch (frame.kind) {
     case FrameKind::hello:
@@ -245,7 +244,7 @@ void MessageDecoder::read(const Frame& frame) {
     case FrameKind::login:
       return read_login(head_alone<schema::PeerLogin>(head, frame), message_.emplace<port::Login>());
     case FrameKind::welcome:
-      return read_welcome(head_alone<schema::PeerWelcome>(head, frame), frame.head.size() / word_size,
+      return read_welcome(head_alone<schema::PeerWelcome>(head, frame), words,
                           message_.emplace<port::Welcome>());
     case FrameKind::refusal: {
       const auto from = head_alone<schema::Refusal>(head, frame);
@@ -279,16 +278,16 @@ void MessageDecoder::read(const Frame& frame) {
     case FrameKind::answer: {
       const auto from = head.root<schema::Answer>();
       auto& answer = message_.emplace<port::Answer>();
-      read_answer(from, frame.head.size() / word_size, frame.rest, answer);
+      read_answer(from, words, frame.rest, answer);
       if (const auto more = capnp::toAny(from).as<schema::ClusterAnswer>(); more.hasCluster())
-        read_cluster(more.getCluster(), frame.head.size() / word_size, answer.cluster.emplace());
+        read_cluster(more.getCluster(), words, answer.cluster.emplace());
       return;
     }
     case FrameKind::words:
-      return read_peer_words(head.root<schema::PeerWords>(), frame.head.size() / word_size, frame.rest,
+      return read_peer_words(head.root<schema::PeerWords>(), words, frame.rest,
                              message_.emplace<port::PeerWords>());
     case FrameKind::founding:
-      return read_founding(head_alone<schema::Founding>(head, frame), frame.head.size() / word_size,
+      return read_founding(head_alone<schema::Founding>(head, frame), words,
                            message_.emplace<port::Founding>());
     case FrameKind::forwarded:
       return read_forwarded(PrincipalId(head.root<schema::Forwarded>().getPrincipal()), frame.rest);

@@ -1,11 +1,13 @@
 #pragma once
-// What readers of heads have in common. All of it throws `Malformed`, which ends in `guarded`.
+// Shared by the readers of frames and log entries. Everything here throws `Malformed`, which `guarded`
+// catches.
 
 #include <entry.capnp.h>
 
 #include <cstddef>
 #include <cstdint>
 
+#include "peerq/base/bytes.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/rows/rows.hpp"
@@ -39,5 +41,32 @@ inline engine::MessageState message_state(std::uint8_t number) {
 inline MessageId message_id(schema::Kick::Id::Reader id) {
   return {QueueId(id.getIncarnation()), Sequence{id.getSequence()}};
 }
+
+/// Calls `set` with each item and its element of an optional column, which is empty or has one for each item.
+template <class List, class Items, class Set>
+void read_column(const List& column, Items& items, Set set) {
+  require(column.size() == 0 || column.size() == items.size(), "wrong column length");
+  for (unsigned i = 0; i < column.size(); ++i) set(items[i], column[i]);
+}
+
+/// Splits the bytes after a frame's head into payloads.
+class PayloadReader {
+ public:
+  explicit PayloadReader(const SharedBytes& bytes) noexcept : whole_(&bytes), left_(bytes.bytes()) {}
+
+  /// Shares the frame's buffer. Throws `Malformed`.
+  SharedBytes take(std::size_t size) {
+    const std::size_t padded = words_of(size) * word_size;
+    require(padded <= left_.size(), "fewer payloads than announced");
+    const Bytes payload = left_.first(size);
+    left_ = left_.subspan(padded);
+    return size == 0 ? SharedBytes() : whole_->slice(payload);
+  }
+  bool finished() const noexcept { return left_.empty(); }
+
+ private:
+  const SharedBytes* whole_;
+  Bytes left_;
+};
 
 }  // namespace peerq::wire
