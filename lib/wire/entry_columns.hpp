@@ -1,19 +1,12 @@
 #pragma once
 // What an entry's structure holds, for who measures it and for who writes it: both must say the same.
 
-#include <capnp/any.h>
-#include <capnp/generated-header-support.h>
-
-#include <cstddef>
 #include <span>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/commands/command.hpp"
 
 namespace peerq::wire {
-
-template <class Schema>
-inline constexpr std::size_t schema_words = capnp::sizeInWords<Schema>();
 
 /// Which optional columns a send needs.
 struct SendColumns {

@@ -52,55 +52,40 @@ class PayloadPointers {
   const capnp::word* next_;
 };
 
-void set_name(schema::NamedQueue::Builder to, std::string_view name) {
-  if (!name.empty()) fill(to.initName(static_cast<unsigned>(name.size())), name);
+schema::NamedQueue::Builder with_name(schema::NamedQueue::Builder to, std::string_view name) {
+  if (!name.empty()) fill(to.initName(list_size(name)), name);
+  return to;
 }
 
-void set_blob(capnp::List<capnp::Data>::Builder list, unsigned i, Bytes bytes) {
-  if (!bytes.empty()) list.set(i, to_data(bytes));
+/// Empty blobs stay null pointers.
+template <class Item>
+void set_blobs(capnp::List<capnp::Data>::Builder list, std::span<const Item> items, Bytes Item::*blob) {
+  for (unsigned i = 0; i < list.size(); ++i) {
+    if (const Bytes bytes = items[i].*blob; !bytes.empty()) list.set(i, to_data(bytes));
+  }
 }
 
 void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem> items,
                   const SendColumns& columns) {
-  const auto count = static_cast<unsigned>(items.size());
-  if (columns.priorities) {
-    auto list = extras.initPriorities(count);
-    for (unsigned i = 0; i < count; ++i) list.set(i, items[i].priority);
-  }
-  if (columns.due) {
-    auto list = extras.initDueMs(count);
-    for (unsigned i = 0; i < count; ++i) list.set(i, items[i].due.ms);
-  }
-  if (columns.time_to_live) {
-    auto list = extras.initTimeToLiveMs(count);
-    for (unsigned i = 0; i < count; ++i) list.set(i, items[i].time_to_live_ms);
-  }
-  if (columns.groups) {
-    auto list = extras.initGroupIds(count);
-    for (unsigned i = 0; i < count; ++i) set_blob(list, i, items[i].group_id);
-  }
-  if (columns.deduplication) {
-    auto list = extras.initDeduplicationIds(count);
-    for (unsigned i = 0; i < count; ++i) set_blob(list, i, items[i].deduplication_id);
-  }
-  if (columns.outcomes) {
-    auto list = extras.initOutcomeUntilMs(count);
-    for (unsigned i = 0; i < count; ++i) list.set(i, items[i].outcome_until.ms);
-  }
+  const auto count = list_size(items);
+  if (columns.priorities) set_each(extras.initPriorities(count), items, &SendItem::priority);
+  if (columns.due) set_each(extras.initDueMs(count), items, [](auto& item) { return item.due.ms; });
+  if (columns.time_to_live) set_each(extras.initTimeToLiveMs(count), items, &SendItem::time_to_live_ms);
+  if (columns.groups) set_blobs(extras.initGroupIds(count), items, &SendItem::group_id);
+  if (columns.deduplication)
+    set_blobs(extras.initDeduplicationIds(count), items, &SendItem::deduplication_id);
+  if (columns.outcomes)
+    set_each(extras.initOutcomeUntilMs(count), items, [](auto& item) { return item.outcome_until.ms; });
 }
 
-/// Writes one kind of command's structure.
+/// Writes the structure of each kind of command, except for its `queue` field.
 class Writer {
  public:
   Writer(schema::Command::Builder to, PayloadPointers& payloads) : to_(to), payloads_(&payloads) {}
 
   void operator()(const engine::Tick&) { to_.setTick(); }
-  void operator()(const engine::Send& send) {
-    to_.setQueue(send.queue.value);
-    write_send(to_.initSend(), send);
-  }
+  void operator()(const engine::Send& send) { write_send(to_.initSend(), send); }
   void operator()(const engine::Receive& receive) {
-    to_.setQueue(receive.queue.value);
     auto out = to_.initReceive();
     out.setMaxMessages(receive.max_messages);
     out.setMaxBytes(receive.max_bytes);
@@ -109,10 +94,7 @@ class Writer {
     if (!receive.attempt_id.empty()) out.setAttemptId(to_data(receive.attempt_id));
     out.setBindToSession(receive.bind_to_session);
   }
-  void operator()(const engine::Settle& settle) {
-    to_.setQueue(settle.queue.value);
-    write_settle(to_.initSettle(), settle);
-  }
+  void operator()(const engine::Settle& settle) { write_settle(to_.initSettle(), settle); }
   void operator()(const engine::ReceiveSeveral& receive) {
     auto out = to_.initReceiveSeveral();
     out.setMaxMessages(receive.max_messages);
@@ -120,14 +102,14 @@ class Writer {
     out.setVisibilityMs(receive.visibility_ms);
     out.setBindToSession(receive.bind_to_session);
     if (receive.queues.empty()) return;
-    auto list = out.initQueues(static_cast<unsigned>(receive.queues.size()));
+    auto list = out.initQueues(list_size(receive.queues));
     for (unsigned i = 0; i < list.size(); ++i) {
       list[i].setQueue(receive.queues[i].queue.value);
       list[i].setWeight(receive.queues[i].weight);
     }
   }
   void operator()(const engine::Transact& transact) {
-    auto list = to_.initTransact(static_cast<unsigned>(transact.parts.size()));
+    auto list = to_.initTransact(list_size(transact.parts));
     for (unsigned i = 0; i < list.size(); ++i) {
       auto part = list[i];
       part.setQueue(transact.parts[i].queue.value);
@@ -143,25 +125,20 @@ class Writer {
   }
   void operator()(const engine::CloseSession& close) { to_.setCloseSession(close.session.value); }
   void operator()(const engine::StartRedrive& start) {
-    to_.setQueue(start.queue.value);
     auto out = to_.initStartRedrive();
     out.setTarget(start.target.value);
-    if (!start.source.empty()) fill(out.initSource(static_cast<unsigned>(start.source.size())), start.source);
+    if (!start.source.empty()) fill(out.initSource(list_size(start.source)), start.source);
     out.setMaxMessages(start.max_messages);
     out.setCauses(start.causes);
     out.setRate(start.rate);
   }
-  void operator()(const engine::StopRedrive& stop) {
-    to_.setQueue(stop.queue.value);
-    to_.setStopRedrive();
-  }
+  void operator()(const engine::StopRedrive&) { to_.setStopRedrive(); }
   void operator()(const engine::Arrive& arrive) {
-    to_.setQueue(arrive.queue.value);
     auto out = to_.initArrive();
     out.setFrom(arrive.from.value);
     out.setTransfer(arrive.transfer);
     out.setAfter(arrive.after);
-    write_id(out.initId(), arrive.id);
+    write_message_id(out.initId(), arrive.id);
     if (!arrive.payload.empty()) out.setPayload(to_data(arrive.payload));
     out.setCountedBytes(arrive.counted_bytes);
     out.setAttempt(arrive.attempt);
@@ -173,20 +150,17 @@ class Writer {
     if (!arrive.note.empty()) out.setNote(to_data(arrive.note));
   }
   void operator()(const engine::Moved& moved) {
-    to_.setQueue(moved.queue.value);
     auto out = to_.initMoved();
     out.setTarget(moved.target.value);
     out.setTransfer(moved.transfer);
     out.setRefused(static_cast<std::uint16_t>(moved.refused));
   }
   void operator()(const engine::PutSchedule& put) {
-    to_.setQueue(put.queue.value);
     auto out = to_.initPutSchedule();
-    if (!put.name.empty()) fill(out.initName(static_cast<unsigned>(put.name.size())), put.name);
-    const auto& specification = put.specification;
-    if (!specification.empty())
-      fill(out.initSpecification(static_cast<unsigned>(specification.size())), specification);
-    if (!put.zone.empty()) fill(out.initZone(static_cast<unsigned>(put.zone.size())), put.zone);
+    if (!put.name.empty()) fill(out.initName(list_size(put.name)), put.name);
+    if (!put.specification.empty())
+      fill(out.initSpecification(list_size(put.specification)), put.specification);
+    if (!put.zone.empty()) fill(out.initZone(list_size(put.zone)), put.zone);
     out.setMissed(static_cast<std::uint8_t>(put.missed));
     out.setPriority(put.item.priority);
     out.setCountedBytes(put.item.counted_bytes);
@@ -194,21 +168,19 @@ class Writer {
     out.setTimeToLiveMs(put.item.time_to_live_ms);
     if (!put.item.payload.empty()) out.setPayload(to_data(put.item.payload));
     if (!put.item.group_id.empty()) out.setGroupId(to_data(put.item.group_id));
-    write_times(out, put.runs_ms);
+    if (!put.runs_ms.empty()) set_each(out.initRunsMs(list_size(put.runs_ms)), put.runs_ms);
     out.setElsewhere(put.elsewhere);
   }
   void operator()(const engine::ExtendSchedule& extend) {
-    to_.setQueue(extend.queue.value);
     auto out = to_.initExtendSchedule();
-    if (!extend.name.empty()) fill(out.initName(static_cast<unsigned>(extend.name.size())), extend.name);
+    if (!extend.name.empty()) fill(out.initName(list_size(extend.name)), extend.name);
     out.setVersion(extend.version);
-    write_times(out, extend.runs_ms);
+    if (!extend.runs_ms.empty()) set_each(out.initRunsMs(list_size(extend.runs_ms)), extend.runs_ms);
     out.setMissed(extend.missed);
     out.setAfterMs(extend.after_ms);
   }
   void operator()(const engine::RemoveSchedule& remove) {
-    to_.setQueue(remove.queue.value);
-    auto room = to_.initRemoveSchedule(static_cast<unsigned>(remove.name.size()));
+    auto room = to_.initRemoveSchedule(list_size(remove.name));
     if (!remove.name.empty()) fill(room, remove.name);
   }
   void operator()(const engine::PutUser& put) {
@@ -217,13 +189,13 @@ class Writer {
     out.setAdministrator(put.administrator.value_or(false));
     out.setSet(
         static_cast<std::uint8_t>((put.administrator ? 1 : 0) | (put.password ? 2 : 0) | (put.keys ? 4 : 0)));
-    if (!put.name.empty()) fill(out.initName(static_cast<unsigned>(put.name.size())), put.name);
+    if (!put.name.empty()) fill(out.initName(list_size(put.name)), put.name);
     if (put.password && !put.password->empty())
       fill(out.initPassword(static_cast<unsigned>(put.password->size())), *put.password);
     if (put.keys && !put.keys->empty()) out.setKeys(to_data(std::as_bytes(*put.keys)));
   }
   void operator()(const engine::RemoveUser& remove) {
-    auto room = to_.initRemoveUser(static_cast<unsigned>(remove.name.size()));
+    auto room = to_.initRemoveUser(list_size(remove.name));
     if (!remove.name.empty()) fill(room, remove.name);
   }
   void operator()(const engine::GrantRights& grant) { write_rights(to_.initGrantRights(), grant); }
@@ -235,7 +207,7 @@ class Writer {
     out.setPeer(change.peer.value);
     set_address(out, change.address);
     if (change.present.empty()) return;
-    auto list = out.initPresent(static_cast<unsigned>(change.present.size()));
+    auto list = out.initPresent(list_size(change.present));
     for (unsigned i = 0; i < list.size(); ++i) {
       list[i].setPeer(change.present[i].peer.value);
       list[i].setVotes(change.present[i].votes);
@@ -243,34 +215,23 @@ class Writer {
     }
   }
   void operator()(const engine::Kick& kick) {
-    to_.setQueue(kick.queue.value);
     auto out = to_.initKick();
     out.setMaxMessages(kick.max_messages);
     write_ids(out, kick.ids);
   }
-  void operator()(const engine::Cancel& cancel) {
-    to_.setQueue(cancel.queue.value);
-    write_ids(to_.initCancel(), cancel.ids);
-  }
+  void operator()(const engine::Cancel& cancel) { write_ids(to_.initCancel(), cancel.ids); }
   void operator()(const engine::ChangeGroup& change) {
-    to_.setQueue(change.queue.value);
     auto out = to_.initChangeGroup();
     out.setVerb(static_cast<std::uint8_t>(change.verb));
     if (!change.group_id.empty()) out.setGroupId(to_data(change.group_id));
   }
   void operator()(const engine::SetWindow& window) {
-    to_.setQueue(window.queue.value);
     auto out = to_.initSetWindow();
     out.setVersion(window.version);
     out.setOpen(window.open);
-    if (window.turns_ms.empty()) return;
-    auto turns = out.initTurnsMs(static_cast<unsigned>(window.turns_ms.size()));
-    for (unsigned i = 0; i < turns.size(); ++i) turns.set(i, window.turns_ms[i]);
+    if (!window.turns_ms.empty()) set_each(out.initTurnsMs(list_size(window.turns_ms)), window.turns_ms);
   }
-  void operator()(const engine::Purge& purge) {
-    to_.setQueue(purge.queue.value);
-    to_.setPurge();
-  }
+  void operator()(const engine::Purge&) { to_.setPurge(); }
   void operator()(const engine::Configure& configure) {
     const auto& config = configure.config;
     to_.setQueue(config.id.value);
@@ -279,101 +240,67 @@ class Writer {
     out.setPaused(config.paused);
     out.setVersion(config.version);
     out.setDeadLetter(config.dead_letter.value);
-    if (!config.name.empty()) fill(out.initName(static_cast<unsigned>(config.name.size())), config.name);
+    if (!config.name.empty()) fill(out.initName(list_size(config.name)), config.name);
     write_options(out.initOptions(), config.options);
   }
   void operator()(const engine::CreateQueue& create) {
-    auto out = to_.initCreateQueue();
+    auto out = with_name(to_.initCreateQueue(), create.name);
     out.setFlag(create.any_home);
-    set_name(out, create.name);
     write_options(out.initOptions(), create.options);
   }
   void operator()(const engine::UpdateQueue& update) {
-    to_.setQueue(update.queue.value);
-    auto out = to_.initUpdateQueue();
-    set_name(out, update.name);
-    write_options(out.initOptions(), update.options);
+    write_options(with_name(to_.initUpdateQueue(), update.name).initOptions(), update.options);
   }
   void operator()(const engine::PauseQueue& pause) {
-    to_.setQueue(pause.queue.value);
-    auto out = to_.initPauseQueue();
-    out.setFlag(pause.paused);
-    set_name(out, pause.name);
+    with_name(to_.initPauseQueue(), pause.name).setFlag(pause.paused);
   }
   void operator()(const engine::DeleteQueue& remove) {
-    to_.setQueue(remove.queue.value);
-    auto out = to_.initDeleteQueue();
-    out.setFlag(remove.force);
-    set_name(out, remove.name);
+    with_name(to_.initDeleteQueue(), remove.name).setFlag(remove.force);
   }
   void operator()(const engine::Configured& configured) {
-    to_.setQueue(configured.queue.value);
     to_.initConfigured().setVersion(configured.version);
   }
   void operator()(const engine::NewEpoch& epoch) { to_.initNewEpoch().setNumberFloor(epoch.number_floor); }
 
  private:
   static void set_address(auto out, std::string_view address) {
-    if (!address.empty()) fill(out.initAddress(static_cast<unsigned>(address.size())), address);
-  }
-  static void write_id(schema::Kick::Id::Builder out, const MessageId& id) {
-    out.setIncarnation(id.incarnation.value);
-    out.setSequence(id.sequence.value);
-  }
-  template <class Builder>
-  static void write_times(Builder out, std::span<const std::int64_t> from) {
-    if (from.empty()) return;
-    auto runs = out.initRunsMs(static_cast<unsigned>(from.size()));
-    for (unsigned i = 0; i < runs.size(); ++i) runs.set(i, from[i]);
+    if (!address.empty()) fill(out.initAddress(list_size(address)), address);
   }
   static void write_rights(schema::UserRights::Builder out, const auto& command) {
     out.setRights(command.rights.bits());
-    if (!command.user.empty()) fill(out.initUser(static_cast<unsigned>(command.user.size())), command.user);
-    if (!command.pattern.empty())
-      fill(out.initPattern(static_cast<unsigned>(command.pattern.size())), command.pattern);
+    if (!command.user.empty()) fill(out.initUser(list_size(command.user)), command.user);
+    if (!command.pattern.empty()) fill(out.initPattern(list_size(command.pattern)), command.pattern);
   }
   void write_send(schema::Send::Builder out, const engine::Send& send) {
     out.setAtomic(send.atomic);
     if (send.items.empty()) return;
-    const auto count = static_cast<unsigned>(send.items.size());
+    const auto count = list_size(send.items);
     out.initPayloads(count);
     payloads_->write(out, send.items);
-    auto sizes = out.initCountedBytes(count);
-    for (unsigned i = 0; i < count; ++i) sizes.set(i, send.items[i].counted_bytes);
+    set_each(out.initCountedBytes(count), send.items, &SendItem::counted_bytes);
     if (const SendColumns columns(send.items); columns.any())
       write_extras(out.initExtras(), send.items, columns);
   }
+  static void write_ids(auto out, std::span<const MessageId> from) {
+    if (from.empty()) return;
+    auto ids = out.initIds(list_size(from));
+    for (unsigned i = 0; i < ids.size(); ++i) write_message_id(ids[i], from[i]);
+  }
   static void write_settle(schema::Settle::Builder out, const engine::Settle& settle) {
     out.setVerb(static_cast<std::uint8_t>(settle.verb));
-    if (!settle.items.empty()) write_items(out, settle.items);
-  }
-  template <class Builder>
-  static void write_ids(Builder out, std::span<const MessageId> from) {
-    if (from.empty()) return;
-    auto ids = out.initIds(static_cast<unsigned>(from.size()));
-    for (unsigned i = 0; i < ids.size(); ++i) write_id(ids[i], from[i]);
-  }
-  static void write_items(schema::Settle::Builder out, std::span<const SettleItem> items) {
+    const auto items = settle.items;
+    if (items.empty()) return;
     const SettleColumns columns(items);
-    const auto count = static_cast<unsigned>(items.size());
+    const auto count = list_size(items);
     auto leases = out.initLeases(count);
     for (unsigned i = 0; i < count; ++i) {
       auto lease = leases[i];
       lease.setSequence(items[i].lease.sequence.value);
       lease.setAttempt(items[i].lease.attempt);
     }
-    if (columns.values) {
-      auto values = out.initValuesMs(count);
-      for (unsigned i = 0; i < count; ++i) values.set(i, items[i].value_ms);
-    }
-    if (columns.reasons) {
-      auto reasons = out.initReasons(count);
-      for (unsigned i = 0; i < count; ++i) set_blob(reasons, i, items[i].reason);
-    }
-    if (columns.results) {
-      auto results = out.initResults(count);
-      for (unsigned i = 0; i < count; ++i) set_blob(results, i, items[i].result);
-    }
+    if (columns.values) set_each(out.initValuesMs(count), items, &SettleItem::value_ms);
+    if (columns.reasons) set_blobs(out.initReasons(count), items, &SettleItem::reason);
+    if (columns.results) set_blobs(out.initResults(count), items, &SettleItem::result);
   }
 
   schema::Command::Builder to_;
@@ -404,10 +331,14 @@ void write_structure(const engine::EntryHeader& header, std::span<const Command>
   entry.setWallMs(header.stamps.wall.ms);
   entry.setProposer(header.proposer.value);
   if (!commands.empty()) {
-    auto list = entry.initCommands(static_cast<unsigned>(commands.size()));
+    auto list = entry.initCommands(list_size(commands));
     for (unsigned i = 0; i < list.size(); ++i) {
       write_origin(list[i], commands[i].origin);
-      std::visit(Writer(list[i], payloads), commands[i].body);
+      const auto write_body = [&](const auto& body) {
+        if constexpr (requires { body.queue; }) list[i].setQueue(body.queue.value);
+        Writer(list[i], payloads)(body);
+      };
+      std::visit(write_body, commands[i].body);
     }
   }
   // The computed size must be what was built: nothing is left, nothing was missing.

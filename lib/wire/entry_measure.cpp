@@ -13,159 +13,146 @@ namespace peerq::wire {
 
 namespace {
 
-using engine::Command;
+// `body_words` returns the words of structure that a command takes outside its `schema::Command`.
 
-/// Adds up what each kind of command takes.
-class Sizer {
- public:
-  EntryWords measure(std::span<const Command> commands) {
-    words_.structure = 1 + schema_words<schema::Entry>;
-    if (!commands.empty()) words_.structure += 1 + commands.size() * schema_words<schema::Command>;
-    for (const auto& command : commands) {
-      if (command.origin != engine::Origin{}) words_.structure += schema_words<schema::Origin>;
-      std::visit(*this, command.body);
-    }
-    return words_;
-  }
+std::size_t body_words(const engine::Send& send) {
+  const std::size_t count = send.items.size();
+  std::size_t words = schema_words<schema::Send> + count + words_of(count * sizeof(std::uint32_t));
+  const SendColumns columns(send.items);
+  if (!columns.any()) return words;
+  words += schema_words<schema::Send::Extras>;
+  if (columns.priorities) words += words_of(count);
+  if (columns.due) words += count;
+  if (columns.time_to_live) words += count;
+  if (columns.groups) words += count;
+  if (columns.deduplication) words += count;
+  if (columns.outcomes) words += count;
+  for (const auto& item : send.items)
+    words += words_of(item.group_id.size()) + words_of(item.deduplication_id.size());
+  return words;
+}
 
-  void operator()(const engine::Tick&) noexcept {}
-  void operator()(const engine::Purge&) noexcept {}
-  void operator()(const engine::Send& send) noexcept {
-    words_.structure += schema_words<schema::Send>;
-    const std::size_t count = send.items.size();
-    words_.structure += count + words_of(count * sizeof(std::uint32_t));
-    for (const auto& item : send.items) words_.payloads += words_of(item.payload.size());
-    if (const SendColumns columns(send.items); columns.any()) add_extras(send, columns);
-  }
-  void operator()(const engine::Receive& receive) noexcept {
-    words_.structure += schema_words<schema::Receive> + words_of(receive.attempt_id.size());
-  }
-  void operator()(const engine::Settle& settle) noexcept {
-    words_.structure += schema_words<schema::Settle>;
-    if (settle.items.empty()) return;
-    const SettleColumns columns(settle.items);
-    const std::size_t count = settle.items.size();
-    words_.structure += 1 + count * schema_words<schema::Settle::Lease>;
-    if (columns.values) words_.structure += count;
-    if (columns.reasons) words_.structure += count;
-    if (columns.results) words_.structure += count;
-    for (const auto& item : settle.items) {
-      words_.structure += words_of(item.reason.size()) + words_of(item.result.size());
-    }
-  }
-  void operator()(const engine::ReceiveSeveral& receive) noexcept {
-    words_.structure += schema_words<schema::ReceiveSeveral>;
-    if (receive.queues.empty()) return;
-    words_.structure += 1 + receive.queues.size() * schema_words<schema::ReceiveSeveral::Weighted>;
-  }
-  void operator()(const engine::Transact& transact) noexcept {
-    words_.structure +=
-        1 + transact.parts.size() * schema_words<schema::Part>;  // an empty list has its tag too
-    for (const auto& part : transact.parts) {
-      (*this)(erases_of(part));
-      (*this)(sends_of(part));
-    }
-  }
-  void operator()(const engine::OpenSession& open) noexcept {
-    if (has_own_idle(open)) words_.structure += schema_words<schema::IdleSession>;
-  }
-  void operator()(const engine::CloseSession&) noexcept {}
-  void operator()(const engine::StartRedrive& start) noexcept {
-    words_.structure += schema_words<schema::StartRedrive> + text_words(start.source);
-  }
-  void operator()(const engine::StopRedrive&) noexcept {}
-  void operator()(const engine::Arrive& arrive) noexcept {
-    words_.structure += schema_words<schema::Arrive> + schema_words<schema::Kick::Id> +
-                        words_of(arrive.payload.size()) + words_of(arrive.group_id.size()) +
-                        words_of(arrive.note.size());
-  }
-  void operator()(const engine::Moved&) noexcept { words_.structure += schema_words<schema::Moved>; }
-  void operator()(const engine::PutSchedule& put) noexcept {
-    words_.structure += schema_words<schema::PutSchedule> + text_words(put.name) +
-                        text_words(put.specification) + text_words(put.zone) +
-                        words_of(put.item.payload.size()) + words_of(put.item.group_id.size()) +
-                        put.runs_ms.size();
-  }
-  void operator()(const engine::ExtendSchedule& extend) noexcept {
-    words_.structure +=
-        schema_words<schema::ExtendSchedule> + text_words(extend.name) + extend.runs_ms.size();
-  }
-  void operator()(const engine::RemoveSchedule& remove) noexcept {
-    words_.structure += words_of(remove.name.size() + 1);  // an empty text has its NUL too
-  }
-  void operator()(const engine::PutUser& put) noexcept {
-    words_.structure += schema_words<schema::PutUser> + text_words(put.name) +
-                        text_words(put.password.value_or(std::string_view())) +
-                        words_of(put.keys.value_or(std::span<const PublicKey>()).size_bytes());
-  }
-  void operator()(const engine::RemoveUser& remove) noexcept {
-    words_.structure += words_of(remove.name.size() + 1);  // an empty text has its NUL too
-  }
-  void operator()(const engine::GrantRights& grant) noexcept { add_rights(grant); }
-  void operator()(const engine::RevokeRights& revoke) noexcept { add_rights(revoke); }
-  void operator()(const engine::ChangeMembers& change) noexcept {
-    words_.structure += schema_words<schema::ChangeMembers> + text_words(change.address);
-    if (change.present.empty()) return;
-    words_.structure += 1 + change.present.size() * schema_words<schema::ChangeMembers::Member>;
-    for (const auto& member : change.present) words_.structure += text_words(member.address);
-  }
-  void operator()(const engine::Kick& kick) noexcept {
-    words_.structure += schema_words<schema::Kick> + ids_words(kick.ids);
-  }
-  void operator()(const engine::Cancel& cancel) noexcept {
-    words_.structure += schema_words<schema::Cancel> + ids_words(cancel.ids);
-  }
-  void operator()(const engine::ChangeGroup& change) noexcept {
-    words_.structure += schema_words<schema::ChangeGroup> + words_of(change.group_id.size());
-  }
-  void operator()(const engine::SetWindow& window) noexcept {
-    words_.structure += schema_words<schema::SetWindow> + window.turns_ms.size();
-  }
-  void operator()(const engine::Configure& configure) noexcept {
-    const auto& config = configure.config;
-    words_.structure +=
-        schema_words<schema::Configure> + text_words(config.name) + options_words(config.options);
-  }
-  void operator()(const engine::CreateQueue& create) noexcept { add_named(create.name, &create.options); }
-  void operator()(const engine::UpdateQueue& update) noexcept { add_named(update.name, &update.options); }
-  void operator()(const engine::PauseQueue& pause) noexcept { add_named(pause.name, nullptr); }
-  void operator()(const engine::DeleteQueue& remove) noexcept { add_named(remove.name, nullptr); }
-  void operator()(const engine::Configured&) noexcept {
-    words_.structure += schema_words<schema::Configured>;
-  }
-  void operator()(const engine::NewEpoch&) noexcept { words_.structure += schema_words<schema::NewEpoch>; }
+std::size_t body_words(const engine::Settle& settle) {
+  const SettleColumns columns(settle.items);
+  const std::size_t count = settle.items.size();
+  std::size_t words = schema_words<schema::Settle> + list_words<schema::Settle::Lease>(count);
+  if (columns.values) words += count;
+  if (columns.reasons) words += count;
+  if (columns.results) words += count;
+  for (const auto& item : settle.items) words += words_of(item.reason.size()) + words_of(item.result.size());
+  return words;
+}
 
- private:
-  static std::size_t ids_words(std::span<const MessageId> ids) noexcept {
-    return ids.empty() ? 0 : 1 + ids.size() * schema_words<schema::Kick::Id>;
-  }
-  void add_extras(const engine::Send& send, const SendColumns& columns) noexcept {
-    const std::size_t count = send.items.size();
-    words_.structure += schema_words<schema::Send::Extras>;
-    if (columns.priorities) words_.structure += words_of(count);
-    if (columns.due) words_.structure += count;
-    if (columns.time_to_live) words_.structure += count;
-    if (columns.groups) words_.structure += count;
-    if (columns.deduplication) words_.structure += count;
-    if (columns.outcomes) words_.structure += count;
-    for (const auto& item : send.items) {
-      words_.structure += words_of(item.group_id.size()) + words_of(item.deduplication_id.size());
-    }
-  }
-  void add_rights(const auto& command) noexcept {
-    words_.structure +=
-        schema_words<schema::UserRights> + text_words(command.user) + text_words(command.pattern);
-  }
-  void add_named(std::string_view name, const QueueOptions* options) noexcept {
-    words_.structure += schema_words<schema::NamedQueue> + text_words(name);
-    if (options != nullptr) words_.structure += options_words(*options);
-  }
+std::size_t body_words(const engine::Transact& transact) {
+  std::size_t words = 1 + transact.parts.size() * schema_words<schema::Part>;  // an empty list has a tag too
+  for (const auto& part : transact.parts) words += body_words(erases_of(part)) + body_words(sends_of(part));
+  return words;
+}
 
-  EntryWords words_;
-};
+std::size_t body_words(const engine::Receive& receive) {
+  return schema_words<schema::Receive> + words_of(receive.attempt_id.size());
+}
+
+std::size_t body_words(const engine::ReceiveSeveral& receive) {
+  return schema_words<schema::ReceiveSeveral> +
+         list_words<schema::ReceiveSeveral::Weighted>(receive.queues.size());
+}
+
+std::size_t body_words(const engine::OpenSession& open) {
+  return has_own_idle(open) ? schema_words<schema::IdleSession> : 0;
+}
+
+std::size_t body_words(const engine::StartRedrive& start) {
+  return schema_words<schema::StartRedrive> + text_words(start.source);
+}
+
+std::size_t body_words(const engine::Arrive& arrive) {
+  return schema_words<schema::Arrive> + schema_words<schema::Kick::Id> + words_of(arrive.payload.size()) +
+         words_of(arrive.group_id.size()) + words_of(arrive.note.size());
+}
+
+std::size_t body_words(const engine::PutSchedule& put) {
+  return schema_words<schema::PutSchedule> + text_words(put.name) + text_words(put.specification) +
+         text_words(put.zone) + words_of(put.item.payload.size()) + words_of(put.item.group_id.size()) +
+         put.runs_ms.size();
+}
+
+std::size_t body_words(const engine::ExtendSchedule& extend) {
+  return schema_words<schema::ExtendSchedule> + text_words(extend.name) + extend.runs_ms.size();
+}
+
+std::size_t body_words(const engine::PutUser& put) {
+  return schema_words<schema::PutUser> + text_words(put.name) +
+         text_words(put.password.value_or(std::string_view())) +
+         words_of(put.keys.value_or(std::span<const PublicKey>()).size_bytes());
+}
+
+std::size_t body_words(const engine::ChangeMembers& change) {
+  std::size_t words = schema_words<schema::ChangeMembers> + text_words(change.address);
+  for (const auto& member : change.present) words += text_words(member.address);
+  return words + list_words<schema::ChangeMembers::Member>(change.present.size());
+}
+
+std::size_t body_words(const engine::Kick& kick) {
+  return schema_words<schema::Kick> + list_words<schema::Kick::Id>(kick.ids.size());
+}
+
+std::size_t body_words(const engine::Cancel& cancel) {
+  return schema_words<schema::Cancel> + list_words<schema::Kick::Id>(cancel.ids.size());
+}
+
+std::size_t body_words(const engine::ChangeGroup& change) {
+  return schema_words<schema::ChangeGroup> + words_of(change.group_id.size());
+}
+
+std::size_t body_words(const engine::SetWindow& window) {
+  return schema_words<schema::SetWindow> + window.turns_ms.size();
+}
+
+std::size_t body_words(const engine::Configure& configure) {
+  return schema_words<schema::Configure> + text_words(configure.config.name) +
+         options_words(configure.config.options);
+}
+
+std::size_t rights_words(const auto& command) {
+  return schema_words<schema::UserRights> + text_words(command.user) + text_words(command.pattern);
+}
+
+std::size_t named_words(const auto& command) {
+  std::size_t words = schema_words<schema::NamedQueue> + text_words(command.name);
+  if constexpr (requires { command.options; }) words += options_words(command.options);
+  return words;
+}
+
+std::size_t body_words(const engine::GrantRights& grant) { return rights_words(grant); }
+std::size_t body_words(const engine::RevokeRights& revoke) { return rights_words(revoke); }
+std::size_t body_words(const engine::CreateQueue& create) { return named_words(create); }
+std::size_t body_words(const engine::UpdateQueue& update) { return named_words(update); }
+std::size_t body_words(const engine::PauseQueue& pause) { return named_words(pause); }
+std::size_t body_words(const engine::DeleteQueue& remove) { return named_words(remove); }
+
+// These names are written with their NUL even if they are empty.
+std::size_t body_words(const engine::RemoveSchedule& remove) { return words_of(remove.name.size() + 1); }
+std::size_t body_words(const engine::RemoveUser& remove) { return words_of(remove.name.size() + 1); }
+
+std::size_t body_words(const engine::Moved&) { return schema_words<schema::Moved>; }
+std::size_t body_words(const engine::Configured&) { return schema_words<schema::Configured>; }
+std::size_t body_words(const engine::NewEpoch&) { return schema_words<schema::NewEpoch>; }
+std::size_t body_words(const engine::Tick&) { return 0; }
+std::size_t body_words(const engine::Purge&) { return 0; }
+std::size_t body_words(const engine::CloseSession&) { return 0; }
+std::size_t body_words(const engine::StopRedrive&) { return 0; }
 
 }  // namespace
 
-EntryWords measure_entry(std::span<const Command> commands) { return Sizer().measure(commands); }
+EntryWords measure_entry(std::span<const engine::Command> commands) {
+  EntryWords words{1 + schema_words<schema::Entry> + list_words<schema::Command>(commands.size())};
+  for (const auto& command : commands) {
+    if (command.origin != engine::Origin{}) words.structure += schema_words<schema::Origin>;
+    words.structure += std::visit([](const auto& body) { return body_words(body); }, command.body);
+  }
+  for_each_payload(commands, [&](const auto& item) { words.payloads += words_of(item.payload.size()); });
+  return words;
+}
 
 }  // namespace peerq::wire

@@ -18,17 +18,14 @@ using schema::Message;
 constexpr std::size_t checksum_word = 1;
 constexpr std::size_t checked_from = 2;
 
-template <class Schema>
-constexpr std::size_t size_of = capnp::sizeInWords<Schema>();
-
 bool has_extras(const port::MessageParts& parts) noexcept {
   return !parts.attributes.empty() || !parts.reply_to.empty() || !parts.correlation_id.empty();
 }
 
 std::size_t extras_words(const port::MessageParts& parts) noexcept {
   std::size_t words =
-      size_of<Message::Extras> + text_words(parts.reply_to) + words_of(parts.correlation_id.size());
-  if (!parts.attributes.empty()) words += 1 + parts.attributes.size() * size_of<Message::Attribute>;
+      schema_words<Message::Extras> + text_words(parts.reply_to) + words_of(parts.correlation_id.size());
+  words += list_words<Message::Attribute>(parts.attributes.size());
   for (const auto& attribute : parts.attributes) {
     words += text_words(attribute.key) + words_of(attribute.value.size());
   }
@@ -37,15 +34,15 @@ std::size_t extras_words(const port::MessageParts& parts) noexcept {
 
 void write_extras(Message::Extras::Builder extras, const port::MessageParts& parts) {
   if (!parts.reply_to.empty()) {
-    fill(extras.initReplyTo(static_cast<unsigned>(parts.reply_to.size())), parts.reply_to);
+    fill(extras.initReplyTo(list_size(parts.reply_to)), parts.reply_to);
   }
   if (!parts.correlation_id.empty()) extras.setCorrelationId(to_data(parts.correlation_id));
   if (parts.attributes.empty()) return;
-  auto attributes = extras.initAttributes(static_cast<unsigned>(parts.attributes.size()));
+  auto attributes = extras.initAttributes(list_size(parts.attributes));
   for (unsigned i = 0; i < attributes.size(); ++i) {
     const auto& [key, value] = parts.attributes[i];
     auto attribute = attributes[i];
-    if (!key.empty()) fill(attribute.initKey(static_cast<unsigned>(key.size())), key);
+    if (!key.empty()) fill(attribute.initKey(list_size(key)), key);
     if (!value.empty()) attribute.setValue(to_data(value));
   }
 }
@@ -105,14 +102,14 @@ SharedBytes make_message(const port::MessageParts& parts) {
   // Beyond this a Cap'n Proto list could not count the bytes; the limits are far below.
   PEERQ_ASSERT(parts.body.size() < (std::size_t{1} << 28));
   const bool extras = has_extras(parts);
-  const std::size_t head = 1 + size_of<Message> + (extras ? extras_words(parts) : 0);
+  const std::size_t head = 1 + schema_words<Message> + (extras ? extras_words(parts) : 0);
 
   Segment segment(head + words_of(parts.body.size()), head);
   auto root = segment.builder().initRoot<Message>();
   if (extras) write_extras(root.initExtras(), parts);
   // Last, because only what comes before the body was zeroed.
   if (!parts.body.empty()) {
-    fill_unzeroed(root.initBody(static_cast<unsigned>(parts.body.size())), parts.body);
+    fill_unzeroed(root.initBody(list_size(parts.body)), parts.body);
   }
   SharedBytes message = segment.finish();
   root.setChecksum(seal(message.bytes()));

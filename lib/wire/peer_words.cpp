@@ -39,7 +39,7 @@ struct WordWriter {
     out.setPreviousTerm(append.previous_term.value);
     out.setCommitted(append.committed.value);
     if (append.records.empty()) return;
-    auto records = out.initRecords(static_cast<unsigned>(append.records.size()));
+    auto records = out.initRecords(list_size(append.records));
     LogIndex index = append.previous;
     for (unsigned i = 0; i < records.size(); ++i) {
       const port::LogRecord& record = append.records[i];
@@ -197,9 +197,8 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
 }  // namespace
 
 std::size_t guess_words(const port::PeerWords& said) noexcept {
-  constexpr std::size_t body =
-      std::max(capnp::sizeInWords<Word::Offer>(), capnp::sizeInWords<Word::Standing>());
-  constexpr std::size_t largest = capnp::sizeInWords<Word>() + body + 1;
+  constexpr std::size_t body = std::max(schema_words<Word::Offer>, schema_words<Word::Standing>);
+  constexpr std::size_t largest = schema_words<Word> + body + 1;
   std::size_t words = 3 + said.words.size() * largest;
   for (const port::PeerWord& word : said.words) {
     if (const auto* offer = std::get_if<port::StateOffer>(&word.what))
@@ -208,13 +207,13 @@ std::size_t guess_words(const port::PeerWords& said) noexcept {
     if (standing != nullptr && standing->view) words += guess_words(*standing->view);
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     const auto* append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
-    if (append != nullptr) words += append->records.size() * capnp::sizeInWords<Word::Record>();
+    if (append != nullptr) words += append->records.size() * schema_words<Word::Record>;
   }
   return words;
 }
 
 void write_peer_words(schema::PeerWords::Builder to, const port::PeerWords& said) {
-  auto words = to.initWords(static_cast<unsigned>(said.words.size()));
+  auto words = to.initWords(list_size(said.words));
   for (unsigned i = 0; i < words.size(); ++i) {
     words[i].setShard(said.words[i].shard.value);
     std::visit(WordWriter{words[i]}, said.words[i].what);

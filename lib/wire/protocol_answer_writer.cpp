@@ -31,11 +31,6 @@ struct ItemColumns {
   bool flags = false;
 };
 
-void write_message_id(schema::Kick::Id::Builder to, const MessageId& id) {
-  to.setIncarnation(id.incarnation.value);
-  to.setSequence(id.sequence.value);
-}
-
 capnp::Data::Reader blob(std::string_view bytes) noexcept { return to_data(as_bytes(bytes)); }
 
 template <class Row>
@@ -47,21 +42,14 @@ std::string row_bytes(const Row& row) {
 
 void write_items(Answer::Items::Builder to, const std::vector<engine::ItemReply>& items) {
   const ItemColumns columns(items);
-  const auto count = static_cast<unsigned>(items.size());
-  auto errors = to.initErrors(count);
-  for (unsigned i = 0; i < count; ++i) errors.set(i, static_cast<std::uint16_t>(items[i].code));
+  const auto count = list_size(items);
+  set_each(to.initErrors(count), items, [](auto& item) { return static_cast<std::uint16_t>(item.code); });
   if (columns.ids) {
     auto ids = to.initIds(count);
     for (unsigned i = 0; i < count; ++i) write_message_id(ids[i], items[i].id);
   }
-  if (columns.granted) {
-    auto granted = to.initGrantedMs(count);
-    for (unsigned i = 0; i < count; ++i) granted.set(i, items[i].granted_ms);
-  }
-  if (columns.flags) {
-    auto flags = to.initFlags(count);
-    for (unsigned i = 0; i < count; ++i) flags.set(i, ItemColumns::flags_of(items[i]));
-  }
+  if (columns.granted) set_each(to.initGrantedMs(count), items, [](auto& item) { return item.granted_ms; });
+  if (columns.flags) set_each(to.initFlags(count), items, ItemColumns::flags_of);
 }
 
 void write_grant(Answer::Grant::Builder to, const engine::Grant& grant, const port::LeaseProof& proof) {
@@ -126,7 +114,7 @@ void write_page(Shown::Page::Builder to, const engine::MessagePage& page) {
   to.setHasNext(page.next.has_value());
   to.setNext(page.next.value_or(Sequence{}).value);
   if (page.messages.empty()) return;
-  auto messages = to.initMessages(static_cast<unsigned>(page.messages.size()));
+  auto messages = to.initMessages(list_size(page.messages));
   for (unsigned i = 0; i < messages.size(); ++i) write_info(messages[i], page.messages[i]);
 }
 
@@ -137,7 +125,7 @@ void write_explanation(Shown::Explanation::Builder to, const engine::Explanation
   to.setSeal(proof.seal);
   to.setGroupId(blob(explanation.group_id));
   if (explanation.holds.empty()) return;
-  auto holds = to.initHolds(static_cast<unsigned>(explanation.holds.size()));
+  auto holds = to.initHolds(list_size(explanation.holds));
   for (unsigned i = 0; i < holds.size(); ++i) {
     const auto& hold = explanation.holds[i];
     holds[i].setKind(static_cast<std::uint8_t>(hold.kind));
@@ -152,7 +140,7 @@ void write_groups(Shown::Groups::Builder to, const engine::GroupPage& page) {
   to.setHasNext(page.next.has_value());
   if (page.next) to.setNext(blob(*page.next));
   if (page.groups.empty()) return;
-  auto groups = to.initGroups(static_cast<unsigned>(page.groups.size()));
+  auto groups = to.initGroups(list_size(page.groups));
   for (unsigned i = 0; i < groups.size(); ++i) {
     const auto& group = page.groups[i];
     auto out = groups[i];
@@ -168,7 +156,7 @@ void write_groups(Shown::Groups::Builder to, const engine::GroupPage& page) {
 }
 
 void write_schedules(Shown::Builder to, const std::vector<engine::ScheduleInfo>& schedules) {
-  auto out = to.initSchedules(static_cast<unsigned>(schedules.size()));
+  auto out = to.initSchedules(list_size(schedules));
   for (unsigned i = 0; i < out.size(); ++i) {
     if (!schedules[i].name.empty()) out[i].setName(to_text(schedules[i].name));
     out[i].setRow(blob(row_bytes(schedules[i].row)));
@@ -180,9 +168,9 @@ void write_user(Shown::User::Builder to, const engine::UserSummary& user) {
   to.setPrincipal(user.principal.value);
   to.setAdministrator(user.administrator);
   to.setHasPassword(user.has_password);
-  auto keys = to.initKeys(static_cast<unsigned>(user.keys.size()));
+  auto keys = to.initKeys(list_size(user.keys));
   for (unsigned i = 0; i < keys.size(); ++i) keys.set(i, to_data(user.keys[i]));
-  auto patterns = to.initPatterns(static_cast<unsigned>(user.rights.size()));
+  auto patterns = to.initPatterns(list_size(user.rights));
   auto rights = to.initRights(patterns.size());
   for (unsigned i = 0; i < patterns.size(); ++i) {
     patterns.set(i, to_text(user.rights[i].first));
@@ -205,7 +193,7 @@ bool shows(const port::Answer& answer) noexcept {
 
 void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (!answer.configs.empty()) {
-    auto configs = to.initConfigs(static_cast<unsigned>(answer.configs.size()));
+    auto configs = to.initConfigs(list_size(answer.configs));
     for (unsigned i = 0; i < configs.size(); ++i) write_config(configs[i], answer.configs[i]);
   }
   if (answer.facts) write_facts(to.initFacts(), *answer.facts);
@@ -217,7 +205,7 @@ void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (answer.outcome) to.setOutcome(blob(row_bytes(*answer.outcome)));
   if (answer.usage) write_usage(to.initUsage(), *answer.usage);
   if (answer.users.empty()) return;
-  auto users = to.initUsers(static_cast<unsigned>(answer.users.size()));
+  auto users = to.initUsers(list_size(answer.users));
   for (unsigned i = 0; i < users.size(); ++i) write_user(users[i], answer.users[i]);
 }
 
@@ -226,17 +214,17 @@ void write_shown(Shown::Builder to, const port::Answer& answer) {
 std::size_t guess_words(const port::Answer& answer) noexcept {
   const auto& items = answer.reply.items;
   const auto& grants = answer.reply.grants;
-  std::size_t words = 1 + capnp::sizeInWords<Answer>() + text_words(answer.error.detail);
+  std::size_t words = 1 + schema_words<Answer> + text_words(answer.error.detail);
   if (!items.empty()) {
     // Most items have an error and an id, or an error alone.
-    words += capnp::sizeInWords<Answer::Items>() + words_of(items.size() * sizeof(std::uint16_t)) + 1 +
-             items.size() * capnp::sizeInWords<schema::Kick::Id>();
+    words += schema_words<Answer::Items> + words_of(items.size() * sizeof(std::uint16_t)) + 1 +
+             items.size() * schema_words<schema::Kick::Id>;
   }
-  if (!grants.empty()) words += 1 + grants.size() * capnp::sizeInWords<Answer::Grant>();
+  words += list_words<Answer::Grant>(grants.size());
   for (const auto& grant : grants) {
     if (grant.source.value == 0 && grant.group_id.empty() && grant.note.empty()) continue;
-    words += capnp::sizeInWords<Answer::Extras>() + words_of(grant.group_id.size()) +
-             words_of(grant.note.size()) + capnp::sizeInWords<schema::Kick::Id>();
+    words += schema_words<Answer::Extras> + words_of(grant.group_id.size()) + words_of(grant.note.size()) +
+             schema_words<schema::Kick::Id>;
   }
   return words;
 }
@@ -252,7 +240,7 @@ void write_answer(Answer::Builder to, const port::Answer& answer) {
   to.setSkipped(reply.skipped);
   if (!reply.items.empty()) write_items(to.initItems(), reply.items);
   if (!reply.grants.empty()) {
-    auto grants = to.initGrants(static_cast<unsigned>(reply.grants.size()));
+    auto grants = to.initGrants(list_size(reply.grants));
     for (unsigned i = 0; i < grants.size(); ++i) {
       write_grant(grants[i], reply.grants[i],
                   i < answer.proofs.size() ? answer.proofs[i] : port::LeaseProof{});

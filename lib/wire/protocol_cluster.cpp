@@ -29,9 +29,9 @@ port::PeerProblem read_problem(std::uint8_t number) noexcept {
 }
 
 std::size_t guess_words(const port::ClusterView& cluster) noexcept {
-  std::size_t words = capnp::sizeInWords<schema::Cluster>() + 1;
+  std::size_t words = schema_words<schema::Cluster> + 1;
   for (const port::PeerView& peer : cluster.peers)
-    words += capnp::sizeInWords<schema::Cluster::Peer>() + words_of(peer.server.address.size() + 1);
+    words += schema_words<schema::Cluster::Peer> + words_of(peer.server.address.size() + 1);
   return words;
 }
 
@@ -40,7 +40,7 @@ void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluste
   out.setServing(cluster.serving.value);
   out.setLast(cluster.last.value);
   write_progress(out, cluster.progress);
-  auto peers = out.initPeers(static_cast<unsigned>(cluster.peers.size()));
+  auto peers = out.initPeers(list_size(cluster.peers));
   for (unsigned i = 0; i < peers.size(); ++i) {
     const port::PeerView& peer = cluster.peers[i];
     peers[i].setId(peer.server.id.value);

@@ -21,7 +21,7 @@ namespace peerq::wire {
 namespace {
 
 template <class Root>
-constexpr std::size_t root_words = 1 + capnp::sizeInWords<Root>();
+constexpr std::size_t root_words = 1 + schema_words<Root>;
 
 void put_prefix(std::span<std::byte> room, FrameKind kind, std::size_t head_words) noexcept {
   const FramePrefix prefix{.kind = kind, .head_words = static_cast<std::uint32_t>(head_words)};
@@ -56,6 +56,16 @@ std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& wr
   return with_head<Root>(kind, root_words<Root> + words_of(blobs) + 8, {}, write).finish();
 }
 
+/// A frame with the head that `write` makes of `message`, followed by the message's payloads.
+template <class Root, class Message, class Write>
+std::vector<SharedBytes> with_payloads(FrameKind kind, const Message& message, Write write) {
+  PayloadPlan plan;
+  for_each_payload(message, [&](const SharedBytes& payload) { plan.add(payload.bytes(), &payload); });
+  auto frame = with_head<Root>(kind, guess_words(message), plan, [&](auto to) { write(to, message); });
+  for_each_payload(message, [&](const SharedBytes& payload) { frame.add(payload.bytes(), &payload); });
+  return frame.finish();
+}
+
 bool is_guarded(const port::Call& call) noexcept {
   return call.expected_version != 0 || call.repeated || call.in_order || call.deadline != SteadyTime() ||
          call.first_sent_at != SteadyTime();
@@ -67,13 +77,8 @@ void write_call(auto to, const port::Call& call) {
   to.setWaitMs(call.wait_ms);
   to.setShard(call.shard.value);
   if (call.proofs.empty()) return;
-  const auto count = static_cast<unsigned>(call.proofs.size());
-  auto seals = to.initSeals(count);
-  auto epochs = to.initEpochs(count);
-  for (unsigned i = 0; i < count; ++i) {
-    seals.set(i, call.proofs[i].seal);
-    epochs.set(i, call.proofs[i].epoch);
-  }
+  set_each(to.initSeals(list_size(call.proofs)), call.proofs, [](auto& proof) { return proof.seal; });
+  set_each(to.initEpochs(list_size(call.proofs)), call.proofs, [](auto& proof) { return proof.epoch; });
 }
 
 std::size_t call_words(const port::Call& call) noexcept {
@@ -95,13 +100,9 @@ void write_ask(schema::Ask::Builder to, const port::Ask& ask) {
   to.setQuestion(static_cast<std::uint16_t>(ask.question));
   to.setQueue(ask.queue.value);
   to.setMax(ask.max);
-  if (!ask.name.empty()) fill(to.initName(static_cast<unsigned>(ask.name.size())), ask.name);
-  if (!ask.after.empty()) fill(to.initAfter(static_cast<unsigned>(ask.after.size())), ask.after);
-  if (ask.id != MessageId{}) {
-    auto id = to.initId();
-    id.setIncarnation(ask.id.incarnation.value);
-    id.setSequence(ask.id.sequence.value);
-  }
+  if (!ask.name.empty()) fill(to.initName(list_size(ask.name)), ask.name);
+  if (!ask.after.empty()) fill(to.initAfter(list_size(ask.after)), ask.after);
+  if (ask.id != MessageId{}) write_message_id(to.initId(), ask.id);
   if (ask.group_state)
     to.setGroupState(static_cast<std::uint8_t>(static_cast<unsigned>(*ask.group_state) + 1));
   to.setStaleOk(ask.stale_ok);
@@ -176,7 +177,7 @@ std::vector<SharedBytes> encode_peer_welcome(const port::Welcome& welcome) {
     write_welcome(to, welcome);
     to.setAsOf(welcome.peers_as_of.value);
     if (!welcome.proof.empty()) to.setProof(to_data(as_bytes(welcome.proof)));
-    write_members(to.initPeers(static_cast<unsigned>(welcome.peers.size())), welcome.peers);
+    write_members(to.initPeers(list_size(welcome.peers)), welcome.peers);
   });
 }
 
@@ -271,26 +272,16 @@ struct Encoder {
         write_cluster(to.initCluster(), *answer.cluster);
       });
     }
-    PayloadPlan plan;
-    for_each_payload(answer, [&](const SharedBytes& payload) { plan.add(payload.bytes(), &payload); });
-    auto frame = with_head<schema::Answer>(FrameKind::answer, guess_words(answer), plan,
-                                           [&](auto to) { write_answer(to, answer); });
-    for_each_payload(answer, [&](const SharedBytes& payload) { frame.add(payload.bytes(), &payload); });
-    return frame.finish();
+    return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer);
   }
   std::vector<SharedBytes> operator()(const port::PeerWords& said) const {
-    PayloadPlan plan;
-    for_each_payload(said, [&](const SharedBytes& payload) { plan.add(payload.bytes(), &payload); });
-    auto frame = with_head<schema::PeerWords>(FrameKind::words, guess_words(said), plan,
-                                              [&](auto to) { write_peer_words(to, said); });
-    for_each_payload(said, [&](const SharedBytes& payload) { frame.add(payload.bytes(), &payload); });
-    return frame.finish();
+    return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_words);
   }
   std::vector<SharedBytes> operator()(const port::Founding& founding) const {
     const std::size_t blobs = 64 + bytes_of(founding.members);
     return head_only<schema::Founding>(FrameKind::founding, blobs, [&](auto to) {
       to.setPeer(founding.peer.value);
-      write_members(to.initMembers(static_cast<unsigned>(founding.members.size())), founding.members);
+      write_members(to.initMembers(list_size(founding.members)), founding.members);
       if (!founding.identity) return;
       to.setFirstQueue(founding.identity->first_queue.value);
       to.setCluster(to_data(founding.identity->cluster.bytes));

@@ -68,11 +68,11 @@ void read_limits(schema::QueueOptions::Reader from, QueueOptions& options) {
 
 void write_windows(schema::QueueOptions::Builder to, const std::vector<DeliveryWindow>& windows) {
   if (windows.empty()) return;
-  auto list = to.initWindows(static_cast<unsigned>(windows.size()));
+  auto list = to.initWindows(list_size(windows));
   for (unsigned i = 0; i < list.size(); ++i) {
     auto window = list[i];
     const auto& zone = windows[i].zone;
-    if (!zone.empty()) fill(window.initZone(static_cast<unsigned>(zone.size())), zone);
+    if (!zone.empty()) fill(window.initZone(list_size(zone)), zone);
     window.setFromMinutes(static_cast<std::int32_t>(windows[i].from.count()));
     window.setToMinutes(static_cast<std::int32_t>(windows[i].to.count()));
     window.setDays(windows[i].days);
@@ -90,13 +90,11 @@ void read_windows(schema::QueueOptions::Reader from, std::vector<DeliveryWindow>
 }  // namespace
 
 std::size_t options_words(const QueueOptions& options) noexcept {
-  std::size_t words = capnp::sizeInWords<schema::QueueOptions>() + text_words(options.dead_letter_queue);
+  std::size_t words = schema_words<schema::QueueOptions> + text_words(options.dead_letter_queue);
   if (has_weights(options)) words += words_of(options.weights.size() * sizeof(options.weights[0]));
-  if (!options.tags.empty())
-    words += 1 + options.tags.size() * capnp::sizeInWords<schema::QueueOptions::Tag>();
+  words += list_words<schema::QueueOptions::Tag>(options.tags.size());
   for (const auto& [key, value] : options.tags) words += text_words(key) + text_words(value);
-  if (!options.windows.empty())
-    words += 1 + options.windows.size() * capnp::sizeInWords<schema::QueueOptions::Window>();
+  words += list_words<schema::QueueOptions::Window>(options.windows.size());
   for (const auto& window : options.windows) words += text_words(window.zone);
   return words;
 }
@@ -119,20 +117,17 @@ void write_options(schema::QueueOptions::Builder to, const QueueOptions& options
   write_optionals(to, options);
   write_limits(to, options);
   if (const auto& name = options.dead_letter_queue; !name.empty()) {
-    fill(to.initDeadLetterQueue(static_cast<unsigned>(name.size())), name);
+    fill(to.initDeadLetterQueue(list_size(name)), name);
   }
-  if (has_weights(options)) {
-    auto weights = to.initWeights(static_cast<unsigned>(options.weights.size()));
-    for (unsigned i = 0; i < weights.size(); ++i) weights.set(i, options.weights[i]);
-  }
+  if (has_weights(options)) set_each(to.initWeights(list_size(options.weights)), options.weights);
   write_windows(to, options.windows);
   if (options.tags.empty()) return;
-  auto tags = to.initTags(static_cast<unsigned>(options.tags.size()));
+  auto tags = to.initTags(list_size(options.tags));
   unsigned i = 0;
   for (const auto& [key, value] : options.tags) {
     auto tag = tags[i++];
-    if (!key.empty()) fill(tag.initKey(static_cast<unsigned>(key.size())), key);
-    if (!value.empty()) fill(tag.initValue(static_cast<unsigned>(value.size())), value);
+    if (!key.empty()) fill(tag.initKey(list_size(key)), key);
+    if (!value.empty()) fill(tag.initValue(list_size(value)), value);
   }
 }
 

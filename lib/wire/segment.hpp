@@ -2,6 +2,7 @@
 // Single segments without a segment table: the only form of Cap'n Proto bytes that peerq keeps.
 // Every exception of kj ends here; none leaves lib/wire.
 
+#include <capnp/generated-header-support.h>
 #include <capnp/message.h>
 #include <kj/exception.h>
 
@@ -9,10 +10,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <functional>
 #include <string>
 #include <string_view>
 
 #include "peerq/base/bytes.hpp"
+#include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 
 namespace peerq::wire {
@@ -22,12 +25,30 @@ static_assert(std::endian::native == std::endian::little,
 
 inline constexpr std::size_t word_size = sizeof(capnp::word);
 
+template <class Schema>
+inline constexpr std::size_t schema_words = capnp::sizeInWords<Schema>();
+
 /// Words that bytes take, padded.
 constexpr std::size_t words_of(std::size_t bytes) noexcept { return (bytes + word_size - 1) / word_size; }
+
+/// Words that a list of structs takes with its tag; an empty one is a null pointer and takes none.
+template <class Schema>
+constexpr std::size_t list_words(std::size_t count) noexcept {
+  return count == 0 ? 0 : 1 + count * schema_words<Schema>;
+}
 
 /// Words that a text takes with its final NUL; an empty one is a null pointer and takes none.
 constexpr std::size_t text_words(std::string_view text) noexcept {
   return text.empty() ? 0 : words_of(text.size() + 1);
+}
+
+/// The size of a container or text, in the type that Cap'n Proto counts lists in.
+constexpr unsigned list_size(const auto& items) noexcept { return static_cast<unsigned>(items.size()); }
+
+/// Sets each element of a list of numbers to `value` of the item at the same index.
+template <class List, class Items, class Value = std::identity>
+void set_each(List list, const Items& items, Value value = {}) {
+  for (unsigned i = 0; i < list.size(); ++i) list.set(i, std::invoke(value, items[i]));
 }
 
 inline capnp::Data::Reader to_data(Bytes bytes) noexcept {
@@ -45,6 +66,12 @@ inline capnp::Text::Reader to_text(const std::string& text) noexcept { return {t
 /// Copies a text into a builder's room, which need not be terminated where it comes from.
 inline void fill(capnp::Text::Builder room, std::string_view text) noexcept {
   std::memcpy(room.begin(), text.data(), text.size());
+}
+
+/// Writes the two numbers of a message id.
+void write_message_id(auto to, const MessageId& id) {
+  to.setIncarnation(id.incarnation.value);
+  to.setSequence(id.sequence.value);
 }
 
 /// Copies bytes to where whole words of room are that need not be zeroed. Returns what is behind them.
