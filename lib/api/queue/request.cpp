@@ -1,4 +1,4 @@
-// Queue: the requester's side of request and reply (S77). The worker's side is in done.cpp.
+// Queue: the requester's side of request and reply (S77). The worker's side is in settle.cpp.
 
 #include <fmt/format.h>
 
