@@ -219,6 +219,12 @@ MessageStatus status_of(engine::MessageState state) noexcept {
   }
 }
 
+Attributes attributes_of(const port::MessageView& message) {
+  Attributes out;
+  for (const auto& attribute : message.attributes) out.emplace(attribute.key, as_text(attribute.value));
+  return out;
+}
+
 Failure failure_of(const engine::NoteRow& note) {
   Failure out{.cause = static_cast<FailureCause>(note.cause),
               .last_error = note.last_error,

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <vector>
 
 #include "api/queue/issued_receipts.hpp"
@@ -66,12 +67,12 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// Runs `task` at `at`, or now if that has passed, where completion handlers run. Dropped when the node
   /// ends before that.
   void call_at(SteadyTime at, UniqueFunction<void(node::Request&)> task, RunOn where);
-  /// Fails an asynchronous call that never became a request, on the thread where its result would have
+  /// Answers an asynchronous call without a request, on the thread where a request's result would have
   /// arrived.
   template <class T>
-  void refuse(UniqueFunction<void(Result<T>)> answer, Error error, RunOn where) {
-    auto answer_now = [answer = std::move(answer), error = std::move(error)](node::Request&) mutable {
-      answer(std::move(error));
+  void respond(UniqueFunction<void(Result<T>)> answer, std::type_identity_t<Result<T>> result, RunOn where) {
+    auto answer_now = [answer = std::move(answer), result = std::move(result)](node::Request&) mutable {
+      answer(std::move(result));
     };
     call_at(SteadyTime{}, std::move(answer_now), where);
   }
@@ -260,6 +261,7 @@ struct Access {
 };
 
 Queue handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config);
+Attributes attributes_of(const port::MessageView& message);
 Failure failure_of(const engine::NoteRow& note);
 /// Fills in only the counters.
 QueueStatistics statistics_of(const engine::QueueRow& row);

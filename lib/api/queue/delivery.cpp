@@ -10,11 +10,8 @@ std::string_view Delivery::body() const noexcept { return as_text(state_->body);
 Bytes Delivery::bytes() const noexcept { return state_->body; }
 
 Attributes Delivery::attributes() const {
-  Attributes out;
   const auto view = state_->queue->node->core().codec().read_message(state_->message);
-  if (!view) return out;
-  for (const auto& attribute : view->attributes) out.emplace(attribute.key, as_text(attribute.value));
-  return out;
+  return view ? detail::attributes_of(*view) : Attributes();
 }
 
 std::string Delivery::reply_to() const {

@@ -81,14 +81,10 @@ Result<std::shared_ptr<ReceiveRequest>> make_request(const QueueHandle& queue, c
   if (error.code == errc::ok) error = check_session(queue, options, erase);
   if (error.code != errc::ok) return error;
   if (options.stop.stop_requested()) return errc::cancelled;
-  auto request = std::make_shared<ReceiveRequest>();
-  address_once(*request, queue);
-  if (options.request != RequestId{}) request->origin = origin_of(options.request);
-  request->max_messages = options.max_messages;
-  request->max_bytes = options.max_bytes;
-  request->visibility_ms = options.visibility_timeout ? options.visibility_timeout->count() : 0;
+  auto request = receive_request(options);
+  address(*request, queue);
+  if (options.request == RequestId{}) request->origin = queue.origin;
   request->erase = erase;
-  request->bind_to_session = options.bind_to_session;
   request->attempt_id = options.attempt_id;
   request->wait_until = wait_until(*queue.node, options);
   return request;
@@ -104,9 +100,12 @@ Result<Deliveries> receive_blocking(const HandlePointer& queue, const ReceiveOpt
 void receive_later(const HandlePointer& queue, const ReceiveOptions& options,
                    UniqueFunction<void(Result<Deliveries>)> answer, RunOn where, bool erase) {
   auto request = make_request(*queue, options, erase);
-  if (!request) return queue->node->refuse(std::move(answer), std::move(request).error(), where);
-  submit_receive(queue->node, *request, {queue}, whole_timeout(options, queue->timeout), options.stop,
-                 std::move(answer), where);
+  if (!request) return queue->node->respond(std::move(answer), std::move(request).error(), where);
+  auto ended = [queue, answer = std::move(answer)](ReceiveRequest& finished) mutable {
+    answer(deliveries_of(finished, std::span(&queue, 1)));
+  };
+  submit(queue->node, *request, whole_timeout(options, queue->timeout), options.stop, where,
+         std::move(ended));
 }
 
 }  // namespace
@@ -117,6 +116,16 @@ Milliseconds whole_timeout(const ReceiveOptions& options, Milliseconds timeout) 
 
 SteadyTime wait_until(const NodeState& node, const ReceiveOptions& options) {
   return deadline_after(node.core().clock().steady(), longest(options.wait));
+}
+
+std::shared_ptr<ReceiveRequest> receive_request(const ReceiveOptions& options) {
+  auto request = std::make_shared<ReceiveRequest>();
+  request->origin = origin_of(options.request);
+  request->max_messages = options.max_messages;
+  request->max_bytes = options.max_bytes;
+  request->visibility_ms = options.visibility_timeout ? options.visibility_timeout->count() : 0;
+  request->bind_to_session = options.bind_to_session;
+  return request;
 }
 
 Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const HandlePointer> queues) {
@@ -140,15 +149,6 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
     if (grants.size() == 1) return std::move(delivery).error();
   }
   return out;
-}
-
-void submit_receive(const std::shared_ptr<NodeState>& node, const std::shared_ptr<ReceiveRequest>& request,
-                    std::vector<HandlePointer> queues, Milliseconds whole, const std::stop_token& stop,
-                    UniqueFunction<void(Result<Deliveries>)> answer, RunOn where) {
-  auto ended = [queues = std::move(queues), answer = std::move(answer)](ReceiveRequest& finished) mutable {
-    answer(deliveries_of(finished, queues));
-  };
-  submit(node, request, whole, stop, where, std::move(ended));
 }
 
 }  // namespace peerq::detail

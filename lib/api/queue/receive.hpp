@@ -14,15 +14,13 @@ Milliseconds whole_timeout(const ReceiveOptions& options, Milliseconds timeout);
 /// The deadline of the wait for a first message.
 SteadyTime wait_until(const NodeState& node, const ReceiveOptions& options);
 
+/// Builds a receive with the limits and the session request of `options`. The caller addresses it and sets
+/// its wait.
+std::shared_ptr<node::ReceiveRequest> receive_request(const ReceiveOptions& options);
+
 /// Converts the grants of a finished receive to deliveries. `queues` must have the handle of each grant's
 /// queue.
 Result<std::vector<Delivery>> deliveries_of(node::ReceiveRequest& request,
                                             std::span<const HandlePointer> queues);
-
-/// Submits the request; `answer` runs exactly once. The stop token or the timeout `whole` ends it early.
-void submit_receive(const std::shared_ptr<NodeState>& node,
-                    const std::shared_ptr<node::ReceiveRequest>& request, std::vector<HandlePointer> queues,
-                    Milliseconds whole, const std::stop_token& stop,
-                    UniqueFunction<void(Result<std::vector<Delivery>>)> answer, RunOn where);
 
 }  // namespace peerq::detail

@@ -31,8 +31,8 @@ struct Part {
   ShardId shard;
   std::uint64_t home = 0;
   std::uint64_t weight = 0;
-  std::vector<HandlePointer> queues;
-  std::vector<engine::WeightedQueue> weighted;
+  std::vector<HandlePointer> queues = {};
+  std::vector<engine::WeightedQueue> weighted = {};
   /// The quota of each queue in this call.
   std::vector<engine::WeightedQueue> plan = {};
 };
@@ -66,7 +66,10 @@ Error check(const NodeState& node, std::span<const WeightedQueue> queues, const 
   return detail::check_receive(options);
 }
 
-Result<std::vector<Part>> parts_of(std::span<const WeightedQueue> queues, const ReceiveOptions& options) {
+/// Validates the call, groups its queues into parts and plans their quotas.
+Result<std::vector<Part>> plan_parts(NodeState& node, std::span<const WeightedQueue> queues,
+                                     const ReceiveOptions& options) {
+  if (Error error = check(node, queues, options); error.code != errc::ok) return error;
   std::vector<Part> parts;
   for (const auto& [queue, weight] : queues) {
     const HandlePointer& handle = Access::handle(queue);
@@ -74,9 +77,7 @@ Result<std::vector<Part>> parts_of(std::span<const WeightedQueue> queues, const 
       return part.shard == handle->shard && part.home == handle->home;
     };
     auto part = std::find_if(parts.begin(), parts.end(), has_shard);
-    if (part == parts.end())
-      part = parts.insert(
-          part, Part{.shard = handle->shard, .home = handle->home, .queues = {}, .weighted = {}, .plan = {}});
+    if (part == parts.end()) part = parts.insert(part, Part{.shard = handle->shard, .home = handle->home});
     const auto matches = [&](const HandlePointer& other) { return other->id == handle->id; };
     if (std::any_of(part->queues.begin(), part->queues.end(), matches)) {
       return Error(errc::invalid_argument, fmt::format("queue \"{}\" is listed twice", handle->name));
@@ -89,24 +90,16 @@ Result<std::vector<Part>> parts_of(std::span<const WeightedQueue> queues, const 
     return Error(errc::cross_shard,
                  "a session request cannot receive from queues that differ in durability or home");
   }
+  if (options.stop.stop_requested()) return errc::cancelled;
+  for (Part& part : parts) part.plan = node.shares().plan(part.weighted, options.max_messages);
   return parts;
 }
 
 std::shared_ptr<ReceiveRequest> make_request(const Part& part, const ReceiveOptions& options) {
-  auto request = std::make_shared<ReceiveRequest>();
-  request->queue = part.queues.front()->id;
-  request->shard = part.shard;
+  auto request = detail::receive_request(options);
+  detail::address(*request, *part.queues.front());
   request->several = part.plan;
-  request->origin = detail::origin_of(options.request);
-  request->bind_to_session = options.bind_to_session;
-  request->max_messages = options.max_messages;
-  request->max_bytes = options.max_bytes;
-  request->visibility_ms = options.visibility_timeout ? options.visibility_timeout->count() : 0;
   return request;
-}
-
-void plan(NodeState& node, std::vector<Part>& parts, std::uint32_t max_messages) {
-  for (Part& part : parts) part.plan = node.shares().plan(part.weighted, max_messages);
 }
 
 /// After the call: corrects the credits for the difference between the plan and what was delivered.
@@ -145,14 +138,20 @@ void release(NodeState& node, std::span<const Delivery> deliveries) {
   for (const auto& delivery : deliveries) {
     const auto& state = *Access::state(delivery);
     auto request = std::make_shared<node::SettleRequest>();
-    request->queue = state.queue->id;
-    request->shard = state.queue->shard;
+    detail::address(*request, *state.queue);
     request->verb = engine::Verb::release;
     request->items.push_back({.lease = state.lease, .value_ms = -1, .reason = {}, .result = {}});
     request->epochs.push_back(state.epoch);
     request->seals.push_back(state.seal);
     node.submit(std::move(request), limits::timeout_default, RunOn::any_thread);
   }
+}
+
+/// The result of a receive whose queues are all in one part.
+Result<Deliveries> part_result(NodeState& node, const Part& part, ReceiveRequest& finished) {
+  auto got = detail::deliveries_of(finished, part.queues);
+  end_plan(node, part, got);
+  return got;
 }
 
 /// One receive from the queues of several shards. It keeps itself alive until it has answered.
@@ -328,18 +327,13 @@ void rotate_by_weight(NodeState& node, std::vector<Part>& parts) {
 
 Result<Deliveries> QueueService::receive_from(std::span<const WeightedQueue> queues,
                                               const ReceiveOptions& options) {
-  if (Error error = check(*state_, queues, options); error.code != errc::ok) return error;
-  auto parts = parts_of(queues, options);
+  auto parts = plan_parts(*state_, queues, options);
   if (!parts) return std::move(parts).error();
-  if (options.stop.stop_requested()) return errc::cancelled;
-  plan(*state_, *parts, options.max_messages);
   if (parts->size() == 1) {
     const auto request = make_request(parts->front(), options);
     request->wait_until = detail::wait_until(*state_, options);
     detail::call(*state_, request, detail::whole_timeout(options, state_->call_timeout()), options.stop);
-    auto got = detail::deliveries_of(*request, parts->front().queues);
-    end_plan(*state_, parts->front(), got);
-    return got;
+    return part_result(*state_, parts->front(), *request);
   }
   rotate_by_weight(*state_, *parts);
   struct Ended {
@@ -359,32 +353,21 @@ Result<Deliveries> QueueService::receive_from(std::span<const WeightedQueue> que
 
 void QueueService::receive_from_async(std::span<const WeightedQueue> queues, const ReceiveOptions& options,
                                       UniqueFunction<void(Result<Deliveries>)> answer, RunOn where) {
-  Error error = check(*state_, queues, options);
-  auto parts =
-      error.code == errc::ok ? parts_of(queues, options) : Result<std::vector<Part>>(std::move(error));
-  if (!parts) return state_->refuse(std::move(answer), std::move(parts).error(), where);
-  if (options.stop.stop_requested()) return state_->refuse(std::move(answer), Error(errc::cancelled), where);
-  plan(*state_, *parts, options.max_messages);
+  auto parts = plan_parts(*state_, queues, options);
+  if (!parts) return state_->respond(std::move(answer), std::move(parts).error(), where);
   if (parts->size() == 1) {
     Part& part = parts->front();
     const auto request = make_request(part, options);
     request->wait_until = detail::wait_until(*state_, options);
-    const auto handles = part.queues;
-    auto ended = [state = state_, part = std::move(part),
-                  answer = std::move(answer)](Result<Deliveries> got) mutable {
-      end_plan(*state, part, got);
-      answer(std::move(got));
-    };
+    auto ended = [state = state_, part = std::move(part), answer = std::move(answer)](
+                     ReceiveRequest& finished) mutable { answer(part_result(*state, part, finished)); };
     const Milliseconds whole = detail::whole_timeout(options, state_->call_timeout());
-    return detail::submit_receive(state_, request, handles, whole, options.stop, std::move(ended), where);
+    return detail::submit(state_, request, whole, options.stop, where, std::move(ended));
   }
   rotate_by_weight(*state_, *parts);
   auto deliver = [state = state_, answer = std::move(answer), where](Result<Deliveries> result) mutable {
     if (where == RunOn::any_thread) return answer(std::move(result));
-    auto later = [answer = std::move(answer), result = std::move(result)](node::Request&) mutable {
-      answer(std::move(result));
-    };
-    state->call_at(SteadyTime{}, std::move(later), where);
+    state->respond(std::move(answer), std::move(result), where);
   };
   std::make_shared<MultiShardReceive>(state_, std::move(*parts), options, std::move(deliver))->start();
 }

@@ -18,7 +18,6 @@ namespace {
 using detail::QueueHandle;
 using node::QueryRequest;
 using node::SendRequest;
-using Handle = std::shared_ptr<const QueueHandle>;
 
 Error check(const QueueHandle& queue, std::string_view body, const RequestOptions& options) {
   const Milliseconds timeout = options.timeout.value_or(queue.timeout);
@@ -45,6 +44,10 @@ std::shared_ptr<SendRequest> make_send(const QueueHandle& queue, std::string_vie
 
 std::shared_ptr<QueryRequest> make_wait(const QueueHandle& queue, const MessageId& id) {
   return detail::make_query(queue, {.question = port::Question::outcome, .id = id});
+}
+
+SteadyTime deadline_of(const QueueHandle& queue, const RequestOptions& options) {
+  return detail::deadline_after(queue.node->core().clock().steady(), options.timeout.value_or(queue.timeout));
 }
 
 Milliseconds time_left(const QueueHandle& queue, SteadyTime until) {
@@ -89,8 +92,7 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, QueryRequest& reques
     return Error(errc::corrupt, "the outcome of message " + to_string(request.ask.id) +
                                     " cannot be decoded: " + view.error().text());
   out.result = as_text(view->body);
-  for (const auto& attribute : view->attributes)
-    out.attributes.emplace(attribute.key, as_text(attribute.value));
+  out.attributes = detail::attributes_of(*view);
   return out;
 }
 
@@ -113,12 +115,8 @@ Result<RequestOutcome> requested(const QueueHandle& queue, QueryRequest& request
 }  // namespace
 
 Result<RequestOutcome> Queue::request(std::string_view body, const RequestOptions& options) const {
-  if (Error error = check(*handle_, body, options); error.code != errc::ok) return error;
-  const SteadyTime until = detail::deadline_after(handle_->node->core().clock().steady(),
-                                                  options.timeout.value_or(handle_->timeout));
-  const auto send = make_send(*handle_, body, options);
-  detail::call(*handle_->node, send, options.timeout.value_or(handle_->timeout), options.stop);
-  auto sent = sent_by(*handle_, *send, options.stop);
+  const SteadyTime until = deadline_of(*handle_, options);
+  auto sent = send_request(body, options);
   if (!sent) return std::move(sent).error();
   const auto wait = make_wait(*handle_, sent->id);
   detail::call(*handle_->node, wait, time_left(*handle_, until), options.stop);
@@ -141,14 +139,8 @@ Result<RequestOutcome> Queue::outcome(const MessageId& id, const OutcomeOptions&
 
 void Queue::request_async(std::string_view body, const RequestOptions& options,
                           UniqueFunction<void(Result<RequestOutcome>)> answer, RunOn where) const {
-  if (Error error = check(*handle_, body, options); error.code != errc::ok) {
-    return handle_->node->refuse(std::move(answer), std::move(error), where);
-  }
-  const SteadyTime until = detail::deadline_after(handle_->node->core().clock().steady(),
-                                                  options.timeout.value_or(handle_->timeout));
   auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer), where,
-               until](SendRequest& send) mutable {
-    auto id = sent_by(*queue, send, stop);
+               until = deadline_of(*handle_, options)](Result<Sent> id) mutable {
     if (!id) return answer(std::move(id).error());
     auto ended = [queue, answer = std::move(answer)](QueryRequest& wait) mutable {
       answer(requested(*queue, wait));
@@ -156,14 +148,13 @@ void Queue::request_async(std::string_view body, const RequestOptions& options,
     detail::submit(queue->node, make_wait(*queue, id->id), time_left(*queue, until), stop, where,
                    std::move(ended));
   };
-  detail::submit(handle_->node, make_send(*handle_, body, options),
-                 options.timeout.value_or(handle_->timeout), options.stop, where, std::move(sent));
+  send_request_async(body, options, std::move(sent), where);
 }
 
 void Queue::send_request_async(std::string_view body, const RequestOptions& options,
                                UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
   if (Error error = check(*handle_, body, options); error.code != errc::ok) {
-    return handle_->node->refuse(std::move(answer), std::move(error), where);
+    return handle_->node->respond(std::move(answer), std::move(error), where);
   }
   auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer)](SendRequest& send) mutable {
     answer(sent_by(*queue, send, stop));
@@ -175,7 +166,7 @@ void Queue::send_request_async(std::string_view body, const RequestOptions& opti
 void Queue::outcome_async(const MessageId& id, const OutcomeOptions& options,
                           UniqueFunction<void(Result<RequestOutcome>)> answer, RunOn where) const {
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) {
-    return handle_->node->refuse(std::move(answer), std::move(error), where);
+    return handle_->node->respond(std::move(answer), std::move(error), where);
   }
   auto ended = [queue = handle_, answer = std::move(answer)](QueryRequest& wait) mutable {
     answer(outcome_of(*queue, wait));

@@ -159,7 +159,7 @@ Result<std::vector<Result<Sent>>> Queue::send(std::span<const Message> messages,
 void Queue::send_async(std::string_view body, const SendOptions& options,
                        UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
   auto request = make_single(*handle_, body, options);
-  if (!request) return handle_->node->refuse(std::move(answer), std::move(request).error(), where);
+  if (!request) return handle_->node->respond(std::move(answer), std::move(request).error(), where);
   (*request)->on_done = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
     answer(single_result(*queue, r));
   };
@@ -169,17 +169,13 @@ void Queue::send_async(std::string_view body, const SendOptions& options,
 void Queue::send_async(std::span<const Message> messages, const BatchOptions& options,
                        UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer, RunOn where) const {
   auto batch = make_batch(*handle_, messages, options);
-  if (!batch) return handle_->node->refuse(std::move(answer), std::move(batch).error(), where);
-  auto ended = [queue = handle_, refused = std::move(batch->refused),
-                answer = std::move(answer)](const SendRequest* send) mutable {
-    answer(batch_result(*queue, send, std::move(refused)));
-  };
-  if (batch->request == nullptr) {
-    auto now = [ended = std::move(ended)](node::Request&) mutable { ended(nullptr); };
-    return handle_->node->call_at(SteadyTime{}, std::move(now), where);
-  }
-  batch->request->on_done = [ended = std::move(ended)](node::Request& r) mutable {
-    ended(&r.get<SendRequest>());
+  if (!batch) return handle_->node->respond(std::move(answer), std::move(batch).error(), where);
+  if (batch->request == nullptr)
+    return handle_->node->respond(std::move(answer),
+                                  batch_result(*handle_, nullptr, std::move(batch->refused)), where);
+  batch->request->on_done = [queue = handle_, refused = std::move(batch->refused),
+                             answer = std::move(answer)](node::Request& r) mutable {
+    answer(batch_result(*queue, &r.get<SendRequest>(), std::move(refused)));
   };
   handle_->node->submit(std::move(batch->request), options.timeout.value_or(handle_->timeout), where);
 }

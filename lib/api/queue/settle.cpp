@@ -192,7 +192,7 @@ template <class T>
 void submit_settle(const QueueHandle& queue, MadeSettle request, Result<T> (*result)(const node::Request&),
                    UniqueFunction<void(Result<T>)> answer, RunOn where,
                    std::span<const Delivery> deliveries = {}) {
-  if (!request) return queue.node->refuse(std::move(answer), std::move(request).error(), where);
+  if (!request) return queue.node->respond(std::move(answer), std::move(request).error(), where);
   std::vector<Delivery> extended;
   if ((*request)->verb == engine::Verb::extend) extended.assign(deliveries.begin(), deliveries.end());
   (*request)->on_done = [answer = std::move(answer), extended = std::move(extended),
@@ -228,7 +228,7 @@ void settle_async(const QueueHandle& queue, const Delivery& delivery, const Sett
                   UniqueFunction<void(Result<T>)> answer, RunOn where) {
   const auto& state = Access::state(delivery);
   state->note(attempt_of(action));
-  if (action.error.code != errc::ok) return queue.node->refuse(std::move(answer), action.error, where);
+  if (action.error.code != errc::ok) return queue.node->respond(std::move(answer), action.error, where);
   auto request = lease_request(*state->queue, *state, action);
   request->on_done = [answer = std::move(answer), delivery](node::Request& ended) mutable {
     note_extended({&delivery, 1}, ended);

@@ -13,10 +13,10 @@ namespace peerq {
 namespace {
 
 using detail::Access;
+using detail::HandlePointer;
 using detail::NodeState;
 using detail::QueueHandle;
 using node::TransactRequest;
-using HandlePointer = std::shared_ptr<const QueueHandle>;
 using Sents = std::vector<Sent>;
 
 /// The request, and the queue handles that are needed to interpret its reply.
@@ -134,19 +134,17 @@ Result<BuiltTransaction> make(const NodeState& node, const Transaction& transact
   BuiltTransaction made{.request = std::make_shared<TransactRequest>(), .queues = {}};
   if (Error error = add_erases(node, transaction, made); error.code != errc::ok) return error;
   if (Error error = add_sends(node, transaction, made); error.code != errc::ok) return error;
-  made.request->queue = made.queues.front()->id;
-  made.request->shard = made.queues.front()->shard;
+  detail::address(*made.request, *made.queues.front());
   made.request->origin = detail::origin_of(options.request);
   return made;
 }
 
 /// The reply has the deletes of all parts, then the sends of all parts.
-Result<Sents> result_of(const BuiltTransaction& made) {
-  const TransactRequest& request = *made.request;
+Result<Sents> result_of(const TransactRequest& request, const std::vector<HandlePointer>& queues) {
   std::size_t sends = 0;
   std::size_t next = 0;
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
-    detail::note_options(*made.queues[i], request.parts[i].sends);
+    detail::note_options(*queues[i], request.parts[i].sends);
     next += request.parts[i].erases.size();
     sends += request.parts[i].places.size();
   }
@@ -159,7 +157,7 @@ Result<Sents> result_of(const BuiltTransaction& made) {
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
     const auto& part = request.parts[i];
     for (std::size_t j = 0; j < part.places.size(); ++j) {
-      auto sent = detail::sent_of(*made.queues[i], part.sends, j, request.reply.items[next++]);
+      auto sent = detail::sent_of(*queues[i], part.sends, j, request.reply.items[next++]);
       if (!sent) return std::move(sent).error();
       out[part.places[j]] = *sent;
     }
@@ -173,21 +171,18 @@ Result<Sents> QueueService::transact(const Transaction& transaction, const Trans
   auto made = make(*state_, transaction, options);
   if (!made) return std::move(made).error();
   state_->call(made->request, options.timeout.value_or(state_->call_timeout()));
-  return result_of(*made);
+  return result_of(*made->request, made->queues);
 }
 
 void QueueService::transact_async(const Transaction& transaction, const TransactOptions& options,
                                   UniqueFunction<void(Result<Sents>)> answer, RunOn where) {
   auto made = make(*state_, transaction, options);
-  if (!made) return state_->refuse(std::move(answer), std::move(made).error(), where);
-  auto request = made->request;
-  request->on_done = [queues = std::move(made->queues),
-                      answer = std::move(answer)](node::Request& r) mutable {
-    // A non-owning pointer: the request is alive during its callback, and owning it here would form a cycle.
-    const std::shared_ptr<TransactRequest> same(std::shared_ptr<void>(), &r.get<TransactRequest>());
-    answer(result_of({.request = same, .queues = std::move(queues)}));
+  if (!made) return state_->respond(std::move(answer), std::move(made).error(), where);
+  made->request->on_done = [queues = std::move(made->queues),
+                            answer = std::move(answer)](node::Request& r) mutable {
+    answer(result_of(r.get<TransactRequest>(), queues));
   };
-  state_->submit(std::move(request), options.timeout.value_or(state_->call_timeout()), where);
+  state_->submit(std::move(made->request), options.timeout.value_or(state_->call_timeout()), where);
 }
 
 }  // namespace peerq
