@@ -154,6 +154,10 @@ Error check_group(std::string_view group_id) {
   return {};
 }
 
+Error check_page(std::string_view field, std::size_t size) {
+  return size >= 1 && size <= limits::page_max ? Error() : out_of_range(field, size, 1, limits::page_max);
+}
+
 Error no_such_message(std::string_view queue, const MessageId& id) {
   return {errc::message_not_found, fmt::format("queue \"{}\" has no message {}", queue, to_string(id))};
 }

@@ -16,6 +16,8 @@ Error check_nack(const NackOptions& options);
 Error check_extend(Milliseconds duration);
 /// Validates the group id of a call that operates on one group.
 Error check_group(std::string_view group_id);
+/// Validates the size of a page; `field` is the name of its option.
+Error check_page(std::string_view field, std::size_t size);
 Error check_batch(std::size_t count, std::string_view what);
 
 /// The error for a lookup of an id that the queue does not hold.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "calendar/spelling.hpp"
@@ -131,9 +132,8 @@ Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOpt
 }
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
-  if (options.max_queues < 1 || options.max_queues > limits::page_max) {
-    return engine::out_of_range("max_queues", options.max_queues, 1, limits::page_max);
-  }
+  if (Error error = detail::check_page("max_queues", options.max_queues); error.code != errc::ok)
+    return error;
   const port::Ask ask{.question = Question::list_queues,
                       .name = options.prefix,
                       .after = options.after,

@@ -5,9 +5,9 @@
 #include <memory>
 #include <utility>
 
+#include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
-#include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
@@ -77,9 +77,7 @@ Result<void> QueueService::revoke(std::string_view user, std::string_view patter
 }
 
 Result<std::vector<UserDescription>> QueueService::list_users(const ListUsersOptions& options) {
-  if (options.max_users < 1 || options.max_users > limits::page_max) {
-    return engine::out_of_range("max_users", options.max_users, 1, limits::page_max);
-  }
+  if (Error error = detail::check_page("max_users", options.max_users); error.code != errc::ok) return error;
   const port::Ask ask{.question = port::Question::list_users,
                       .after = options.after,
                       .max = static_cast<std::uint32_t>(options.max_users)};

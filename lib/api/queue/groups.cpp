@@ -3,7 +3,6 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -30,31 +29,24 @@ GroupSummary summary_of(engine::GroupInfo&& info) {
   return out;
 }
 
-Result<Deleted> cancelled_of(const engine::ItemReply& item) {
-  if (item.code != errc::ok) return item.code;
-  return Deleted{.already_gone = item.already_gone};
-}
-
-Result<std::vector<Result<Deleted>>> cancel_all(const QueueHandle& queue, std::span<const MessageId> ids) {
-  if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
-  auto reply = detail::execute(queue, engine::Cancel{queue.id, ids});
-  if (!reply) return std::move(reply).error();
-  std::vector<Result<Deleted>> out;
-  out.reserve(reply->items.size());
-  for (const auto& item : reply->items) out.push_back(cancelled_of(item));
-  return out;
-}
-
 }  // namespace
 
 Result<Deleted> Queue::cancel(const MessageId& id) const {
-  auto results = cancel_all(*handle_, std::span(&id, 1));
+  auto results = cancel(std::span(&id, 1));
   if (!results) return std::move(results).error();
   return std::move(results->front());
 }
 
 Result<std::vector<Result<Deleted>>> Queue::cancel(std::span<const MessageId> ids) const {
-  return cancel_all(*handle_, ids);
+  if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
+  auto reply = detail::execute(*handle_, engine::Cancel{handle_->id, ids});
+  if (!reply) return std::move(reply).error();
+  std::vector<Result<Deleted>> out;
+  out.reserve(reply->items.size());
+  for (const auto& item : reply->items) {
+    out.push_back(item.code == errc::ok ? Result(Deleted{.already_gone = item.already_gone}) : item.code);
+  }
+  return out;
 }
 
 Result<void> Queue::pause_group(std::string_view group_id) const {
@@ -74,9 +66,8 @@ Result<void> Queue::resume_parked_group(std::string_view group_id) const {
 }
 
 Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {
-  if (options.max_groups < 1 || options.max_groups > limits::page_max) {
-    return engine::out_of_range("max_groups", options.max_groups, 1, limits::page_max);
-  }
+  if (Error error = detail::check_page("max_groups", options.max_groups); error.code != errc::ok)
+    return error;
   if (options.after.size() > limits::group_id_size_max) {
     return Error(errc::invalid_argument, "after has " + std::to_string(options.after.size()) +
                                              " bytes, but a group id has at most " +

@@ -7,7 +7,6 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -28,12 +27,10 @@ std::optional<engine::MessageState> state_of(std::optional<MessageStatus> status
   return std::nullopt;
 }
 
-using detail::status_of;
-
 Result<MessageSummary> summary_of(const port::Codec& codec, const engine::MessageInfo& info, LogIndex applied,
                                   bool with_body) {
   MessageSummary out{.id = info.id,
-                     .status = status_of(info.state),
+                     .status = detail::status_of(info.state),
                      .body = {},
                      .attributes = {},
                      .size = info.counted_bytes,
@@ -55,21 +52,26 @@ Result<MessageSummary> summary_of(const port::Codec& codec, const engine::Messag
   out.body = as_text(view->body);
   out.reply_to = view->reply_to;
   out.correlation_id = as_text(view->correlation_id);
-  for (const auto& attribute : view->attributes)
-    out.attributes.emplace(attribute.key, as_text(attribute.value));
+  out.attributes = detail::attributes_of(*view);
   return out;
 }
 
-/// The engine scans a bounded number of rows, so its page may be short. Reads further pages until `wanted` is
-/// filled or the call's timeout has passed.
-Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted, bool stale_ok) {
+/// The engine scans a bounded number of rows, so its page may be short. Reads further pages until the
+/// caller's is filled or the call's timeout has passed. `wanted` selects the messages; `options` are those of
+/// a peek or a list.
+Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted, const auto& options) {
+  if (Error error = detail::check_page("max_messages", options.max_messages); error.code != errc::ok)
+    return error;
+  wanted.after = Sequence{options.after};
+  wanted.max_messages = options.max_messages;
+  wanted.with_payload = options.with_body;
   const auto& core = queue.node->core();
   const SteadyTime until = detail::deadline_after(core.clock().steady(), queue.timeout);
-  const std::size_t most = wanted.max_messages;
   ListPage out;
   out.applied = std::numeric_limits<std::uint64_t>::max();
   do {
-    auto answer = detail::query(queue, {.question = Question::page, .page = wanted, .stale_ok = stale_ok});
+    auto answer =
+        detail::query(queue, {.question = Question::page, .page = wanted, .stale_ok = options.stale_ok});
     if (!answer) return std::move(answer).error();
     const engine::MessagePage& page = *answer->page;
     const LogIndex applied = page.applied;
@@ -83,14 +85,9 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
     if (!page.next) break;
     out.next = page.next->value;
     wanted.after = *page.next;
-    wanted.max_messages = most - out.messages.size();
+    wanted.max_messages = options.max_messages - out.messages.size();
   } while (wanted.max_messages != 0 && core.clock().steady() < until);
   return out;
-}
-
-Error check_page(std::size_t max_messages) {
-  if (max_messages >= 1 && max_messages <= limits::page_max) return {};
-  return engine::out_of_range("max_messages", max_messages, 1, limits::page_max);
 }
 
 Result<void> set_paused(const QueueHandle& queue, bool paused) {
@@ -105,7 +102,10 @@ Result<std::uint64_t> counted(const Result<engine::Reply>& reply) {
   return reply->count;
 }
 
-QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now) {
+Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<port::Answer>& answer) {
+  if (!answer) return answer.error();
+  const engine::QueueFacts& facts = *answer->facts;
+  const WallTime now = queue.node->core().clock().wall();
   QueueStatistics out = detail::statistics_of(facts.counters);
   out.paused = facts.paused;
   out.at_in_flight_cap = facts.at_in_flight_cap;
@@ -113,11 +113,6 @@ QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now) {
   out.at_rate_limit = facts.at_rate;
   if (facts.oldest) out.oldest_age = std::max(now - *facts.oldest, Milliseconds(0));
   return out;
-}
-
-Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<port::Answer>& answer) {
-  if (!answer) return answer.error();
-  return statistics_of(*answer->facts, queue.node->core().clock().wall());
 }
 
 }  // namespace
@@ -184,23 +179,15 @@ Result<std::vector<MessageSummary>> Queue::peek(std::size_t max_messages) const 
 }
 
 Result<ListPage> Queue::peek(const PeekOptions& options) const {
-  if (Error error = check_page(options.max_messages); error.code != errc::ok) return error;
   engine::PageRequest wanted;
   wanted.deliverable_only = true;
-  wanted.after = Sequence{options.after};
-  wanted.max_messages = options.max_messages;
-  wanted.with_payload = options.with_body;
-  return read_pages(*handle_, std::move(wanted), options.stale_ok);
+  return read_pages(*handle_, wanted, options);
 }
 
 Result<ListPage> Queue::list(const ListOptions& options) const {
-  if (Error error = check_page(options.max_messages); error.code != errc::ok) return error;
   engine::PageRequest wanted;
   wanted.state = state_of(options.status);
-  wanted.after = Sequence{options.after};
-  wanted.max_messages = options.max_messages;
-  wanted.with_payload = options.with_body;
-  return read_pages(*handle_, std::move(wanted), options.stale_ok);
+  return read_pages(*handle_, wanted, options);
 }
 
 Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
@@ -224,7 +211,7 @@ Result<std::uint64_t> Queue::kick(std::span<const MessageId> ids) const {
 }
 
 Result<std::uint64_t> Queue::kick_all(std::uint32_t max_messages) const {
-  if (Error error = check_page(max_messages); error.code != errc::ok) return error;
+  if (Error error = detail::check_page("max_messages", max_messages); error.code != errc::ok) return error;
   return counted(detail::execute(*handle_, engine::Kick{handle_->id, {}, max_messages}));
 }
 

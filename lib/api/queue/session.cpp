@@ -40,14 +40,6 @@ Error call_shard(NodeState& node, SessionId session, ShardId shard, Verb verb,
 /// A stopped shard fails every request with one of these errors. Sessions continue on the other shards.
 bool has_stopped(const Error& error) { return error == errc::corrupt || error == errc::version_mismatch; }
 
-Error open_everywhere(NodeState& node, SessionId session, const SessionOptions& options) {
-  for (const ShardId shard : shards) {
-    Error error = call_shard(node, session, shard, Verb::open, options);
-    if (error.code != errc::ok && (shard == home || !has_stopped(error))) return error;
-  }
-  return {};
-}
-
 /// Only the authoritative shard can fail this call. Another shard that has ended or lost the session rejects
 /// its requests itself.
 Error keep_everywhere(NodeState& node, SessionId session) {
@@ -62,8 +54,10 @@ Error keep_everywhere(NodeState& node, SessionId session) {
 
 Result<Session> QueueService::open_session(const SessionOptions& options) {
   const SessionId session = state_->new_session_id();
-  Error error = open_everywhere(*state_, session, options);
-  if (error.code != errc::ok) return error;
+  for (const ShardId shard : shards) {
+    Error error = call_shard(*state_, session, shard, Verb::open, options);
+    if (error.code != errc::ok && (shard == home || !has_stopped(error))) return error;
+  }
   return detail::Access::session(state_, session);
 }
 
@@ -75,10 +69,7 @@ Result<Session> QueueService::open_session(SessionId id) {
   return detail::Access::session(state_, id);
 }
 
-Result<void> Session::keep_alive() const {
-  Error error = keep_everywhere(*node_, id_);
-  return error.code == errc::ok ? Result<void>() : Result<void>(std::move(error));
-}
+Result<void> Session::keep_alive() const { return keep_everywhere(*node_, id_); }
 
 Result<void> Session::close() const {
   Error first;
@@ -86,7 +77,7 @@ Result<void> Session::close() const {
     Error error = call_shard(*node_, id_, shard, Verb::close);
     if (error.code != errc::ok && !has_stopped(error) && first.code == errc::ok) first = std::move(error);
   }
-  return first.code == errc::ok ? Result<void>() : Result<void>(std::move(first));
+  return first;
 }
 
 Queue Queue::in(const RequestId& request) const {
