@@ -19,88 +19,73 @@ namespace peerq {
 
 namespace {
 
-class LostMajority {
- public:
-  explicit LostMajority(const std::string& path) : directory_(path) {}
+/// Locks and opens the directory. Fails if it is in use or corrupt.
+Result<storage::ClosedStore> open_survivor(storage::DataDirectory& directory,
+                                           storage::SystemFileSystem& file_system,
+                                           storage::DiskSpace& space) {
+  const std::string& path = directory.path();
+  const auto facts = directory.inspect(file_system);
+  if (!facts) return facts.error();
+  if (!facts->complete()) return Error(errc::data_dir_unsupported, path + " is not a peerq data directory");
+  auto lock = storage::DirectoryLock::take(path);
+  if (!lock) return std::move(lock).error();
+  if (auto allocated = directory.allocate_lock_files(); !allocated) return allocated.error();
+  return storage::open_closed_store({.directory = path, .name = path, .keep_alive = std::move(*lock)}, space);
+}
 
-  Result<RecoverySummary> recover(const RecoveryOptions& options) {
-    if (auto opened = open(); !opened) return opened.error();
-    const auto members = detail::members_of(*store_.log);
-    if (!members) return members.error();
-    const PeerId self = store_.found.identity->identity.peer;
-    std::string address = options.address;
-    RecoverySummary out;
-    for (const auto& member : members->peers) {
-      if (member.id != self) out.lost_peers.push_back(member.address);
-      if (member.id != self) continue;
-      const bool uses_tls = member.address.starts_with("tls://");
-      address = address.empty() ? member.address : detail::input::standard_address(address, uses_tls);
-    }
-    if (members->is_empty || members->is_standalone() || members->is_joining())
-      return Error(errc::invalid_argument,
-                   directory_.path() + " is not the data directory of a cluster peer");
-    if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
-      return Error(error.code, "the recovered peer needs an address: " + error.detail);
-    out.warning = warning(members->is_restored());
-    const auto cluster = start_new_cluster({self, address});
-    if (!cluster) return cluster.error();
-    out.cluster_id = detail::text_of(*cluster);
-    return out;
-  }
+std::string loss_warning(const port::ShardLogState& data, bool is_restored) {
+  // A restore has added entries and a term of its own.
+  const std::string end =
+      is_restored ? "its backup" : fmt::format("entry {} of term {}", data.last.value, data.last_term.value);
+  return fmt::format(
+      "This peer's data log ends with {}. Changes that only the lost peers "
+      "had are gone: acknowledged messages may be missing, and deleted "
+      "messages may be delivered again. Messages whose send was never "
+      "acknowledged may be present. Never start a lost peer's directory again.",
+      end);
+}
 
- private:
-  /// Locks and opens the directory. Fails if it is in use or corrupt.
-  Result<void> open() {
-    const auto facts = directory_.inspect(file_system_);
-    if (!facts) return facts.error();
-    if (!facts->complete())
-      return Error(errc::data_dir_unsupported, directory_.path() + " is not a peerq data directory");
-    auto lock = storage::DirectoryLock::take(directory_.path());
-    if (!lock) return std::move(lock).error();
-    if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
-    auto store = storage::open_closed_store(
-        {.directory = directory_.path(), .name = directory_.path(), .keep_alive = std::move(*lock)}, space_);
-    if (!store) return std::move(store).error();
-    store_ = std::move(*store);
-    return {};
-  }
-
-  std::string warning(bool is_restored) const {
-    const auto& data = store_.found.shard[data_shard.value].log;
-    // A restore has added entries and a term of its own.
-    const std::string end = is_restored
-                                ? "its backup"
-                                : fmt::format("entry {} of term {}", data.last.value, data.last_term.value);
-    return fmt::format(
-        "This peer's data log ends with {}. Changes that only the lost peers "
-        "had are gone: acknowledged messages may be missing, and deleted "
-        "messages may be delivered again. Messages whose send was never "
-        "acknowledged may be present. Never start a lost peer's directory again.",
-        end);
-  }
-
-  /// Uses one commit, so that after a crash the directory belongs to either the old cluster or the new one.
-  Result<ClusterId> start_new_cluster(const port::Server& self) {
-    const auto entropy = security::make_system_entropy();
-    const auto writes = detail::NewEpochBuilder(store_.found, *store_.log, *entropy).writes(self);
-    if (!writes) return writes.error();
-    storage::DirectoryIdentity now = *store_.found.identity;
-    entropy->fill(now.identity.cluster.bytes);
-    if (auto written = store_.log->create(now, *writes); !written) return written.error();
-    return now.identity.cluster;
-  }
-
-  storage::SystemFileSystem file_system_;
-  storage::DataDirectory directory_;
-  storage::DiskSpace space_{{}, file_system_};
-  storage::ClosedStore store_;
-};
+/// Uses one commit, so that after a crash the directory belongs to either the old cluster or the new one.
+Result<ClusterId> start_new_cluster(storage::ClosedStore& store, const port::Server& self) {
+  const auto entropy = security::make_system_entropy();
+  const auto writes = detail::new_epoch_writes(store.found, *store.log, *entropy, self);
+  if (!writes) return writes.error();
+  storage::DirectoryIdentity now = *store.found.identity;
+  entropy->fill(now.identity.cluster.bytes);
+  if (auto written = store.log->create(now, *writes); !written) return written.error();
+  return now.identity.cluster;
+}
 
 }  // namespace
 
 Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                    const RecoveryOptions& options) {
-  return LostMajority(directory).recover(options);
+  storage::SystemFileSystem file_system;
+  storage::DataDirectory data_directory(directory);
+  storage::DiskSpace space{{}, file_system};
+  auto store = open_survivor(data_directory, file_system, space);
+  if (!store) return std::move(store).error();
+  const auto members = detail::members_of(*store->log);
+  if (!members) return members.error();
+  const PeerId self = store->found.identity->identity.peer;
+  std::string address = options.address;
+  RecoverySummary out;
+  for (const auto& member : members->peers) {
+    if (member.id != self) out.lost_peers.push_back(member.address);
+    if (member.id != self) continue;
+    const bool uses_tls = member.address.starts_with("tls://");
+    address = address.empty() ? member.address : detail::input::standard_address(address, uses_tls);
+  }
+  if (members->is_empty || members->is_standalone() || members->is_joining())
+    return Error(errc::invalid_argument,
+                 data_directory.path() + " is not the data directory of a cluster peer");
+  if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
+    return Error(error.code, "the recovered peer needs an address: " + error.detail);
+  out.warning = loss_warning(store->found.shard[data_shard.value].log, members->is_restored());
+  const auto cluster = start_new_cluster(*store, {self, address});
+  if (!cluster) return cluster.error();
+  out.cluster_id = detail::text_of(*cluster);
+  return out;
 }
 
 }  // namespace peerq

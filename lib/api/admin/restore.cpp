@@ -34,8 +34,8 @@ Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory) {
   entropy->fill(identity.cluster.bytes);
   const auto members = detail::members_of(directory.log());
   if (!members) return members.error();
-  const auto writes = detail::NewEpochBuilder(directory.found(), directory.log(), *entropy)
-                          .writes(restored_member(*members, identity.peer));
+  const auto writes = detail::new_epoch_writes(directory.found(), directory.log(), *entropy,
+                                               restored_member(*members, identity.peer));
   if (!writes) return writes.error();
   if (auto finished = directory.finish(identity, *writes); !finished) return std::move(finished).error();
   return identity.cluster;
