@@ -34,14 +34,18 @@ Result<std::string> member_address(QueueService& service, std::string_view typed
 }
 
 Result<void> change_members(detail::NodeState& node, const engine::ChangeMembers& change) {
-  const bool goes_by_address = change.verb == MemberVerb::add || change.verb == MemberVerb::replace ||
-                               (change.verb == MemberVerb::remove && change.peer == PeerId(0));
-  if (goes_by_address) {
-    if (Error error = engine::validate_peer_address(change.address); error.code != errc::ok) return error;
-  }
   if (change.peer == PeerId(0) && change.verb != MemberVerb::add && change.verb != MemberVerb::remove)
     return Error(errc::invalid_argument, "a peer id must not be 0");
   return detail::without_reply(detail::execute(node, change));
+}
+
+/// For the changes that name an address, which is given as it was typed.
+Result<void> change_by_address(QueueService& service, engine::ChangeMembers change) {
+  const auto standard = member_address(service, change.address);
+  if (!standard) return standard.error();
+  if (Error error = engine::validate_peer_address(*standard); error.code != errc::ok) return error;
+  change.address = *standard;
+  return change_members(*detail::Access::state(service), change);
 }
 
 std::string hex_of(const StateDigest& digest) {
@@ -135,9 +139,7 @@ Result<ClusterStatus> QueueService::cluster_status() {
 }
 
 Result<void> QueueService::add_peer(std::string_view address, const AddPeerOptions& options) {
-  const auto standard = member_address(*this, address);
-  if (!standard) return standard.error();
-  return change_members(*state_, {.verb = MemberVerb::add, .address = *standard, .votes = options.votes});
+  return change_by_address(*this, {.verb = MemberVerb::add, .address = address, .votes = options.votes});
 }
 
 Result<void> QueueService::promote_peer(std::uint64_t peer) {
@@ -150,15 +152,11 @@ Result<void> QueueService::remove_peer(std::uint64_t peer) {
 }
 
 Result<void> QueueService::remove_peer(std::string_view address) {
-  const auto standard = member_address(*this, address);
-  if (!standard) return standard.error();
-  return change_members(*state_, {.verb = MemberVerb::remove, .address = *standard});
+  return change_by_address(*this, {.verb = MemberVerb::remove, .address = address});
 }
 
 Result<void> QueueService::replace_peer(std::uint64_t peer, std::string_view address) {
-  const auto standard = member_address(*this, address);
-  if (!standard) return standard.error();
-  return change_members(*state_, {.verb = MemberVerb::replace, .peer = PeerId(peer), .address = *standard});
+  return change_by_address(*this, {.verb = MemberVerb::replace, .peer = PeerId(peer), .address = address});
 }
 
 Result<void> QueueService::transfer_leadership(std::uint64_t peer) {
