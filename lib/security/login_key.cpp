@@ -10,7 +10,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <optional>
 
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"

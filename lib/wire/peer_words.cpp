@@ -5,7 +5,6 @@
 #include <string>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/base/limits.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/segment.hpp"

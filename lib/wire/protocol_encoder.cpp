@@ -5,8 +5,6 @@
 #include <protocol.capnp.h>
 
 #include <iterator>
-#include <string>
-#include <utility>
 #include <variant>
 
 #include "peerq/base/assert.hpp"

@@ -1,6 +1,5 @@
 #include "wire/queue_options.hpp"
 
-#include <algorithm>
 #include <string>
 
 #include "wire/segment.hpp"

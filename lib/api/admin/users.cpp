@@ -2,7 +2,6 @@
 
 #include "peerq/users.hpp"
 
-#include <memory>
 #include <utility>
 
 #include "api/arguments.hpp"

@@ -1,8 +1,6 @@
 #include "api/consumer/state.hpp"
 
-#include <algorithm>
 #include <new>
-#include <string>
 #include <utility>
 
 #include "api/arguments.hpp"

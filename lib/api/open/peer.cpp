@@ -10,7 +10,6 @@
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
 #include "api/open/local_transport.hpp"
-#include "calendar/system_calendar.hpp"
 #include "node/local_node.hpp"
 #include "peerq/engine/wording.hpp"
 #include "remote/peer/joining.hpp"

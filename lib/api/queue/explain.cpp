@@ -5,8 +5,6 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 
