@@ -20,15 +20,15 @@ bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) 
   if (may_have_happened ? !call.may_resend() : code != errc::no_quorum && code != errc::closed) return false;
   call.sent_before = call.sent_before || may_have_happened;
   call.sent = false;
-  paused_until_[call.request->shard.value] = now + forward_retry_pause;
+  paused_until_[call.request->shard] = now + forward_retry_pause;
   return true;
 }
 
 bool ForwardBackoff::defer(const PendingCall& call, SteadyTime now) {
-  const SteadyTime until = paused_until_[call.request->shard.value];
-  if (until == SteadyTime() || until <= now) return false;
+  const auto pause = paused_until_.find(call.request->shard);
+  if (pause == paused_until_.end() || pause->second <= now) return false;
   deferred_.push_back(call.number);
-  resume_at_ = std::min(resume_at_, until);
+  resume_at_ = std::min(resume_at_, pause->second);
   return true;
 }
 

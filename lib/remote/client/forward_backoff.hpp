@@ -2,8 +2,8 @@
 // The retry policy of a peer that forwards calls, for when their target is not the active leader.
 
 #include <algorithm>
-#include <array>
 #include <cstdint>
+#include <map>
 #include <vector>
 
 #include "remote/client/call_table.hpp"
@@ -29,10 +29,11 @@ class ForwardBackoff {
 
   /// Forgets the deferred calls, which the owner requeues itself. Shards stay paused.
   void on_disconnect() noexcept;
-  void unpause() noexcept { paused_until_.fill({}); }
+  void unpause() noexcept { paused_until_.clear(); }
 
  private:
-  std::array<SteadyTime, shard_count> paused_until_{};
+  /// The end of the last pause of each shard that has had one.
+  std::map<ShardId, SteadyTime> paused_until_;
   std::vector<std::uint64_t> deferred_;
   /// The earliest end of a pause that a deferred call waits for.
   SteadyTime resume_at_ = SteadyTime::never();
