@@ -1,5 +1,6 @@
 #include "dialler.hpp"
 
+#include <boost/asio/post.hpp>
 #include <utility>
 
 #include "socket.hpp"
@@ -17,12 +18,13 @@ void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address
                               address = *parsed](Result<Names::Addresses> found) mutable {
     const auto waiting = weak.lock();
     if (!waiting) return;
-    waiting->run([self, weak, address = std::move(address), found = std::move(found)] {
-      const auto asking = weak.lock();
-      if (!asking || asking->has_ended()) return;
-      if (!found) return asking->fail(found.error());
-      self->connect(asking, address, *found);
-    });
+    boost::asio::post(waiting->context(),
+                      [self, weak, address = std::move(address), found = std::move(found)] {
+                        const auto asking = weak.lock();
+                        if (!asking || asking->has_ended()) return;
+                        if (!found) return asking->fail(found.error());
+                        self->connect(asking, address, *found);
+                      });
   });
 }
 

@@ -14,9 +14,6 @@ namespace {
 /// Turns of one connection before others get theirs.
 constexpr int turns_max = 16;
 
-/// A sender that was here so short a time ago sends a stream of frames: they go out together, by the loop.
-constexpr auto stream_gap = std::chrono::microseconds(10);
-
 /// Until what has come in time is read, when much else has come too.
 constexpr auto late_look_interval = std::chrono::milliseconds(500);
 
@@ -25,6 +22,7 @@ constexpr auto late_look_interval = std::chrono::milliseconds(500);
 Link::Link(std::shared_ptr<Loop> loop, Options options)
     : loop_(std::move(loop)),
       options_(std::move(options)),
+      queue_(options_.limits),
       frame_bytes_max_(options_.limits.frame_bytes_max),
       socket_(loop_->context()),
       splitter_(options_.limits.frame_bytes_max),
@@ -41,60 +39,23 @@ void Link::post(Turn turn) {
   });
 }
 
-void Link::run(Task task) {
-  boost::asio::post(loop_->context(), [task = std::move(task)]() mutable { task(); });
-}
-
 Result<void> Link::send(std::span<const SharedBytes> parts) {
   std::size_t size = 0;
   for (const SharedBytes& part : parts) size += part.size();
   if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
   if (size > std::numeric_limits<std::uint32_t>::max())
     return Error(errc::invalid_argument, "cannot send a frame of 4 GiB or more");
-  std::unique_lock lock(mutex_);
-  if (takes_no_more_) return errc::closed;
-  const std::size_t unsent = unsent_bytes_.load(std::memory_order_relaxed) + size;
-  if (unsent > options_.limits.unsent_bytes_max) {
-    takes_no_more_ = true;
-    lock.unlock();
-    post(&Link::drop_slow_reader);
-    return errc::slow_consumer;
+  switch (queue_.push(parts, size, loop_->runs_caller())) {
+    case SendQueue::Action::none: break;
+    case SendQueue::Action::write_now:
+      // If the write fails, the loop's next attempt gets the same error.
+      if (queue_.end_direct_write(stream_->write(queue_.outgoing()))) post(&Link::write_turn);
+      break;
+    case SendQueue::Action::write_on_loop: post(&Link::write_turn); break;
+    case SendQueue::Action::refuse: return errc::closed;
+    case SendQueue::Action::overflow: post(&Link::drop_slow_reader); return errc::slow_consumer;
   }
-  incoming_.push(parts, size);
-  unsent_bytes_.store(unsent, std::memory_order_relaxed);
-  if (unsent > options_.limits.unsent_bytes_low) was_above_low_ = true;
-  if (!is_open_ || is_writing_) return {};
-  is_writing_ = true;
-  // On the loop, what this turn brings goes out at its end.
-  if (loop_->runs_caller() || std::chrono::steady_clock::now() - last_write_ < stream_gap) {
-    lock.unlock();
-    post(&Link::write_turn);
-    return {};
-  }
-  is_direct_ = true;
-  std::swap(incoming_, outgoing_);
-  lock.unlock();
-  write_directly();
   return {};
-}
-
-/// One step; what is left is for the loop.
-void Link::write_directly() {
-  const Step step = stream_->write(outgoing_);  // after an error the loop is told the same
-  FrameQueue dropped;                           // destroyed without the lock
-  {
-    const std::lock_guard lock(mutex_);
-    is_direct_ = false;
-    if (is_over_) return std::swap(dropped, outgoing_);
-    unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed);
-    if (step.state == Step::State::done && outgoing_.empty() && incoming_.empty() && !is_closing_ &&
-        !was_above_low_) {
-      is_writing_ = false;
-      last_write_ = std::chrono::steady_clock::now();
-      return;
-    }
-  }
-  post(&Link::write_turn);
 }
 
 void Link::resume_reading() {
@@ -103,13 +64,7 @@ void Link::resume_reading() {
 }
 
 void Link::close() {
-  {
-    const std::lock_guard lock(mutex_);
-    if (takes_no_more_) return;
-    takes_no_more_ = true;
-    is_closing_ = true;
-  }
-  post(&Link::close_turn);
+  if (queue_.close()) post(&Link::close_turn);
 }
 
 void Link::cancel() {
@@ -178,11 +133,7 @@ void Link::opened() {
   has_opened_ = true;
   // Of who was dialled and has heard nothing yet, the first byte is still awaited.
   if (!has_closed_ && (has_read_ || options_.first_byte_time == Duration::zero())) unlimit();
-  {
-    const std::lock_guard lock(mutex_);
-    is_open_ = true;
-    is_writing_ = true;
-  }
+  queue_.open();
   handler_->on_open();
   is_reading_ = true;
   write_turn();
@@ -242,12 +193,15 @@ void Link::resume_turn() {
 void Link::write_turn() {
   for (int turn = 0; turn != turns_max; ++turn) {
     if (has_ended_) return;
-    Step step = stream_->write(outgoing_);
+    Step step = stream_->write(queue_.outgoing());
     if (step.state == Step::State::failed) {
       write_error_ = std::move(step.why);
       return write_failed();
     }
-    if (!settle(step)) return;
+    const SendQueue::Progress progress = queue_.end_loop_write(step);
+    if (progress.is_writable_again && !progress.is_closing && !is_cancelled_.load()) handler_->on_writable();
+    if (progress.is_idle && progress.is_closing) finish();
+    if (progress.is_idle) return;
     if (step.state == Step::State::wants_write) return wait(Socket::wait_write, &Link::write_turn);
   }
   post(&Link::write_turn);
@@ -260,42 +214,12 @@ void Link::write_failed() {
   fail(write_error_);
 }
 
-/// Counts what has gone. False when nothing is left to be written.
-bool Link::settle(const Step& step) {
-  bool is_writable_again = false;
-  bool is_idle = false;
-  bool is_closing = false;
-  {
-    const std::lock_guard lock(mutex_);
-    const std::size_t unsent = unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed) - step.count;
-    is_writable_again = was_above_low_ && unsent <= options_.limits.unsent_bytes_low;
-    if (is_writable_again) was_above_low_ = false;
-    if (step.state == Step::State::done && outgoing_.empty()) {
-      std::swap(incoming_, outgoing_);
-      is_idle = outgoing_.empty();
-      is_closing = is_closing_;
-      if (is_idle) {
-        is_writing_ = false;
-        last_write_ = std::chrono::steady_clock::now();
-      }
-    }
-  }
-  if (is_writable_again && !is_closing && !is_cancelled_.load()) handler_->on_writable();
-  if (is_idle && is_closing) finish();
-  return !is_idle;
-}
-
 void Link::close_turn() {
   if (has_ended_) return;
   has_closed_ = true;
   limit(options_.closing_time);
   if (!has_opened_) return;
-  bool is_writer = false;
-  {
-    const std::lock_guard lock(mutex_);
-    is_writer = !std::exchange(is_writing_, true);
-  }
-  if (is_writer) write_turn();
+  if (queue_.try_become_writer()) write_turn();
   if (!is_reading_) read_turn();
 }
 
@@ -315,25 +239,16 @@ void Link::end(Error why) {
   boost::system::error_code ignored;
   close_on_fork_ = {};
   socket_.close(ignored);
-  FrameQueue dropped;
-  FrameQueue dropped_too;
-  {
-    const std::lock_guard lock(mutex_);
-    takes_no_more_ = true;
-    is_over_ = true;
-    unsent_bytes_.store(0);
-    std::swap(dropped, incoming_);
-    if (!is_direct_) std::swap(dropped_too, outgoing_);
-  }
+  const auto dropped = queue_.discard();
   if (handler_) handler_->on_end(why);
   handler_.reset();
   place_.reset();
   loop_->remove(this);
 }
 
-Error Link::named(const Error& error) const {
-  const std::string_view cause = error.detail.empty() ? text_of(error.code) : error.detail;
-  return {error.code, fmt::format("{}: {}", options_.address, cause)};
+void Link::fail(const Error& why) {
+  const std::string_view cause = why.detail.empty() ? text_of(why.code) : why.detail;
+  end({why.code, fmt::format("{}: {}", options_.address, cause)});
 }
 
 }  // namespace peerq::tcp

@@ -1,23 +1,21 @@
 #pragma once
 // One connection, from the dial or the accept to its end.
 //
-// The loop's thread reads, calls the handler and ends the connection. Who writes holds a role
-// (`is_writing_`), which goes from the sender that found it free to the loop's thread. So a lone frame is
-// written by its sender at once, and what comes in while somebody writes goes out together.
+// The loop's thread reads, calls the handler and ends the connection. `SendQueue` decides which thread
+// writes.
 
 #include <atomic>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
-#include <mutex>
 #include <string>
 
-#include "frame_queue.hpp"
 #include "loop.hpp"
 #include "os/close_on_fork.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/port/transport.hpp"
+#include "send_queue.hpp"
 #include "stream.hpp"
 
 namespace peerq::tcp {
@@ -45,7 +43,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   std::shared_ptr<port::Connection> for_user();
 
   Result<void> send(std::span<const SharedBytes> parts) override;
-  std::size_t unsent_bytes() const noexcept override { return unsent_bytes_.load(std::memory_order_relaxed); }
+  std::size_t unsent_bytes() const noexcept override { return queue_.unsent_bytes(); }
   void pause_reading() override { is_paused_.store(true); }
   void resume_reading() override;
   void allow_frames(std::size_t frame_bytes_max) override { frame_bytes_max_.store(frame_bytes_max); }
@@ -56,8 +54,6 @@ class Link final : public port::Connection, public Member, public std::enable_sh
     return received_bytes_.load(std::memory_order_relaxed);
   }
 
-  /// Calls it on the loop's thread.
-  void run(Task task);
   boost::asio::io_context& context() noexcept { return loop_->context(); }
 
   // All that follows is for the loop's thread.
@@ -74,14 +70,13 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   /// Ends the connection after this time, with `timeout`, unless it is open by then; replaces an earlier
   /// time.
   void limit(Duration time);
-  void unlimit();
 
   /// Goes on with a connected socket.
   void begin(Socket socket, std::unique_ptr<Stream> stream);
   /// The first call counts.
   void end(Error why);
   /// Ends with an error that names the address besides.
-  void fail(const Error& why) { end(named(why)); }
+  void fail(const Error& why);
   void end_with_loop() override { end(errc::closed); }
   bool has_ended() const noexcept { return has_ended_; }
 
@@ -90,10 +85,10 @@ class Link final : public port::Connection, public Member, public std::enable_sh
 
   // Any thread.
   void post(Turn turn);
-  void write_directly();
 
   // The loop's thread.
   void wait(Socket::wait_type readiness, Turn turn);
+  void unlimit();
   void handshake();
   void go_on_with_handshake();
   void opened();
@@ -103,40 +98,21 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   void resume_turn();
   void write_turn();
   void write_failed();
-  bool settle(const Step& step);
   void close_turn();
   void finish();
   void late();
   void cancel_turn() { end(errc::closed); }
   void drop_slow_reader() { end(errc::slow_consumer); }
-  Error named(const Error& error) const;
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;
   std::shared_ptr<port::ConnectionHandler> handler_;
   port::PeerIdentity peer_;
-  std::atomic<std::size_t> unsent_bytes_{0};
+  SendQueue queue_;
   std::atomic<std::uint64_t> received_bytes_{0};
   std::atomic<std::size_t> frame_bytes_max_;
   std::atomic<bool> is_paused_{false};
   std::atomic<bool> is_cancelled_{false};
-
-  /// Guards what follows. Never held over a system call or a call of the handler.
-  std::mutex mutex_;
-  FrameQueue incoming_;
-  bool is_open_ = false;
-  bool is_writing_ = false;
-  /// The writer is a sender.
-  bool is_direct_ = false;
-  /// `close` was called, or too much is unsent.
-  bool takes_no_more_ = false;
-  bool is_closing_ = false;
-  bool was_above_low_ = false;
-  bool is_over_ = false;
-  std::chrono::steady_clock::time_point last_write_{};
-
-  /// Of who holds the role of the writer.
-  FrameQueue outgoing_;
 
   // Of the loop's thread.
   Socket socket_;

@@ -1,0 +1,89 @@
+#include "send_queue.hpp"
+
+#include <utility>
+
+namespace peerq::tcp {
+
+namespace {
+
+/// A frame that follows a write this closely is part of a burst, which the loop writes in batches.
+constexpr auto stream_gap = std::chrono::microseconds(10);
+
+}  // namespace
+
+SendQueue::Action SendQueue::push(std::span<const SharedBytes> parts, std::size_t size, bool is_on_loop) {
+  const std::lock_guard lock(mutex_);
+  if (refuses_frames_) return Action::refuse;
+  const std::size_t unsent = unsent_bytes() + size;
+  if (unsent > limits_.unsent_bytes_max) {
+    refuses_frames_ = true;
+    return Action::overflow;
+  }
+  incoming_.push(parts, size);
+  unsent_bytes_.store(unsent, std::memory_order_relaxed);
+  if (unsent > limits_.unsent_bytes_low) was_above_low_ = true;
+  if (!is_open_ || has_writer_) return Action::none;
+  has_writer_ = true;
+  // Frames that a handler sends go out together when the loop's current turn has ended.
+  if (is_on_loop || std::chrono::steady_clock::now() - last_write_ < stream_gap) return Action::write_on_loop;
+  is_direct_ = true;
+  std::swap(incoming_, outgoing_);
+  return Action::write_now;
+}
+
+void SendQueue::open() {
+  const std::lock_guard lock(mutex_);
+  is_open_ = has_writer_ = true;
+}
+
+bool SendQueue::try_become_writer() {
+  const std::lock_guard lock(mutex_);
+  return !std::exchange(has_writer_, true);
+}
+
+bool SendQueue::close() {
+  const std::lock_guard lock(mutex_);
+  if (refuses_frames_) return false;
+  refuses_frames_ = is_closing_ = true;
+  return true;
+}
+
+/// A sender that is writing drops `outgoing_` itself afterwards.
+std::array<FrameQueue, 2> SendQueue::discard() {
+  const std::lock_guard lock(mutex_);
+  refuses_frames_ = is_discarded_ = true;
+  unsent_bytes_.store(0);
+  return {std::exchange(incoming_, {}), is_direct_ ? FrameQueue() : std::exchange(outgoing_, {})};
+}
+
+bool SendQueue::end_direct_write(const Step& step) {
+  FrameQueue dropped;  // destroyed without the lock
+  const std::lock_guard lock(mutex_);
+  is_direct_ = false;
+  if (is_discarded_) {
+    std::swap(dropped, outgoing_);
+    return false;
+  }
+  unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed);
+  const bool is_drained = step.state == Step::State::done && outgoing_.empty() && incoming_.empty();
+  if (!is_drained || is_closing_ || was_above_low_) return true;
+  has_writer_ = false;
+  last_write_ = std::chrono::steady_clock::now();
+  return false;
+}
+
+SendQueue::Progress SendQueue::end_loop_write(const Step& step) {
+  const std::lock_guard lock(mutex_);
+  const std::size_t unsent = unsent_bytes_.fetch_sub(step.count, std::memory_order_relaxed) - step.count;
+  const bool is_writable_again = unsent <= limits_.unsent_bytes_low && std::exchange(was_above_low_, false);
+  if (step.state != Step::State::done || !outgoing_.empty()) return {.is_writable_again = is_writable_again};
+  std::swap(incoming_, outgoing_);
+  const bool is_idle = outgoing_.empty();
+  if (is_idle) {
+    has_writer_ = false;
+    last_write_ = std::chrono::steady_clock::now();
+  }
+  return {.is_writable_again = is_writable_again, .is_idle = is_idle, .is_closing = is_closing_};
+}
+
+}  // namespace peerq::tcp
