@@ -4,6 +4,7 @@
 #include <charconv>
 #include <optional>
 
+#include "os/listeners.hpp"
 #include "testkit/sim_socket.hpp"
 
 namespace peerq::testkit {
@@ -55,17 +56,6 @@ SteadyTime SimNetwork::occupy(std::size_t from, std::size_t to, std::size_t byte
 
 // SimTransport
 
-class SimTransport::Listening final : public port::Listener {
- public:
-  Listening(std::string address, std::shared_ptr<Port> port)
-      : address_(std::move(address)), port_(std::move(port)) {}
-  const std::string& address() const noexcept override { return address_; }
-
- private:
-  const std::string address_;
-  const std::shared_ptr<Port> port_;
-};
-
 SimTransport::~SimTransport() {
   crash(false);
   while (!sockets_.empty()) sockets_.back()->detach();
@@ -79,7 +69,7 @@ Result<std::unique_ptr<port::Listener>> SimTransport::listen(const std::string& 
   if (!port_.expired()) return Error(errc::in_use, address + " already has a listener");
   auto port = std::make_shared<Port>(Port{options.limits, std::move(acceptor)});
   port_ = port;
-  return std::unique_ptr<port::Listener>(std::make_unique<Listening>(address, std::move(port)));
+  return os::make_listener(address, [port]() mutable { port.reset(); });
 }
 
 std::shared_ptr<port::Connection> SimTransport::dial(const std::string& address,

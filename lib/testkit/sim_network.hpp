@@ -86,7 +86,6 @@ class SimTransport final : public port::Transport, public std::enable_shared_fro
 
  private:
   friend class SimSocket;
-  class Listening;
 
   struct Port {
     port::ConnectionLimits limits;

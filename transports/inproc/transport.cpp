@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "link.hpp"
+#include "os/listeners.hpp"
 #include "peerq/transports/inproc.hpp"
 
 namespace peerq::inproc {
@@ -107,24 +108,6 @@ class Names {
   std::map<std::string, std::shared_ptr<Host>> hosts_;
 };
 
-class InprocListener final : public port::Listener {
- public:
-  InprocListener(std::shared_ptr<Names> names, std::shared_ptr<Host> host, std::string address)
-      : names_(std::move(names)), host_(std::move(host)), address_(std::move(address)) {}
-  InprocListener(const InprocListener&) = delete;
-  InprocListener& operator=(const InprocListener&) = delete;
-  ~InprocListener() override {
-    names_->remove(address_);
-    host_->close();
-  }
-  const std::string& address() const noexcept override { return address_; }
-
- private:
-  std::shared_ptr<Names> names_;
-  std::shared_ptr<Host> host_;
-  std::string address_;
-};
-
 class InprocTransport final : public port::Transport {
  public:
   explicit InprocTransport(const InprocOptions& options) : lane_(make_lane(options.executor)) {}
@@ -148,8 +131,10 @@ class InprocTransport final : public port::Transport {
     auto host = std::make_shared<Host>(options, std::move(acceptor));
     if (!names_->add(address, host))
       return Error(errc::in_use, "cannot listen on " + address + ": another server is listening there");
-    return std::unique_ptr<port::Listener>(
-        std::make_unique<InprocListener>(names_, std::move(host), address));
+    return os::make_listener(address, [names = names_, host = std::move(host), address] {
+      names->remove(address);
+      host->close();
+    });
   }
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,

@@ -1,6 +1,5 @@
 #include "listening.hpp"
 
-#include <fmt/format.h>
 #include <sys/socket.h>
 
 #include <cerrno>
@@ -15,9 +14,6 @@ namespace peerq::shm {
 namespace {
 
 constexpr auto greeting_time = std::chrono::seconds(2);
-constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
-/// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
-constexpr auto pause_warning_interval = std::chrono::seconds(10);
 /// More connections than these do without eventfds: with thousands, descriptors are dearer than microseconds.
 constexpr std::size_t events_max = 1'000;
 
@@ -88,24 +84,10 @@ void Listening::pause() {
 }
 
 void Listening::back_off(const std::string& cause) {
-  log_pause(cause);
+  log_.paused(cause);
   is_backing_off_ = true;
   pause();
-  loop_->set_timer(shared_from_this(), Clock::now() + accept_retry_interval);
-}
-
-void Listening::log_pause(const std::string& cause) {
-  const auto& observer = options_.listen.observer;
-  const auto now = Clock::now();
-  if (!observer || now < next_warning_) return;
-  next_warning_ = now + pause_warning_interval;
-  is_pause_logged_ = true;
-  observer->log(LogLevel::warning, fmt::format("{}: not accepting connections: {}", options_.address, cause));
-}
-
-void Listening::log_resumption() {
-  if (std::exchange(is_pause_logged_, false))
-    options_.listen.observer->log(LogLevel::info, options_.address + ": accepting connections again");
+  loop_->set_timer(shared_from_this(), Clock::now() + os::accept_retry_interval);
 }
 
 void Listening::on_time() {
@@ -132,7 +114,7 @@ void Listening::accept_one() {
   ++connections_count_;
   std::make_shared<Greeting>(loop_, shared_from_this(), std::move(socket), *peer)->begin();
   if (!is_full()) return;
-  log_pause(fmt::format("the limit of {} connections is reached", options_.listen.connections_max));
+  log_.full(options_.listen.connections_max);
   pause();
 }
 
@@ -143,7 +125,7 @@ void Listening::admit(Descriptor socket, const Peer& peer) {
     back_off(offer.error().detail);
     return leave();
   }
-  log_resumption();
+  log_.accepted();
   const auto link = std::make_shared<Link>(loop_, options_.listen.limits);
   auto handler = ask_acceptor(link, offer->wire.socket);
   if (handler == nullptr) {

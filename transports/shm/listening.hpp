@@ -7,6 +7,7 @@
 #include <string>
 
 #include "link.hpp"
+#include "os/listeners.hpp"
 #include "socket_file.hpp"
 #include "users.hpp"
 
@@ -27,6 +28,7 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   Listening(std::shared_ptr<Loop> loop, Options options, SocketFile file, port::Acceptor acceptor)
       : loop_(std::move(loop)),
         options_(std::move(options)),
+        log_(options_.listen.observer, options_.address),
         file_(std::move(file)),
         acceptor_(std::move(acceptor)) {}
 
@@ -53,8 +55,6 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   void pause();
   /// Pauses for a moment, because the system does not signal the end of a shortage.
   void back_off(const std::string& cause);
-  void log_pause(const std::string& cause);
-  void log_resumption();
   /// Null when it refuses, which the other side is told, and when nobody listens any more.
   std::shared_ptr<port::ConnectionHandler> ask_acceptor(const std::shared_ptr<Link>& link,
                                                         const Descriptor& socket);
@@ -66,9 +66,7 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   std::size_t connections_count_ = 0;
   bool is_watched_ = false;
   bool is_backing_off_ = false;
-  /// A pause was logged, and no connection has been made since.
-  bool is_pause_logged_ = false;
-  Clock::time_point next_warning_{};
+  os::AcceptLog log_;
   bool is_ended_ = false;
 
   SocketFile file_;

@@ -9,25 +9,12 @@
 #include "connection.hpp"
 #include "dial.hpp"
 #include "listening.hpp"
+#include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 
 namespace peerq::shm {
 
 namespace {
-
-class ShmListener final : public port::Listener {
- public:
-  ShmListener(std::string address, std::shared_ptr<Listening> listening) noexcept
-      : address_(std::move(address)), listening_(std::move(listening)) {}
-  ShmListener(const ShmListener&) = delete;
-  ShmListener& operator=(const ShmListener&) = delete;
-  ~ShmListener() override { listening_->end(); }
-  const std::string& address() const noexcept override { return address_; }
-
- private:
-  const std::string address_;
-  const std::shared_ptr<Listening> listening_;
-};
 
 class ShmTransport final : public port::Transport {
  public:
@@ -55,7 +42,7 @@ class ShmTransport final : public port::Transport {
         std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
                                     std::move(*file), std::move(acceptor));
     loop_->post([listening] { listening->resume(); });
-    return std::unique_ptr<port::Listener>(std::make_unique<ShmListener>(address, std::move(listening)));
+    return os::make_listener(address, [listening] { listening->end(); });
   }
 
   std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,

@@ -1,12 +1,9 @@
 #include "listener.hpp"
 
-#include <fmt/format.h>
-
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/v6_only.hpp>
 #include <boost/asio/post.hpp>
 #include <cerrno>
-#include <chrono>
 #include <utility>
 
 #include "address.hpp"
@@ -16,10 +13,6 @@
 namespace peerq::tcp {
 
 namespace {
-
-constexpr auto accept_retry_interval = std::chrono::milliseconds(100);
-/// Anyone who can connect can make the listener pause and resume, so the log lines are rate-limited.
-constexpr auto pause_warning_interval = std::chrono::seconds(10);
 
 Error bind_error(int code, std::uint16_t port) {
   std::string text = os::error_text(code);
@@ -39,7 +32,7 @@ Listening::Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor
       socket_(loop_->context()),
       pause_(loop_->context()) {}
 
-Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
+Result<std::string> Listening::listen(const Endpoint& endpoint) {
   boost::system::error_code error;
   const std::lock_guard lock(mutex_);
   error = open_socket(socket_, endpoint.protocol());
@@ -54,18 +47,15 @@ Result<Listening::Endpoint> Listening::listen(const Endpoint& endpoint) {
   if (!error) socket_.listen(boost::asio::socket_base::max_listen_connections, error);
   if (os::is_resource_error(error.value())) return os::shortage(error.value());
   if (error) return bind_error(error.value(), endpoint.port());
-  const Endpoint bound = socket_.local_endpoint();
-  address_ = text_of(options_.is_tls, bound);
-  return bound;
+  std::string address = text_of(options_.tls != nullptr, socket_.local_endpoint());
+  log_ = os::AcceptLog(options_.listen.observer, address);
+  return address;
 }
 
 void Listening::accept_next() {
   if (is_waiting_) return;
-  if (connections_count_ >= options_.connections_max) {
-    if (is_warning_due())
-      log_pause(fmt::format("the limit of {} connections is reached", options_.connections_max));
-    return;
-  }
+  if (connections_count_ >= options_.listen.connections_max)
+    return log_.full(options_.listen.connections_max);
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return;
   is_waiting_ = true;
@@ -87,42 +77,26 @@ void Listening::accepted(const boost::system::error_code& error, Link::Socket so
   if (error == boost::asio::error::operation_aborted) return;
   if (error == boost::asio::error::would_block) return accept_next();
   if (error) return pause(error);
-  log_resumption();
+  log_.accepted();
   welcome(std::move(socket));
   accept_next();
 }
 
 /// The system does not signal the end of a shortage, so the listener polls.
 void Listening::pause(const boost::system::error_code& error) {
-  if (is_warning_due()) log_pause(os::error_text(error.value()));
+  log_.paused(os::error_text(error.value()));
   is_waiting_ = true;
-  pause_.expires_after(accept_retry_interval);
+  pause_.expires_after(os::accept_retry_interval);
   pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
     self->is_waiting_ = false;
     self->accept_next();
   });
 }
 
-bool Listening::is_warning_due() const {
-  return options_.observer && std::chrono::steady_clock::now() >= next_warning_;
-}
-
-void Listening::log_pause(const std::string& cause) {
-  next_warning_ = std::chrono::steady_clock::now() + pause_warning_interval;
-  is_pause_logged_ = true;
-  options_.observer->log(LogLevel::warning,
-                         fmt::format("{}: not accepting connections: {}", address_, cause));
-}
-
-void Listening::log_resumption() {
-  if (std::exchange(is_pause_logged_, false))
-    options_.observer->log(LogLevel::info, address_ + ": accepting connections again");
-}
-
 void Listening::welcome(Link::Socket socket) {
   const int handle = socket.native_handle();
   Link::Options options = options_.link;
-  options.address = text_of(options_.is_tls, from_);
+  options.address = text_of(options_.tls != nullptr, from_);
   const auto link = std::make_shared<Link>(loop_, std::move(options));
   link->set_place(take_place());
   std::shared_ptr<port::ConnectionHandler> handler;
@@ -134,7 +108,8 @@ void Listening::welcome(Link::Socket socket) {
   if (!handler) return link->end(errc::peer_rejected);
   loop_->add(link);
   link->set_handler(std::move(handler));
-  auto stream = options_.make_stream(handle);
+  auto stream = options_.tls ? options_.tls->accept(handle)
+                             : Result<std::unique_ptr<Stream>>(make_plain_stream(handle));
   if (!stream) return link->end(std::move(stream).error());
   link->begin(std::move(socket), std::move(*stream));
 }

@@ -5,7 +5,6 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -13,7 +12,9 @@
 #include "link.hpp"
 #include "loop.hpp"
 #include "os/close_on_fork.hpp"
+#include "os/listeners.hpp"
 #include "peerq/port/transport.hpp"
+#include "tls.hpp"
 
 namespace peerq::tcp {
 
@@ -22,20 +23,18 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   using Endpoint = boost::asio::ip::tcp::endpoint;
 
   struct Options {
-    bool is_tls = false;
-    std::size_t connections_max = 0;
+    port::ListenOptions listen;
+    /// Null for `tcp://`.
+    std::shared_ptr<Tls> tls;
     std::chrono::seconds keepalive_time{};
-    /// But for the address.
+    /// The options of accepted connections, except for the address.
     Link::Options link;
-    std::function<Result<std::unique_ptr<Stream>>(int socket)> make_stream;
-    /// May be null.
-    std::shared_ptr<Observer> observer;
   };
 
   Listening(std::shared_ptr<Loop> loop, Options options, port::Acceptor acceptor);
 
-  /// Returns the bound endpoint. **Errors** in_use, invalid_argument, limit_exceeded.
-  Result<Endpoint> listen(const Endpoint& endpoint);
+  /// Returns the address with the assigned port. **Errors** in_use, invalid_argument, limit_exceeded.
+  Result<std::string> listen(const Endpoint& endpoint);
   /// On the loop's thread, after `listen`.
   void accept_next();
 
@@ -48,15 +47,10 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   void accepted(const boost::system::error_code& error, Link::Socket socket);
   void welcome(Link::Socket socket);
   void pause(const boost::system::error_code& error);
-  bool is_warning_due() const;
-  void log_pause(const std::string& cause);
-  void log_resumption();
   std::shared_ptr<void> take_place();
 
   const std::shared_ptr<Loop> loop_;
   const Options options_;
-  /// For log lines; set by `listen`.
-  std::string address_;
 
   /// Held while the acceptor runs, and over `socket_`.
   std::mutex mutex_;
@@ -71,9 +65,7 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   std::size_t connections_count_ = 0;
   /// An accept or a pause is pending. There is never more than one of them.
   bool is_waiting_ = false;
-  /// A pause was logged, and no connection has been accepted since.
-  bool is_pause_logged_ = false;
-  std::chrono::steady_clock::time_point next_warning_{};
+  os::AcceptLog log_;
 };
 
 }  // namespace peerq::tcp

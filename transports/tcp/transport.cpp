@@ -12,6 +12,7 @@
 #include "loop.hpp"
 #include "names.hpp"
 #include "os/descriptors.hpp"
+#include "os/listeners.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "tls.hpp"
 
@@ -20,25 +21,6 @@ namespace peerq {
 namespace tcp {
 
 namespace {
-
-class TcpListener final : public port::Listener {
- public:
-  TcpListener(std::shared_ptr<Loop> loop, std::shared_ptr<Listening> listening, std::string address)
-      : loop_(std::move(loop)), listening_(std::move(listening)), address_(std::move(address)) {}
-  TcpListener(const TcpListener&) = delete;
-  TcpListener& operator=(const TcpListener&) = delete;
-  ~TcpListener() override {
-    listening_->stop();
-    loop_->remove(listening_.get());
-  }
-
-  const std::string& address() const noexcept override { return address_; }
-
- private:
-  const std::shared_ptr<Loop> loop_;
-  const std::shared_ptr<Listening> listening_;
-  const std::string address_;
-};
 
 /// Where `listen` listens: names are not looked up, but this one means the same everywhere (RFC 6761).
 std::optional<boost::asio::ip::address> address_to_listen_on(const std::string& host) {
@@ -134,26 +116,22 @@ Result<std::unique_ptr<port::Listener>> TcpTransport::listen(const std::string& 
   if (const auto allowed = check_listening(*parsed, *host); !allowed) return allowed.error();
   if (parsed->is_tls) tls_->log_to(options.observer);
 
-  Listening::Options listening_options;
-  listening_options.is_tls = parsed->is_tls;
-  listening_options.connections_max = options.connections_max;
-  listening_options.observer = options.observer;
-  listening_options.keepalive_time = options_.keepalive_time;
-  listening_options.link = {
-      options.limits, {}, options_.closing_time, options_.first_byte_time, options_.handshake_time};
-  listening_options.make_stream = [tls = tls_, is_tls = parsed->is_tls](int socket) {
-    return is_tls ? tls->accept(socket) : Result<std::unique_ptr<Stream>>(make_plain_stream(socket));
-  };
+  Listening::Options listening_options{
+      .listen = options,
+      .tls = parsed->is_tls ? tls_ : nullptr,
+      .keepalive_time = options_.keepalive_time,
+      .link = {options.limits, {}, options_.closing_time, options_.first_byte_time, options_.handshake_time}};
   const auto listening =
       std::make_shared<Listening>(loop_, std::move(listening_options), std::move(acceptor));
-  const auto endpoint = listening->listen({*host, parsed->port});
-  if (!endpoint)
-    return Error(endpoint.error().code,
-                 fmt::format("cannot listen on {}: {}", address, endpoint.error().detail));
+  const auto bound = listening->listen({*host, parsed->port});
+  if (!bound)
+    return Error(bound.error().code, fmt::format("cannot listen on {}: {}", address, bound.error().detail));
   loop_->add(listening);
   boost::asio::post(loop_->context(), [listening] { listening->accept_next(); });
-  return std::unique_ptr<port::Listener>(
-      std::make_unique<TcpListener>(loop_, listening, text_of(parsed->is_tls, *endpoint)));
+  return os::make_listener(*bound, [loop = loop_, listening] {
+    listening->stop();
+    loop->remove(listening.get());
+  });
 }
 
 }  // namespace
