@@ -1,7 +1,5 @@
 #include "runtime/thread_executor.hpp"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -11,7 +9,7 @@
 #include <utility>
 
 #include "os/resource_limits.hpp"
-#include "peerq/port/signals.hpp"
+#include "os/threads.hpp"
 #include "runtime/futex.hpp"
 #include "runtime/system_clock.hpp"
 #include "runtime/task_queue.hpp"
@@ -46,9 +44,8 @@ class LaneThread {
   void start() {
     auto expected = State::idle;
     if (state_.load() != expected || !state_.compare_exchange_strong(expected, State::starting)) return;
-    const port::SignalsBlocked blocked;
     try {
-      thread_ = std::thread([this] { run(); });
+      thread_ = os::start_thread(name_, [this] { run(); });
       become(State::started);
     } catch (...) {
       become(State::idle);
@@ -105,9 +102,7 @@ class LaneThread {
     if (sleeping_.exchange(0) == 1) futex_wake_one(sleeping_);
   }
 
-  // An exception that leaves a task ends the process: nothing above this frame could answer for it.
-  void run() noexcept {
-    pthread_setname_np(pthread_self(), name_);
+  void run() {
     runs_on_.store(std::this_thread::get_id());
     while (!stopping_.load()) {
       const bool timer = run_timer();

@@ -1,7 +1,5 @@
 #include "lane.hpp"
 
-#include <pthread.h>
-
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
@@ -9,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/port/signals.hpp"
+#include "os/threads.hpp"
 
 namespace peerq::inproc {
 
@@ -52,10 +50,7 @@ class ExecutorLane final : public Lane {
 
 class ThreadLane final : public Lane {
  public:
-  ThreadLane() {
-    const port::SignalsBlocked blocked;
-    thread_ = std::thread([this] { run(); });
-  }
+  ThreadLane() : thread_(os::start_thread("peerq-inproc", [this] { run(); })) {}
   ~ThreadLane() override { finish(); }
   ThreadLane(const ThreadLane&) = delete;
   ThreadLane& operator=(const ThreadLane&) = delete;
@@ -81,9 +76,7 @@ class ThreadLane final : public Lane {
   }
 
  private:
-  // An exception that leaves a handler ends the process: nothing above this frame could answer for it.
-  void run() noexcept {
-    pthread_setname_np(pthread_self(), "peerq-inproc");
+  void run() {
     std::vector<Task> taken;
     while (take(taken)) {
       for (Task& task : taken) std::exchange(task, {})();
@@ -108,6 +101,7 @@ class ThreadLane final : public Lane {
   std::vector<Task> tasks_;
   bool sleeping_ = false;
   bool finished_ = false;
+  /// Declared last, because it uses the other fields as soon as it starts.
   std::thread thread_;
 };
 

@@ -10,8 +10,8 @@
 #include <system_error>
 
 #include "os/descriptors.hpp"
+#include "os/threads.hpp"
 #include "peerq/base/assert.hpp"
-#include "peerq/port/signals.hpp"
 
 namespace peerq::shm {
 
@@ -52,8 +52,7 @@ void Loop::start() {
   const std::lock_guard lock(mutex_);
   if (thread_.joinable()) return;
   if (!poll_) open_descriptors();
-  const port::SignalsBlocked blocked;
-  thread_ = std::thread([this] { run(); });
+  thread_ = os::start_thread("peerq-shm", [this] { run(); });
 }
 
 void Loop::stop() {
@@ -106,7 +105,6 @@ void Loop::keep_busy(std::shared_ptr<Source> source) {
 }
 
 void Loop::run() {
-  pthread_setname_np(pthread_self(), "peerq-shm");
   while (true) {
     bool has_worked = run_tasks();
     if (is_stopping_.load() && stop_all()) return;

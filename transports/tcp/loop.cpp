@@ -1,25 +1,14 @@
 #include "loop.hpp"
 
-#include <pthread.h>
-
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <utility>
 
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
-#include "peerq/port/signals.hpp"
+#include "os/threads.hpp"
 
 namespace peerq::tcp {
-
-std::thread start_thread(const char* name, Task run) {
-  const port::SignalsBlocked blocked;
-  // An exception that leaves a handler ends the process: nothing above this frame could answer for it.
-  return std::thread([name, run = std::move(run)]() mutable noexcept {
-    pthread_setname_np(pthread_self(), name);
-    run();
-  });
-}
 
 Result<void> Loop::start() {
   os::reserve_standard_descriptors();
@@ -37,7 +26,8 @@ Result<void> Loop::start() {
 }
 
 void Loop::start_thread_once() {
-  if (!thread_.joinable()) thread_ = start_thread("peerq-tcp", [self = shared_from_this()] { self->run(); });
+  if (!thread_.joinable())
+    thread_ = os::start_thread("peerq-tcp", [self = shared_from_this()] { self->run(); });
 }
 
 void Loop::add(std::shared_ptr<Member> member) {

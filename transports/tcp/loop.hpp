@@ -10,12 +10,8 @@
 #include <unordered_map>
 
 #include "peerq/base/result.hpp"
-#include "peerq/base/unique_function.hpp"
 
 namespace peerq::tcp {
-
-/// Starts a thread that leaves the process's signals to the host's threads.
-std::thread start_thread(const char* name, Task run);
 
 /// What lives on a loop and must end before it does.
 class Member {

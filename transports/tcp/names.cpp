@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "address.hpp"
-#include "loop.hpp"
 #include "os/descriptors.hpp"
+#include "os/threads.hpp"
 
 namespace peerq::tcp {
 
@@ -55,7 +55,7 @@ void Names::find(const std::string& name, Done done) {
   if (threads_count_ == threads_max) return;
   ++threads_count_;
   try {
-    start_thread("peerq-names", [self = shared_from_this()] { self->answer_questions(); }).detach();
+    os::start_thread("peerq-names", [self = shared_from_this()] { self->answer_questions(); }).detach();
   } catch (const std::system_error& error) {
     if (--threads_count_ != 0) return;
     Question question = std::move(questions_.back());
