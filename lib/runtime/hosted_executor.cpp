@@ -1,28 +1,23 @@
 #include "runtime/hosted_executor.hpp"
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <memory>
 #include <thread>
 #include <utility>
 
 #include "runtime/futex.hpp"
+#include "runtime/lane_executor.hpp"
 #include "runtime/system_clock.hpp"
-#include "runtime/task_queue.hpp"
-#include "runtime/wait_point.hpp"
 
 namespace peerq::runtime {
 
 namespace {
 
 /// What the host's tasks share: it lives until the last of them is gone, which may be after the executor.
-class Strand : public std::enable_shared_from_this<Strand> {
+class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
  public:
   Strand(HostExecutor& host, bool blocking) noexcept : host_(host), blocking_(blocking) {}
-
-  /// Whether the present thread runs it; a host may run one strand inside another's task.
-  bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
 
   void post(Task task) {
     queue_.push(std::move(task));
@@ -46,15 +41,7 @@ class Strand : public std::enable_shared_from_this<Strand> {
         break;
       }
     }
-    queue_.close();
-    timers_.take(timer_);
-    timer_ = {};
-  }
-
-  /// A timer that came in after `finish`. **Thread** any.
-  void discard_late() {
-    Timer timer;
-    timers_.take(timer);
+    destroy_waiting();
   }
 
  private:
@@ -83,21 +70,11 @@ class Strand : public std::enable_shared_from_this<Strand> {
     if (!state_.compare_exchange_strong(expected, running)) return;
     runs_on_.store(std::this_thread::get_id());
     for (int i = 0; i < tasks_per_turn && !stopping_.load(); ++i) {
-      const bool timer = run_timer();
-      Task task = queue_.pop();
-      if (task) task();
-      if (!timer && !task) break;
+      if (!run_next()) break;
     }
     if (!stopping_.load()) ask_host_for_timer();
     runs_on_.store(std::thread::id());
     leave();
-  }
-
-  bool run_timer() {
-    timers_.take(timer_);
-    if (!timer_.task || timer_.at > steady_now()) return false;
-    std::exchange(timer_, {}).task();
-    return true;
   }
 
   /// The host cannot take a request back, so one that comes earlier is enough: it asks again for the rest. A
@@ -127,19 +104,13 @@ class Strand : public std::enable_shared_from_this<Strand> {
     }
   }
 
-  std::atomic<std::thread::id> runs_on_{};
   HostExecutor& host_;
   const bool blocking_;
-  TaskQueue queue_;
-  TimerSlot timers_;
-  /// Of the running turn alone.
-  Timer timer_;
   std::atomic<SteadyTime> asked_for_{SteadyTime::never()};
   std::atomic<std::uint32_t> state_{idle};
-  std::atomic<bool> stopping_{false};
 };
 
-class HostedExecutor final : public port::Executor {
+class HostedExecutor final : public LaneExecutor<Strand> {
  public:
   explicit HostedExecutor(HostExecutor& host) {
     for (std::size_t i = 0; i < lanes_.size(); ++i) {
@@ -154,38 +125,10 @@ class HostedExecutor final : public port::Executor {
     at(lane).post(std::move(task));
   }
 
-  void arm(SteadyTime time, Task task) override {
-    if (stopping_.load()) return;
-    at(port::Lane::core).arm({time, std::move(task)});
-    if (stopped_.load()) at(port::Lane::core).discard_late();
-  }
-
-  void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
-    wait_point_.wait(word, old, deadline);
-  }
-
-  void wake(std::atomic<std::uint32_t>& word) override { wait_point_.wake(word); }
-
-  bool callers_may_run() const noexcept override { return true; }
-  bool runs_caller() const noexcept override {
-    return std::any_of(lanes_.begin(), lanes_.end(), [](const auto& lane) { return lane->runs_caller(); });
-  }
-
-  void stop() override {
-    if (stopping_.exchange(true)) return stopped_.wait(false);
-    for (auto& lane : lanes_) lane->ask_to_stop();
-    for (auto& lane : lanes_) lane->finish();
-    stopped_.store(true);
-    stopped_.notify_all();
-  }
-
  private:
-  Strand& at(port::Lane lane) noexcept { return *lanes_[static_cast<std::size_t>(lane)]; }
-
-  std::array<std::shared_ptr<Strand>, 5> lanes_;
-  WaitPoint wait_point_ = WaitPoint::for_this_machine();
-  std::atomic<bool> stopping_{false};
-  std::atomic<bool> stopped_{false};
+  void finish_lanes() override {
+    for (auto& lane : lanes_) lane->finish();
+  }
 };
 
 }  // namespace

@@ -1,9 +1,7 @@
 #include "runtime/thread_executor.hpp"
 
-#include <algorithm>
 #include <array>
 #include <atomic>
-#include <string>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -11,22 +9,16 @@
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 #include "runtime/futex.hpp"
-#include "runtime/system_clock.hpp"
-#include "runtime/task_queue.hpp"
-#include "runtime/wait_point.hpp"
+#include "runtime/lane_executor.hpp"
 
 namespace peerq::runtime {
 
 namespace {
 
 /// One lane on one thread, which sleeps when there is nothing to do. Without a thread tasks only wait.
-class LaneThread {
+class LaneThread : public LaneTasks {
  public:
   explicit LaneThread(const char* name) noexcept : name_(name) {}
-  /// Whether the present thread is this one.
-  bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
-  LaneThread(const LaneThread&) = delete;
-  LaneThread& operator=(const LaneThread&) = delete;
 
   void post(Task task) {
     queue_.push(std::move(task));
@@ -76,19 +68,6 @@ class LaneThread {
     }
   }
 
-  /// After `join`.
-  void destroy_waiting() {
-    queue_.close();
-    timers_.take(timer_);
-    timer_ = {};
-  }
-
-  /// A timer that came in after `destroy_waiting`. **Thread** any.
-  void discard_late() {
-    Timer timer;
-    timers_.take(timer);
-  }
-
  private:
   enum class State : std::uint32_t { idle, starting, started, ended };
 
@@ -105,19 +84,9 @@ class LaneThread {
   void run() {
     runs_on_.store(std::this_thread::get_id());
     while (!stopping_.load()) {
-      const bool timer = run_timer();
-      Task task = queue_.pop();
-      if (task) task();
-      if (!timer && !task) sleep();
+      if (!run_next()) sleep();
     }
     runs_on_.store(std::thread::id());  // the system gives the id to another thread
-  }
-
-  bool run_timer() {
-    timers_.take(timer_);
-    if (!timer_.task || timer_.at > steady_now()) return false;
-    std::exchange(timer_, {}).task();
-    return true;
   }
 
   void sleep() noexcept {
@@ -128,22 +97,20 @@ class LaneThread {
     sleeping_.store(0);
   }
 
-  std::atomic<std::thread::id> runs_on_{};
   const char* const name_;
-  TaskQueue queue_;
-  TimerSlot timers_;
-  /// The thread's own.
-  Timer timer_;
   std::atomic<std::uint32_t> sleeping_{0};
   std::atomic<SteadyTime> wakes_at_{SteadyTime::never()};
-  std::atomic<bool> stopping_{false};
   std::atomic<State> state_{State::idle};
   std::thread thread_;
 };
 
-class ThreadExecutor final : public port::Executor {
+class ThreadExecutor final : public LaneExecutor<LaneThread> {
  public:
-  explicit ThreadExecutor(std::shared_ptr<Observer> observer) : observer_(std::move(observer)) {}
+  explicit ThreadExecutor(std::shared_ptr<Observer> observer) : observer_(std::move(observer)) {
+    constexpr std::array names{"peerq-core", "peerq-writer", "peerq-checkpt", "peerq-helper",
+                               "peerq-callback"};
+    for (std::size_t i = 0; i < lanes_.size(); ++i) lanes_[i] = std::make_shared<LaneThread>(names[i]);
+  }
   ~ThreadExecutor() override { stop(); }
 
   /// **Errors** as std::thread.
@@ -158,35 +125,11 @@ class ThreadExecutor final : public port::Executor {
     if (lane == port::Lane::helper || lane == port::Lane::callback) start_late(thread);
   }
 
-  void arm(SteadyTime time, Task task) override {
-    if (stopping_.load()) return;
-    at(port::Lane::core).arm({time, std::move(task)});
-    if (stopped_.load()) at(port::Lane::core).discard_late();
-  }
-
-  void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
-    wait_point_.wait(word, old, deadline);
-  }
-
-  void wake(std::atomic<std::uint32_t>& word) override { wait_point_.wake(word); }
-
-  bool callers_may_run() const noexcept override { return true; }
-  bool runs_caller() const noexcept override {
-    return std::any_of(lanes_.begin(), lanes_.end(),
-                       [](const LaneThread& lane) { return lane.runs_caller(); });
-  }
-
-  void stop() override {
-    if (stopping_.exchange(true)) return stopped_.wait(false);
-    for (auto& thread : lanes_) thread.ask_to_stop();
-    for (auto& thread : lanes_) thread.join();
-    for (auto& thread : lanes_) thread.destroy_waiting();
-    stopped_.store(true);
-    stopped_.notify_all();
-  }
-
  private:
-  LaneThread& at(port::Lane lane) noexcept { return lanes_[static_cast<std::size_t>(lane)]; }
+  void finish_lanes() override {
+    for (auto& thread : lanes_) thread->join();
+    for (auto& thread : lanes_) thread->destroy_waiting();
+  }
 
   /// If the thread cannot be created, the task stays queued and the next one tries again.
   void start_late(LaneThread& thread) noexcept {
@@ -199,12 +142,6 @@ class ThreadExecutor final : public port::Executor {
     }
   }
 
-  std::array<LaneThread, 5> lanes_{LaneThread("peerq-core"), LaneThread("peerq-writer"),
-                                   LaneThread("peerq-checkpt"), LaneThread("peerq-helper"),
-                                   LaneThread("peerq-callback")};
-  WaitPoint wait_point_ = WaitPoint::for_this_machine();
-  std::atomic<bool> stopping_{false};
-  std::atomic<bool> stopped_{false};
   const std::shared_ptr<Observer> observer_;
   std::atomic<bool> has_warned_{false};
 };
@@ -213,12 +150,10 @@ class ThreadExecutor final : public port::Executor {
 
 Result<std::unique_ptr<port::Executor>> make_thread_executor(std::shared_ptr<Observer> observer) {
   auto executor = std::make_unique<ThreadExecutor>(std::move(observer));
-  try {
+  return os::catch_shortage([&]() -> Result<std::unique_ptr<port::Executor>> {
     executor->start();
-  } catch (const std::system_error& error) {
-    return os::shortage(error.code().value());
-  }
-  return std::unique_ptr<port::Executor>(std::move(executor));
+    return std::unique_ptr<port::Executor>(std::move(executor));
+  });
 }
 
 }  // namespace peerq::runtime

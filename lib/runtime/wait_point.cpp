@@ -1,7 +1,5 @@
 #include "runtime/wait_point.hpp"
 
-#include <thread>
-
 #include "runtime/futex.hpp"
 #include "runtime/system_clock.hpp"
 
@@ -53,10 +51,6 @@ bool WaitPoint::spin(const std::atomic<std::uint32_t>& word, std::uint32_t old) 
   } while (steady_now() < until);
   if (!probe) spin_ns_.store(budget / 2, std::memory_order_relaxed);
   return false;
-}
-
-WaitPoint WaitPoint::for_this_machine() noexcept {
-  return WaitPoint(std::thread::hardware_concurrency() > 1);
 }
 
 }  // namespace peerq::runtime

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <thread>
 
 #include "peerq/base/time.hpp"
 
@@ -11,15 +12,10 @@ namespace peerq::runtime {
 /// Blocks and wakes callers on words of theirs. **Thread** any.
 class WaitPoint {
  public:
-  /// `spinning` is off where only one processor would run both sides.
-  explicit WaitPoint(bool spinning) noexcept : spin_ns_(spinning ? spin_max_ns : 0), spinning_(spinning) {}
-
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) noexcept;
 
   /// The caller has changed the word before. Costs no system call while nobody sleeps.
   void wake(std::atomic<std::uint32_t>& word) noexcept;
-
-  static WaitPoint for_this_machine() noexcept;
 
  private:
   static constexpr std::uint32_t spin_max_ns = 50'000;
@@ -31,9 +27,10 @@ class WaitPoint {
   bool spin(const std::atomic<std::uint32_t>& word, std::uint32_t old) noexcept;
 
   std::atomic<std::uint32_t> sleepers_{0};
-  std::atomic<std::uint32_t> spin_ns_;
+  std::atomic<std::uint32_t> spin_ns_{spin_max_ns};
   std::atomic<std::uint32_t> spins_{0};
-  bool spinning_;
+  /// With one processor, spinning would only delay the thread that is awaited.
+  const bool spinning_ = std::thread::hardware_concurrency() > 1;
 };
 
 }  // namespace peerq::runtime
