@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <array>
+#include <utility>
 
 namespace peerq::shm {
 
@@ -15,12 +16,17 @@ constexpr std::uint64_t turn_bytes_max = 1024 * 1024;
 
 }  // namespace
 
+std::shared_ptr<port::Connection> Link::for_user() {
+  return {this,
+          [self = shared_from_this()](port::Connection*) mutable { std::exchange(self, {})->cancel(); }};
+}
+
 void Link::resume_reading() {
   is_paused_.store(false);
   ask_for_turn();
 }
 
-void Link::allow_frames(std::size_t frame_bytes_max) noexcept {
+void Link::allow_frames(std::size_t frame_bytes_max) {
   std::size_t before = frame_bytes_max_.load();
   while (before < frame_bytes_max && !frame_bytes_max_.compare_exchange_weak(before, frame_bytes_max)) {
   }

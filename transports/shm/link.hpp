@@ -13,7 +13,7 @@
 
 namespace peerq::shm {
 
-class Link final : public Source, public std::enable_shared_from_this<Link> {
+class Link final : public port::Connection, public Source, public std::enable_shared_from_this<Link> {
  public:
   /// `loop` lives as long as anything that it made.
   Link(std::shared_ptr<Loop> loop, const port::ConnectionLimits& limits)
@@ -21,15 +21,18 @@ class Link final : public Source, public std::enable_shared_from_this<Link> {
         frame_bytes_max_(limits.frame_bytes_max),
         outbox_(limits, [this] { ask_for_turn(); }) {}
 
-  // What a `Connection` does. **Thread** any:
-  Result<void> send(std::span<const SharedBytes> parts) { return outbox_.send(parts); }
-  std::size_t unsent_bytes() const noexcept { return outbox_.unsent_bytes(); }
-  void pause_reading() noexcept { is_paused_.store(true); }
-  void resume_reading();
-  void allow_frames(std::size_t frame_bytes_max) noexcept;
-  const port::PeerIdentity& peer() const noexcept { return peer_; }
-  void close();
-  void cancel();
+  /// The pointer for the user. Destroying its last copy cancels the connection, even if the loop still has
+  /// it.
+  std::shared_ptr<port::Connection> for_user();
+
+  Result<void> send(std::span<const SharedBytes> parts) override { return outbox_.send(parts); }
+  std::size_t unsent_bytes() const noexcept override { return outbox_.unsent_bytes(); }
+  void pause_reading() override { is_paused_.store(true); }
+  void resume_reading() override;
+  void allow_frames(std::size_t frame_bytes_max) override;
+  const port::PeerIdentity& peer() const noexcept override { return peer_; }
+  void close() override;
+  void cancel() override;
 
   // The loop's thread:
 

@@ -5,7 +5,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "connection.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 
@@ -144,7 +143,7 @@ std::shared_ptr<port::ConnectionHandler> Listening::ask_acceptor(const std::shar
   const std::lock_guard lock(mutex_);
   // Who comes too late is not refused: he finds nobody here, and may come again.
   if (!acceptor_) return nullptr;
-  auto handler = acceptor_(std::make_shared<ShmConnection>(link));
+  auto handler = acceptor_(link->for_user());
   if (handler == nullptr) send_refusal(socket);
   return handler;
 }

@@ -6,7 +6,6 @@
 
 #include <bit>
 
-#include "connection.hpp"
 #include "dial.hpp"
 #include "listening.hpp"
 #include "os/listeners.hpp"
@@ -50,7 +49,7 @@ class ShmTransport final : public port::Transport {
     loop_->start();
     const auto link = std::make_shared<Link>(loop_, options.limits);
     link->set_handler(std::move(handler));
-    auto connection = std::make_shared<ShmConnection>(link);
+    auto connection = link->for_user();
     auto path = path_of(address);
     if (!path) {
       loop_->post([link, why = path.error()] { link->end(why); });
