@@ -21,30 +21,16 @@ class ExecutorLane final : public Lane {
 
   void finish() override {
     const auto passed = std::make_shared<std::atomic<std::uint32_t>>(0);
-    // The task is destroyed after it ran, or without that when the executor was stopped.
-    post([mark = Mark(executor_, passed)] {});
+    // The task is destroyed after it has run, or without running if the executor was stopped.
+    const auto report = [executor = executor_, passed](void*) {
+      passed->store(1);
+      executor->wake(*passed);
+    };
+    post([guard = std::shared_ptr<void>(nullptr, report)] {});
     while (passed->load() == 0) executor_->wait(*passed, 0, SteadyTime::never());
   }
 
  private:
-  /// Says on its destruction that it was passed.
-  class Mark {
-   public:
-    Mark(std::shared_ptr<port::Executor> executor, std::shared_ptr<std::atomic<std::uint32_t>> passed)
-        : executor_(std::move(executor)), passed_(std::move(passed)) {}
-    Mark(Mark&&) noexcept = default;
-    Mark& operator=(Mark&&) = delete;
-    ~Mark() {
-      if (passed_ == nullptr) return;
-      passed_->store(1);
-      executor_->wake(*passed_);
-    }
-
-   private:
-    std::shared_ptr<port::Executor> executor_;
-    std::shared_ptr<std::atomic<std::uint32_t>> passed_;
-  };
-
   std::shared_ptr<port::Executor> executor_;
 };
 

@@ -86,16 +86,14 @@ Link::Link(std::shared_ptr<Lane> lane, const std::string& address, const port::C
     : lane_(std::move(lane)), peer_(identity_of_this_process(address)) {
   Side& side = at(SideName::dialling);
   side.handler = std::move(dialling_handler);
-  side.unsent_bytes_max = limits.unsent_bytes_max;
-  side.unsent_bytes_low = limits.unsent_bytes_low;
+  side.limits = limits;
   side.frame_bytes_max = limits.frame_bytes_max;
 }
 
 bool Link::prepare(const port::ConnectionLimits& limits) {
   const std::lock_guard lock(mutex_);
   Side& side = at(SideName::listening);
-  side.unsent_bytes_max = limits.unsent_bytes_max;
-  side.unsent_bytes_low = limits.unsent_bytes_low;
+  side.limits = limits;
   side.frame_bytes_max = limits.frame_bytes_max;
   return !side.ends_now;
 }
@@ -118,12 +116,12 @@ Result<void> Link::send(SideName from, std::span<const SharedBytes> parts) {
   Change change(*this);
   Side& side = at(from);
   if (side.end) return Error(errc::closed, "the connection has ended");
-  if (side.unsent + size > side.unsent_bytes_max) {
+  if (side.unsent + size > side.limits.unsent_bytes_max) {
     for (const SideName name : {from, opposite(from)}) change.end(name, errc::slow_consumer, true);
     return errc::slow_consumer;
   }
   side.unsent += size;
-  side.pressed = side.pressed || side.unsent > side.unsent_bytes_low;
+  side.pressed = side.pressed || side.unsent > side.limits.unsent_bytes_low;
   Side& reader = at(opposite(from));
   reader.incoming.push_back(std::move(frame));
   if (!reader.paused) change.want_turn(opposite(from));
@@ -139,18 +137,11 @@ void Link::pause(SideName name, bool paused) {
 }
 
 // What was sent is in the other side's hands already: this side waits for nothing.
-void Link::close(SideName name) {
+void Link::close(SideName name, bool drops_frames) {
   Change change(*this);
   const bool ended = at(name).end.has_value();
   change.end(name, errc::closed, true);
-  if (!ended) change.end(opposite(name), errc::closed, false);
-}
-
-void Link::cancel(SideName name) {
-  Change change(*this);
-  const bool ended = at(name).end.has_value();
-  change.end(name, errc::closed, true);
-  if (!ended) change.end(opposite(name), errc::closed, true);
+  if (!ended) change.end(opposite(name), errc::closed, drops_frames);
 }
 
 void Link::fail(const Error& why) {
@@ -180,7 +171,7 @@ void Link::turn(SideName name) {
     Change change(*this);
     Side& sender = at(opposite(name));
     if (!sender.end) sender.unsent -= given;
-    if (sender.pressed && sender.unsent <= sender.unsent_bytes_low) {
+    if (sender.pressed && sender.unsent <= sender.limits.unsent_bytes_low) {
       sender.pressed = false;
       sender.writable = true;
       change.want_turn(opposite(name));

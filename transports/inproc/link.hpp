@@ -43,8 +43,8 @@ class Link : public std::enable_shared_from_this<Link> {
   void pause(SideName name, bool paused);
   void allow_frames(SideName name, std::size_t size) noexcept { at(name).frame_bytes_max.store(size); }
   const port::PeerIdentity& peer() const noexcept { return peer_; }
-  void close(SideName name);
-  void cancel(SideName name);
+  /// Ends this side at once, and the other after the frames that it was sent, unless `drops_frames` is set.
+  void close(SideName name, bool drops_frames);
   /// Ends both sides at once, if they have not ended.
   void fail(const Error& why);
   /// Lets go of handlers that will never be called again, because the lane is gone.
@@ -61,8 +61,8 @@ class Link : public std::enable_shared_from_this<Link> {
 
     // Under the lock.
     std::vector<SharedBytes> incoming;
-    std::size_t unsent_bytes_max = 0;
-    std::size_t unsent_bytes_low = 0;
+    /// The initial limits; `frame_bytes_max` below has the current one for frames.
+    port::ConnectionLimits limits;
     /// More than `unsent_bytes_low` was unsent, and still is.
     bool pressed = false;
     /// `on_writable` is to be called.

@@ -20,13 +20,17 @@ bool is_address(std::string_view text) noexcept {
   return text.starts_with(scheme_mark) && text.size() > scheme_mark.size();
 }
 
+Error invalid_address(const std::string& address) {
+  return {errc::invalid_argument, "invalid address \"" + address + "\"; use inproc://NAME"};
+}
+
 /// One side of a link, as its user holds it.
 class Handle final : public port::Connection {
  public:
   Handle(std::shared_ptr<Link> link, SideName side) noexcept : link_(std::move(link)), side_(side) {}
   Handle(const Handle&) = delete;
   Handle& operator=(const Handle&) = delete;
-  ~Handle() override { link_->cancel(side_); }
+  ~Handle() override { link_->close(side_, true); }
 
   Result<void> send(std::span<const SharedBytes> parts) override { return link_->send(side_, parts); }
   std::size_t unsent_bytes() const noexcept override { return link_->unsent_bytes(side_); }
@@ -34,8 +38,8 @@ class Handle final : public port::Connection {
   void resume_reading() override { link_->pause(side_, false); }
   void allow_frames(std::size_t size) override { link_->allow_frames(side_, size); }
   const port::PeerIdentity& peer() const noexcept override { return link_->peer(); }
-  void close() override { link_->close(side_); }
-  void cancel() override { link_->cancel(side_); }
+  void close() override { link_->close(side_, false); }
+  void cancel() override { link_->close(side_, true); }
 
  private:
   std::shared_ptr<Link> link_;
@@ -126,8 +130,7 @@ class InprocTransport final : public port::Transport {
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
-    if (!is_address(address))
-      return Error(errc::invalid_argument, "invalid address \"" + address + "\"; use inproc://NAME");
+    if (!is_address(address)) return invalid_address(address);
     auto host = std::make_shared<Host>(options, std::move(acceptor));
     if (!names_->add(address, host))
       return Error(errc::in_use, "cannot listen on " + address + ": another server is listening there");
@@ -143,9 +146,7 @@ class InprocTransport final : public port::Transport {
     remember(link);
     auto connection = std::make_shared<Handle>(link, SideName::dialling);
     lane_->post([names = names_, link = std::move(link), address] {
-      if (!is_address(address))
-        return link->fail(
-            Error(errc::invalid_argument, "invalid address \"" + address + "\"; use inproc://NAME"));
+      if (!is_address(address)) return link->fail(invalid_address(address));
       const auto host = names->find(address);
       if (host == nullptr)
         return link->fail(Error(errc::unreachable, "no server is listening on " + address));

@@ -28,7 +28,7 @@ class FrameReader {
       auto frame = splitter_.next();
       if (!frame || *frame) return frame;
       const auto available = ring_.available();
-      if (!available) return Error(errc::shm_corrupt, "a ring index in shared memory is out of range");
+      if (!available) return ring_index_error();
       if (*available == 0) return frame;
       const auto room = splitter_.room();
       const std::size_t count = portion(*available, room.size());

@@ -32,6 +32,7 @@
 // between processes of several users to carry one byte for each wake-up.
 
 #include <atomic>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
 
@@ -42,6 +43,10 @@ inline constexpr std::uint32_t version = 1;
 
 inline constexpr std::size_t ring_bytes_min = 4 * 1024;
 inline constexpr std::size_t ring_bytes_max = 1024 * 1024 * 1024;
+
+constexpr bool is_valid_ring_size(std::size_t bytes) noexcept {
+  return bytes >= ring_bytes_min && bytes <= ring_bytes_max && std::has_single_bit(bytes);
+}
 
 inline constexpr std::size_t line_size = 128;
 inline constexpr std::size_t rings_at = 4096;

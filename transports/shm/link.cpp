@@ -150,7 +150,7 @@ bool Link::read() {
 void Link::lose_other_side() {
   loop_->silence(wire_->socket.get());
   const auto was_closed = reader_->ring().freeze();
-  if (!was_closed) return end(Error(errc::shm_corrupt, "a ring index in shared memory is out of range"));
+  if (!was_closed) return end(ring_index_error());
   is_alone_ = true;
   was_closed_ = *was_closed;
   // What had been sent is read first. But a paused reader should hear of a death.

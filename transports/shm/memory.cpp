@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#include <bit>
 #include <cerrno>
 
 #include "os/descriptors.hpp"
@@ -30,9 +29,7 @@ Descriptor make_file() {
 
 /// Why this file cannot be trusted; null if it can.
 const char* flaw_of(const Descriptor& file, std::size_t ring_bytes) {
-  if (ring_bytes < ring_bytes_min || ring_bytes > ring_bytes_max || !std::has_single_bit(ring_bytes)) {
-    return "the server announced an invalid ring size";
-  }
+  if (!is_valid_ring_size(ring_bytes)) return "the server announced an invalid ring size";
   const int has = ::fcntl(file.get(), F_GET_SEALS);
   if (has < 0 || (has & seals) != seals) return "the server's shared memory is not sealed";
   // Huge pages have seals too, but may be missing when they are touched.

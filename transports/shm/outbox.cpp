@@ -45,8 +45,7 @@ Result<void> Outbox::send(std::span<const SharedBytes> parts) {
   const Outcome outcome = write(parts, size, progress);
   publish();
   lock.lock();
-  if (outcome == Outcome::corrupt)
-    fail(Error(errc::shm_corrupt, "a ring index in shared memory is out of range"));
+  if (outcome == Outcome::corrupt) fail(ring_index_error());
   if (outcome == Outcome::no_room) {
     going_.push_back({{parts.begin(), parts.end()}, size, progress});
     unsent_ += progress.left;
@@ -116,8 +115,7 @@ void Outbox::write_waiting(Lock& lock) {
     lock.lock();
     if (is_ended_) return;
     unsent_ -= written - before;
-    if (outcome == Outcome::corrupt)
-      return fail(Error(errc::shm_corrupt, "a ring index in shared memory is out of range"));
+    if (outcome == Outcome::corrupt) return fail(ring_index_error());
     // The other side wakes this one when there is room: until then, writing is in vain.
     if (outcome == Outcome::no_room && ring_->wait_for_room()) return;
   }

@@ -2,6 +2,7 @@
 // Whether a thread that has nothing to do looks again for a moment instead of going to sleep: waking it costs
 // both sides some microseconds, but a processor that looks in vain is taken from somebody else.
 
+#include <algorithm>
 #include <chrono>
 
 namespace peerq::shm {
@@ -27,11 +28,7 @@ class Patience {
   void found(Clock::time_point now) noexcept {
     if (!is_waiting_) return;
     is_waiting_ = false;
-    if (now - since_ < limit) {
-      credit_ = credit_ < credit_max ? credit_ + 1 : credit_max;
-    } else {
-      credit_ = credit_ > 0 ? credit_ - 1 : 0;
-    }
+    credit_ = now - since_ < limit ? std::min(credit_ + 1, credit_max) : std::max(credit_ - 1, 0);
   }
 
  private:

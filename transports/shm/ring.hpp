@@ -18,6 +18,7 @@
 #include "layout.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/bytes.hpp"
+#include "peerq/base/errc.hpp"
 
 namespace peerq::shm {
 
@@ -27,6 +28,11 @@ struct Ring {
   std::byte* bytes = nullptr;
   std::size_t size = 0;
 };
+
+/// The error for an impossible index from the other side.
+inline Error ring_index_error() {
+  return {errc::shm_corrupt, "a ring index in shared memory is out of range"};
+}
 
 /// The sending end. **Thread** one at a time.
 class RingWriter {

@@ -4,8 +4,6 @@
 
 #include <unistd.h>
 
-#include <bit>
-
 #include "dial.hpp"
 #include "listening.hpp"
 #include "os/listeners.hpp"
@@ -28,7 +26,7 @@ class ShmTransport final : public port::Transport {
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
-    if (ring_bytes_ < ring_bytes_min || ring_bytes_ > ring_bytes_max || !std::has_single_bit(ring_bytes_)) {
+    if (!is_valid_ring_size(ring_bytes_)) {
       return Error(errc::invalid_argument, "ring_bytes is " + std::to_string(ring_bytes_) +
                                                "; it must be a power of two from 4 KiB to 1 GiB");
     }

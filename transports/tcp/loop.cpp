@@ -43,12 +43,9 @@ void Loop::add(std::shared_ptr<Member> member) {
 }
 
 void Loop::remove(const Member* member) {
-  std::shared_ptr<Member> removed;  // destroyed without the lock
+  decltype(members_)::node_type removed;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
-  const auto found = members_.find(member);
-  if (found == members_.end()) return;
-  removed = std::move(found->second);
-  members_.erase(found);
+  removed = members_.extract(member);
 }
 
 void Loop::stop() {
