@@ -27,8 +27,8 @@ std::int64_t wait_ms(const node::ReceiveRequest& request, SteadyTime now) {
 }
 
 void add_proofs(const std::vector<std::uint32_t>& epochs, const std::vector<std::uint64_t>& seals,
-                CallBuffers& buffers) {
-  for (std::size_t i = 0; i < epochs.size(); ++i) buffers.proofs.push_back({epochs[i], seals[i]});
+                std::vector<port::LeaseProof>& proofs) {
+  for (std::size_t i = 0; i < epochs.size(); ++i) proofs.push_back({epochs[i], seals[i]});
 }
 
 port::Ask ask_of(const node::QueryRequest& request) {
@@ -96,12 +96,12 @@ void name_deleted(node::TransactRequest& request) {
 }  // namespace
 
 port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
-                   CallBuffers& buffers) {
+                   std::vector<port::LeaseProof>& proofs) {
   port::Call call;
   call.number = number;
   call.shard = request.shard;
   call.timeout_ms = left_ms(request.deadline, now);
-  buffers.proofs.clear();
+  proofs.clear();
   if (const auto* query = request.as<node::QueryRequest>()) {
     call.body = ask_of(*query);
     return call;
@@ -109,12 +109,12 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     call.wait_ms = wait_ms(*receive, now);
   } else if (const auto* settle = request.as<node::SettleRequest>()) {
-    add_proofs(settle->epochs, settle->seals, buffers);
+    add_proofs(settle->epochs, settle->seals, proofs);
   } else if (const auto* transact = request.as<node::TransactRequest>()) {
-    for (const auto& part : transact->parts) add_proofs(part.epochs, part.seals, buffers);
+    for (const auto& part : transact->parts) add_proofs(part.epochs, part.seals, proofs);
   }
   call.body = engine::Command{node::origin_of(request), request.command()};
-  call.proofs = buffers.proofs;
+  call.proofs = proofs;
   call.expected_version = request.guard.expected_version;
   call.in_order = request.in_order;
   call.repeated = request.guard.repeated;

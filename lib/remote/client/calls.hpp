@@ -9,15 +9,10 @@
 
 namespace peerq::remote {
 
-/// Storage for the views of a call that cannot point into the request.
-struct CallBuffers {
-  std::vector<port::LeaseProof> proofs;
-};
-
-/// Returns a call that points into `request` and `buffers`. Durations are those remaining at `now`; times are
+/// Returns a call that points into `request` and `proofs`. Durations are those remaining at `now`; times are
 /// converted to the server's clock.
 port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
-                   CallBuffers& buffers);
+                   std::vector<port::LeaseProof>& proofs);
 
 /// Stores the outcome in the request. An incomplete answer is the server's fault, and becomes
 /// `frame_invalid`.

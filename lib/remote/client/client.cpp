@@ -142,14 +142,14 @@ void Client::flush() {
     if (std::exchange(is_flushing_, true)) return;
   }
   std::unique_lock encoding(encode_mutex_);
-  CallBuffers buffers;
+  std::vector<port::LeaseProof> proofs;
   ClientEffects effects;
   for (Outgoing next = next_outgoing(effects.done); next.connection != nullptr;
        next = next_outgoing(effects.done)) {
     const SteadyTime now = clock().steady();
     // A failed send can be ignored: the end of the connection requeues the calls.
     for (const auto& [number, request] : next.batch.calls) {
-      port::Call call = call_of(*request, number, now, next.server_time, buffers);
+      port::Call call = call_of(*request, number, now, next.server_time, proofs);
       if (config_.forwards) call.principal = request->origin.principal;
       (void)next.connection->send(config_.protocol->encode(call));
     }

@@ -39,8 +39,7 @@ Connector::Connector(std::vector<std::string> addresses, bool forwards, Dial dia
 }
 
 bool Connector::has_other_address() const {
-  return std::any_of(addresses_.begin(), addresses_.end(),
-                     [this](const std::string& address) { return address != link_.address; });
+  return std::ranges::any_of(addresses_, [this](const auto& address) { return address != link_.address; });
 }
 
 bool Connector::is_refused() const noexcept {

@@ -50,13 +50,12 @@ std::string LeaderLocator::choose_address(const std::string& advertised,
   const auto is_untried = [&](const std::string& one) {
     return one != current && !failed_addresses_.contains(one);
   };
-  if (std::find(addresses.begin(), addresses.end(), advertised) == addresses.end()) {
-    const auto next = std::find_if(addresses.begin(), addresses.end(), is_untried);
+  if (std::ranges::find(addresses, advertised) == addresses.end()) {
+    const auto next = std::ranges::find_if(addresses, is_untried);
     if (next != addresses.end()) return *next;
   }
   const auto has_scheme = [&](const std::string& one) { return scheme_of(one) == scheme_of(advertised); };
-  const bool is_usable =
-      is_untried(advertised) && std::any_of(addresses.begin(), addresses.end(), has_scheme);
+  const bool is_usable = is_untried(advertised) && std::ranges::any_of(addresses, has_scheme);
   return is_usable ? advertised : std::string();
 }
 

@@ -135,10 +135,8 @@ std::string describe_failure(const port::Server& member, const Error& error, std
 }
 
 bool are_distinct(std::vector<port::Server> members) {
-  const auto less = [](const auto& a, const auto& b) { return a.id < b.id; };
-  const auto equal = [](const auto& a, const auto& b) { return a.id == b.id; };
-  std::sort(members.begin(), members.end(), less);
-  return std::adjacent_find(members.begin(), members.end(), equal) == members.end();
+  std::ranges::sort(members, {}, &port::Server::id);
+  return std::ranges::adjacent_find(members, {}, &port::Server::id) == members.end();
 }
 
 /// Runs one round of queries at a time, and interprets the results.
@@ -193,8 +191,7 @@ class ClusterDiscovery {
 
  private:
   port::Server& own(std::vector<port::Server>& peers) const {
-    const auto is_own = [this](const port::Server& member) { return member.id == provisional_id_; };
-    return *std::find_if(peers.begin(), peers.end(), is_own);
+    return *std::ranges::find(peers, provisional_id_, &port::Server::id);
   }
 
   std::vector<Result<port::Founding>> query_all() const {
@@ -229,13 +226,15 @@ void pause_until(const BootstrapConfig& config, SteadyTime end) {
   while (config.clock->steady() < end) config.executor->wait(nothing, 0, end);
 }
 
-/// Repeats `round` until it has a result.
-template <class Round>
-Result<port::Founding> repeat(const BootstrapConfig& config, SteadyTime deadline, Round round) {
+/// Repeats `round` until it has a result. `failure` begins the detail of a timeout.
+Result<port::Founding> discover(const BootstrapConfig& config, SteadyTime deadline,
+                                std::optional<Result<port::Founding>> (ClusterDiscovery::*round)(),
+                                const char* failure) {
+  ClusterDiscovery discovery(config);
   for (;;) {
-    if (auto found = round()) return std::move(*found);
+    if (auto found = (discovery.*round)()) return std::move(*found);
     const SteadyTime now = config.clock->steady();
-    if (now >= deadline) return errc::timeout;
+    if (now >= deadline) return Error(errc::timeout, failure + discovery.missing());
     pause_until(config, std::min(deadline, now + round_pause));
   }
 }
@@ -259,17 +258,12 @@ Result<port::Founding> bootstrap_cluster(const BootstrapConfig& config, SteadyTi
   if (config.self->is_alone()) {
     if (Error error = check_for_former_peers(config); error.code != errc::ok) return error;
   }
-  ClusterDiscovery discovery(config);
-  auto found = repeat(config, deadline, [&] { return discovery.bootstrap_round(); });
-  if (found || found.error().code != errc::timeout) return found;
-  return Error(errc::timeout, "the cluster is not formed yet; missing: " + discovery.missing());
+  return discover(config, deadline, &ClusterDiscovery::bootstrap_round,
+                  "the cluster is not formed yet; missing: ");
 }
 
 Result<port::Founding> join_cluster(const BootstrapConfig& config, SteadyTime deadline) {
-  ClusterDiscovery discovery(config);
-  auto found = repeat(config, deadline, [&] { return discovery.join_round(); });
-  if (found || found.error().code != errc::timeout) return found;
-  return Error(errc::timeout, "cannot join the cluster: " + discovery.missing());
+  return discover(config, deadline, &ClusterDiscovery::join_round, "cannot join the cluster: ");
 }
 
 }  // namespace peerq::remote

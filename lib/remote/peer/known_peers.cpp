@@ -108,8 +108,7 @@ void KnownPeers::notify_login(PeerId peer) const {
 /// Requires the lock. The committed membership takes precedence over reports.
 const port::Server* KnownPeers::look_up(PeerId peer) const {
   const auto in = [&](const std::vector<port::Server>& peers) -> const port::Server* {
-    const auto has_id = [&](const port::Server& one) { return one.id == peer; };
-    const auto found = std::find_if(peers.begin(), peers.end(), has_id);
+    const auto found = std::ranges::find(peers, peer, &port::Server::id);
     return found == peers.end() ? nullptr : &*found;
   };
   const port::Server* found = in(committed_.servers);

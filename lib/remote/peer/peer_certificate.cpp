@@ -27,15 +27,13 @@ std::string_view host_of(std::string_view address) {
 
 bool same_host(std::string_view a, std::string_view b) {
   const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [&](char x, char y) { return lower(x) == lower(y); });
+  return std::ranges::equal(a, b, {}, lower, lower);
 }
 
 /// Wildcard names match nothing.
 bool names_host(const port::PeerIdentity& other, std::string_view host) {
   const auto matches = [&](const std::string& name) { return !name.empty() && same_host(name, host); };
-  const auto& hosts = other.certificate_hosts;
-  return matches(other.certificate_name) || std::any_of(hosts.begin(), hosts.end(), matches);
+  return matches(other.certificate_name) || std::ranges::any_of(other.certificate_hosts, matches);
 }
 
 }  // namespace

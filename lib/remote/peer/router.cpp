@@ -12,11 +12,6 @@ void Router::serve(std::shared_ptr<Server> server) {
   server_ = std::move(server);
 }
 
-std::shared_ptr<Server> Router::server() const {
-  const std::lock_guard lock(mutex_);
-  return server_;
-}
-
 /// When receives are forwarded, a second one hides the round trip.
 std::size_t Router::standing_receives() const noexcept { return config_.core->serves_queues() ? 1 : 2; }
 
@@ -92,7 +87,9 @@ void Router::leader_changed(node::LeaderChange change) {
 }
 
 Result<void> Router::close(SteadyTime deadline) {
-  const auto server = this->server();
+  std::unique_lock lock(mutex_);
+  const auto server = server_;
+  lock.unlock();
   if (server != nullptr) server->retire();
   // Forwarded calls get only half of the time, so that the node has the rest.
   const SteadyTime now = clock().steady();

@@ -73,7 +73,6 @@ class Router final : public node::Service,
   void leader_changed(node::LeaderChange change) override;
 
  private:
-  std::shared_ptr<Server> server() const;
   std::shared_ptr<Client> client_for(const node::Request& request);
   std::vector<std::shared_ptr<Client>> clients() const;
   void disconnect_removed_homes();

@@ -43,19 +43,20 @@ Result<std::string> Server::listen(const std::shared_ptr<port::Transport>& trans
 
 std::shared_ptr<port::ConnectionHandler> Server::accept(std::shared_ptr<port::Connection> connection) {
   const auto self = shared_from_this();
-  auto handler = std::make_shared<ServerConnection>(
-      std::shared_ptr<ServerContext>(self, &context_), std::move(connection),
-      [self](const ServerConnection& ended) { self->remove(ended); });
+  const std::uint64_t number = ++accepted_;
+  auto handler =
+      std::make_shared<ServerConnection>(std::shared_ptr<ServerContext>(self, &context_),
+                                         std::move(connection), [self, number] { self->remove(number); });
   const std::lock_guard lock(mutex_);
   if (closed_) return nullptr;
-  positions_.emplace(handler.get(), connections_.emplace(connections_.end(), handler));
+  connections_.emplace(number, handler);
   return handler;
 }
 
-void Server::remove(const ServerConnection& connection) {
+void Server::remove(std::uint64_t number) {
   {
     const std::lock_guard lock(mutex_);
-    if (const auto position = positions_.extract(&connection)) connections_.erase(position.mapped());
+    connections_.erase(number);
   }
   removals_.fetch_add(1, std::memory_order_release);
   service().executor().wake(removals_);
@@ -64,7 +65,7 @@ void Server::remove(const ServerConnection& connection) {
 std::vector<std::shared_ptr<ServerConnection>> Server::live_connections() const {
   std::vector<std::shared_ptr<ServerConnection>> out;
   const std::lock_guard lock(mutex_);
-  for (const auto& weak : connections_) {
+  for (const auto& [number, weak] : connections_) {
     if (auto connection = weak.lock()) out.push_back(std::move(connection));
   }
   return out;
@@ -87,8 +88,7 @@ void Server::poll() {
     if (closed_) return;
   }
   const auto all = live_connections();
-  const auto pending =
-      std::count_if(all.begin(), all.end(), [](const auto& one) { return one->awaits_login(); });
+  const auto pending = std::ranges::count_if(all, [](const auto& one) { return one->awaits_login(); });
   const auto login_max =
       std::min<std::chrono::nanoseconds>(login_time + (pending - 1) * login_time_per_pending, login_time_max);
   const SteadyTime now = service().clock().steady();

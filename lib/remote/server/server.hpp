@@ -7,7 +7,6 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -42,7 +41,7 @@ class Server : public std::enable_shared_from_this<Server> {
 
  private:
   std::shared_ptr<port::ConnectionHandler> accept(std::shared_ptr<port::Connection> connection);
-  void remove(const ServerConnection& connection);
+  void remove(std::uint64_t number);
   std::vector<std::shared_ptr<ServerConnection>> live_connections() const;
   void schedule_poll();
   void poll();
@@ -50,6 +49,8 @@ class Server : public std::enable_shared_from_this<Server> {
   node::Service& service() const noexcept { return *context_.config.service; }
 
   ServerContext context_;
+  /// Numbers the connections in order of arrival.
+  std::atomic<std::uint64_t> accepted_{0};
   /// Incremented whenever a connection has ended, to wake `close`.
   std::atomic<std::uint32_t> removals_{0};
 
@@ -58,9 +59,8 @@ class Server : public std::enable_shared_from_this<Server> {
   bool closed_ = false;
   bool is_polling_ = false;
   std::vector<std::unique_ptr<port::Listener>> listeners_;
-  /// The connections that have not ended, in order of arrival so that a simulation is reproducible.
-  std::list<std::weak_ptr<ServerConnection>> connections_;
-  std::map<const ServerConnection*, std::list<std::weak_ptr<ServerConnection>>::iterator> positions_;
+  /// The connections that have not ended, by their numbers so that a simulation is reproducible.
+  std::map<std::uint64_t, std::weak_ptr<ServerConnection>> connections_;
 };
 
 }  // namespace peerq::remote

@@ -129,7 +129,7 @@ void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) 
 void ServerConnection::on_end(const Error& why) {
   calls_->on_end();
   channel_->on_end(why);
-  on_end_(*this);
+  on_end_();
 }
 
 }  // namespace peerq::remote

@@ -18,7 +18,7 @@ class ServerConnection final : public port::ConnectionHandler,
                                public std::enable_shared_from_this<ServerConnection> {
  public:
   /// Called once, after the connection has ended.
-  using OnEnd = std::function<void(const ServerConnection&)>;
+  using OnEnd = std::function<void()>;
 
   ServerConnection(std::shared_ptr<ServerContext> context, std::shared_ptr<port::Connection> connection,
                    OnEnd on_end);
