@@ -24,6 +24,15 @@ std::size_t open_descriptors() {
   return count;
 }
 
+std::shared_ptr<port::ConnectionHandler> refuse_all(const std::shared_ptr<port::Connection>&) {
+  return nullptr;
+}
+
+void send_greeting(port::Connection& connection) {
+  const SharedBytes greeting = pattern(10, 1);
+  (void)connection.send({&greeting, 1});
+}
+
 void answer_once(Stage& stage, const End& from, const End& to) {
   const std::size_t before = stage.look([&] { return to.record->frames_count; });
   send(from, pattern(100, before));
@@ -45,11 +54,8 @@ void dial_without_listener(Stage& stage) {
 }
 
 void bad_address(Stage& stage) {
-  const auto accept = [](const std::shared_ptr<port::Connection>&) {
-    return std::shared_ptr<port::ConnectionHandler>();
-  };
   for (const char* const address : {"", "nonsense", "no-such-scheme://somewhere"}) {
-    const auto listener = stage.subject().listening().listen(address, {}, accept);
+    const auto listener = stage.subject().listening().listen(address, {}, refuse_all);
     expect(!listener && listener.error() == errc::invalid_argument, "listen must return invalid_argument");
     stage.wait_for_end(stage.dial(address), {errc::invalid_argument});
   }
@@ -66,10 +72,7 @@ void refusal_by_the_acceptor(Stage& stage) {
 
 void two_listeners(Stage& stage) {
   const auto first = stage.listen();
-  const auto accept = [](const std::shared_ptr<port::Connection>&) {
-    return std::shared_ptr<port::ConnectionHandler>();
-  };
-  const auto second = stage.subject().listening().listen(first->address(), {}, accept);
+  const auto second = stage.subject().listening().listen(first->address(), {}, refuse_all);
   expect(!second && second.error() == errc::in_use, "the second listen must return in_use");
   const End end = stage.dial(first->address());
   answer_once(stage, end, stage.accepted(*first));
@@ -113,13 +116,7 @@ void listener_goes_under_dials(Stage& stage) {
 }
 
 void connections_at_once(Stage& stage) {
-  HostOptions options;
-  options.listen.connections_max = 2;
-  options.reactions.on_open = [](port::Connection& connection) {
-    const SharedBytes greeting = pattern(10, 1);
-    (void)connection.send({&greeting, 1});
-  };
-  const auto host = stage.listen(std::move(options));
+  const auto host = stage.listen({.listen = {.connections_max = 2}, .reactions = {.on_open = send_greeting}});
   std::vector<End> ends;
   for (int i = 0; i < 6; ++i) ends.push_back(stage.dial(host->address()));
   const End first = stage.accepted(*host);
@@ -169,11 +166,7 @@ void reconnecting(Stage& stage) {
     std::vector<End> ends;
 
     void dial() {
-      Reactions reactions;
-      reactions.on_open = [](port::Connection& connection) {
-        const SharedBytes frame = pattern(10, 1);
-        (void)connection.send({&frame, 1});
-      };
+      Reactions reactions{.on_open = send_greeting};
       reactions.on_end = [this] {
         if (stage.look([&] { return ends.size(); }) < 200) dial();
       };

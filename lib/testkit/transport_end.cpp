@@ -1,6 +1,7 @@
 // Cases: how connections end.
 
 #include <atomic>
+#include <chrono>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -92,11 +93,7 @@ void close_under_load(Stage& stage) {
 }
 
 void close_without_a_reader(Stage& stage) {
-  const auto sleep = [](port::Connection& connection) {
-    connection.allow_frames(64 * 1024);
-    connection.pause_reading();
-  };
-  const auto [end, other] = stage.connect({.reactions = {.on_open = sleep, .keeps_frames = false}});
+  const auto [end, other] = stage.connect(sleeping_reader(64 * 1024));
   const SharedBytes brick = pattern(64 * 1024, 1);
   for (int i = 0; i < 768; ++i) send(end, brick);
   const auto begin = std::chrono::steady_clock::now();

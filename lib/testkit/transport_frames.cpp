@@ -24,11 +24,6 @@ std::vector<SharedBytes> cut(const SharedBytes& whole, std::mt19937_64& random) 
   return parts;
 }
 
-void send_parts(const End& end, const std::vector<SharedBytes>& parts) {
-  const auto sent = end->send(parts);
-  if (!sent) throw CaseFailed{"send: " + sent.error().text()};
-}
-
 /// A frame of one of several threads: who sent it, the how many-th it is, and what follows from both.
 struct Stamp {
   std::uint32_t thread = 0;
@@ -63,7 +58,7 @@ void sizes_and_parts(Stage& stage) {
   const auto [end, other] = stage.connect();
   std::vector<std::size_t> sizes = {1, 2, 7, 8, 9, 63, 64, 65, 4'095, 4'096, 8'191, 8'192};
   for (int i = 0; i < 200; ++i) sizes.push_back(1 + random() % 8'192);
-  for (const std::size_t size : sizes) send_parts(end, cut(pattern(size, size), random));
+  for (const std::size_t size : sizes) send(end, cut(pattern(size, size), random));
   stage.wait_for_frames(other, sizes.size());
   const auto frames = stage.look([&] { return other.record->frames; });
   for (std::size_t i = 0; i < sizes.size(); ++i) {

@@ -10,22 +10,12 @@ constexpr std::size_t brick_size = 64 * 1024;
 /// More than any system takes into its own buffers.
 constexpr std::size_t wall = 768;
 
-/// Takes large frames and reads none of them until it is told to.
-HostOptions sleeping_reader() {
-  return {.reactions = {.on_open =
-                            [](port::Connection& connection) {
-                              connection.allow_frames(brick_size);
-                              connection.pause_reading();
-                            },
-                        .keeps_frames = false}};
-}
-
 }  // namespace
 
 void slow_reader(Stage& stage) {
   port::DialOptions options;
   options.limits.unsent_bytes_low = 256 * 1024;
-  const auto [end, other] = stage.connect(sleeping_reader(), {}, options);
+  const auto [end, other] = stage.connect(sleeping_reader(brick_size), {}, options);
   const SharedBytes brick = pattern(brick_size, 1);
   for (std::size_t i = 0; i < wall; ++i) send(end, brick);
   expect(end->unsent_bytes() > options.limits.unsent_bytes_low,
@@ -67,7 +57,7 @@ void paused_reader(Stage& stage) {
 void slow_consumer(Stage& stage) {
   port::DialOptions options;
   options.limits.unsent_bytes_max = 1024 * 1024;
-  const auto [end, other] = stage.connect(sleeping_reader(), {}, options);
+  const auto [end, other] = stage.connect(sleeping_reader(brick_size), {}, options);
   const SharedBytes brick = pattern(brick_size, 1);
   Result<void> sent;
   for (std::size_t i = 0; i < 2 * wall && sent; ++i) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <cstring>
 
 namespace peerq::testkit::stage {
@@ -49,7 +50,6 @@ class Recorder final : public port::ConnectionHandler {
       const auto place = reinterpret_cast<std::uintptr_t>(frame.bytes().data());
       rule(place % 8 == 0, "a frame is not 8-byte aligned");
       ++record_->frames_count;
-      record_->frames_bytes += frame.size();
       if (reactions_.keeps_frames) record_->frames.push_back(frame);
     });
     react(reactions_.on_frame, frame);
@@ -61,7 +61,6 @@ class Recorder final : public port::ConnectionHandler {
       rule(record_->open && !record_->end, "on_writable was called before on_open or after on_end");
       ++record_->writable_count;
     });
-    react(reactions_.on_writable);
   }
 
   void on_end(const Error& why) override {
@@ -110,8 +109,6 @@ class Recorder final : public port::ConnectionHandler {
   std::weak_ptr<port::Connection> connection_;
   std::atomic<bool> inside_{false};
 };
-
-std::string text_of_end(const std::optional<Error>& end) { return end ? end->text() : "nothing"; }
 
 }  // namespace
 
@@ -197,7 +194,7 @@ void Stage::wait(std::string_view what, const std::function<bool()>& reached) {
 void Stage::wait_for_open(const End& end) {
   wait("on_open", [&] {
     if (end.record->end && !end.record->open) {
-      throw CaseFailed{"the connection ended before it opened: " + text_of_end(end.record->end)};
+      throw CaseFailed{"the connection ended before it opened: " + end.record->end->text()};
     }
     return end.record->open;
   });
@@ -208,7 +205,7 @@ void Stage::wait_for_frames(const End& end, std::size_t count) {
     const Record& record = *end.record;
     if (record.frames_count < count && record.end) {
       throw CaseFailed{std::to_string(record.frames_count) + " frames arrived instead of " +
-                       std::to_string(count) + ", then: " + text_of_end(record.end)};
+                       std::to_string(count) + ", then: " + record.end->text()};
     }
     return record.frames_count >= count;
   });
@@ -217,11 +214,9 @@ void Stage::wait_for_frames(const End& end, std::size_t count) {
 void Stage::wait_for_end(const End& end, std::initializer_list<errc> expected) {
   wait("on_end", [&] { return end.record->end.has_value(); });
   look([&] {
-    const bool is_expected =
-        std::find(expected.begin(), expected.end(), end.record->end->code) != expected.end();
-    if (is_expected) return;
+    if (std::ranges::find(expected, end.record->end->code) != expected.end()) return;
     std::string text = "ended with ";
-    text.append(text_of_end(end.record->end)).append("; expected:");
+    text.append(end.record->end->text()).append("; expected:");
     for (const errc code : expected) text.append(" ").append(name_of(code));
     throw CaseFailed{text};
   });
@@ -252,9 +247,17 @@ void Stage::finish() {
   expect(watch_->blame.empty(), watch_->blame);
 }
 
-void send(const End& end, const SharedBytes& frame) {
-  const auto sent = end->send({&frame, 1});
+void send(const End& end, std::span<const SharedBytes> parts) {
+  const auto sent = end->send(parts);
   if (!sent) throw CaseFailed{"send: " + sent.error().text()};
+}
+
+HostOptions sleeping_reader(std::size_t frame_bytes_max) {
+  const auto pause = [frame_bytes_max](port::Connection& connection) {
+    connection.allow_frames(frame_bytes_max);
+    connection.pause_reading();
+  };
+  return {.reactions = {.on_open = pause, .keeps_frames = false}};
 }
 
 SharedBytes pattern(std::size_t size, std::uint64_t seed) {

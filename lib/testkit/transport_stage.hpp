@@ -2,7 +2,6 @@
 // What the cases of the transports' conformance suite are written with: connections whose handlers write down
 // what happens, and see to the rules that hold for all of them.
 
-#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
@@ -10,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -32,7 +32,6 @@ inline void expect(bool holds, std::string_view otherwise) {
 struct Reactions {
   std::function<void(port::Connection&)> on_open = {};
   std::function<void(port::Connection&, const SharedBytes&)> on_frame = {};
-  std::function<void(port::Connection&)> on_writable = {};
   std::function<void()> on_end = {};
   /// Off where many frames come: they are counted only.
   bool keeps_frames = true;
@@ -47,7 +46,6 @@ struct Record {
   /// Set by the handler's own reaction, which has paused reading: no frame may come.
   bool paused = false;
   std::size_t frames_count = 0;
-  std::size_t frames_bytes = 0;
   std::size_t writable_count = 0;
   std::vector<SharedBytes> frames;
 };
@@ -170,8 +168,12 @@ class Stage {
   std::unique_ptr<TransportSubject> subject_;
 };
 
-/// Sends one frame, of one part. Fails the case when that fails.
-void send(const End& end, const SharedBytes& frame);
+/// Sends one frame. Fails the case when that fails.
+void send(const End& end, std::span<const SharedBytes> parts);
+inline void send(const End& end, const SharedBytes& frame) { send(end, std::span(&frame, 1)); }
+
+/// The options of a host that accepts frames of up to `frame_bytes_max`, and reads none until it is resumed.
+HostOptions sleeping_reader(std::size_t frame_bytes_max);
 
 /// Bytes that follow from the size and the seed.
 SharedBytes pattern(std::size_t size, std::uint64_t seed);
