@@ -15,9 +15,6 @@ namespace peerq::runtime {
 /// **Thread** `push` and `empty` any, the rest one at a time.
 class TaskQueue {
  public:
-  TaskQueue() = default;
-  TaskQueue(const TaskQueue&) = delete;
-  TaskQueue& operator=(const TaskQueue&) = delete;
   ~TaskQueue() { clear(); }
 
   /// Too late after `close`: the task is destroyed.
@@ -88,9 +85,6 @@ struct Timer {
 /// The newest timer that was set and not seen yet. **Thread** `put` any, `take` one at a time.
 class TimerSlot {
  public:
-  TimerSlot() = default;
-  TimerSlot(const TimerSlot&) = delete;
-  TimerSlot& operator=(const TimerSlot&) = delete;
   ~TimerSlot() { delete slot_.load(); }
 
   /// Replaces one that was not taken yet.

@@ -21,8 +21,6 @@ class Load {
   Load(Stage& stage, const End& end, int threads) : stage_(stage), running_(threads) {
     for (int i = 0; i < threads; ++i) threads_.emplace_back([this, end] { run(end); });
   }
-  Load(const Load&) = delete;
-  Load& operator=(const Load&) = delete;
   ~Load() { stopping_.store(true); }
 
   /// How many sends were successful until now.

@@ -20,8 +20,6 @@ class Recorder final : public port::ConnectionHandler {
  public:
   Recorder(std::shared_ptr<Watch> watch, std::shared_ptr<Record> record, Reactions reactions)
       : watch_(std::move(watch)), record_(std::move(record)), reactions_(std::move(reactions)) {}
-  Recorder(const Recorder&) = delete;
-  Recorder& operator=(const Recorder&) = delete;
   ~Recorder() override {
     reactions_ = {};
     watch_->note([&] { record_->released = true; });

@@ -38,8 +38,6 @@ class ThreadLane final : public Lane {
  public:
   ThreadLane() : thread_(os::start_thread("peerq-inproc", [this] { run(); })) {}
   ~ThreadLane() override { finish(); }
-  ThreadLane(const ThreadLane&) = delete;
-  ThreadLane& operator=(const ThreadLane&) = delete;
 
   void post(Task task) override {
     bool wakes = false;

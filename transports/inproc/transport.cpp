@@ -1,7 +1,6 @@
 // Names, listeners and dials; the connections themselves are links.
 
 #include <atomic>
-#include <cstdint>
 #include <map>
 #include <mutex>
 #include <utility>
@@ -115,8 +114,6 @@ class Names {
 class InprocTransport final : public port::Transport {
  public:
   explicit InprocTransport(const InprocOptions& options) : lane_(make_lane(options.executor)) {}
-  InprocTransport(const InprocTransport&) = delete;
-  InprocTransport& operator=(const InprocTransport&) = delete;
 
   ~InprocTransport() override {
     for (const auto& [address, host] : names_->all()) host->close();

@@ -47,13 +47,10 @@ class Source {
   bool is_busy_ = false;
 };
 
+/// `stop` must be called before it is destroyed.
 class Loop {
  public:
   Loop();
-  Loop(const Loop&) = delete;
-  Loop& operator=(const Loop&) = delete;
-  /// `stop` was called.
-  ~Loop() = default;
 
   /// Starts the thread if need be. Throws std::system_error for lack of threads or descriptors.
   void start();

@@ -2,7 +2,7 @@
 // The memory that both sides of a connection share: made and sealed here, or received and not trusted.
 
 #include <cstddef>
-#include <memory>
+#include <utility>
 
 #include "descriptor.hpp"
 #include "peerq/base/result.hpp"

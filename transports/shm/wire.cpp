@@ -7,7 +7,6 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <span>
 
 #include "os/descriptors.hpp"
 #include "system_error.hpp"

@@ -2,7 +2,6 @@
 // What an open connection is made of, and the talk that makes it (layout.hpp).
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 
 #include "descriptor.hpp"

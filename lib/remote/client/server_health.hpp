@@ -3,7 +3,6 @@
 // has had no leader, for longer than an election takes. The client should then look for another one.
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <utility>

@@ -5,7 +5,6 @@
 // in as peers, with a special cluster id and with provisional ids derived from their addresses. A peer that
 // was admitted and returns with the same id before it has received anything is admitted again.
 
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
