@@ -21,8 +21,7 @@ class Link final : public port::Connection, public Source, public std::enable_sh
         frame_bytes_max_(limits.frame_bytes_max),
         outbox_(limits, [this] { ask_for_turn(); }) {}
 
-  /// The pointer for the user. Destroying its last copy cancels the connection, even if the loop still has
-  /// it.
+  /// Returns the pointer for the user. Destroying its last copy cancels the connection.
   std::shared_ptr<port::Connection> for_user();
 
   Result<void> send(std::span<const SharedBytes> parts) override { return outbox_.send(parts); }

@@ -3,6 +3,7 @@
 #include <boost/asio/post.hpp>
 #include <utility>
 
+#include "connector.hpp"
 #include "socket.hpp"
 
 namespace peerq::tcp {

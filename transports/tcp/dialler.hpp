@@ -6,7 +6,6 @@
 #include <string>
 
 #include "address.hpp"
-#include "connector.hpp"
 #include "link.hpp"
 #include "names.hpp"
 #include "tls.hpp"

@@ -82,7 +82,6 @@ void Listening::accepted(const boost::system::error_code& error, Link::Socket so
   accept_next();
 }
 
-/// The system does not signal the end of a shortage, so the listener polls.
 void Listening::pause(const boost::system::error_code& error) {
   log_.paused(os::error_text(error.value()));
   is_waiting_ = true;
