@@ -55,7 +55,7 @@ configure_with_lmdb() {
   mkdir -p include
   printf '#define MDB_VERSION_MAJOR %s\n#define MDB_VERSION_MINOR %s\n#define MDB_VERSION_PATCH %s\n' "$@" \
     >include/lmdb.h
-  cmake -S project -B build -DLMDB_INCLUDE_DIR="$work/include" -DLMDB_LIBRARY="$work/liblmdb.so"
+  cmake -S project -B build -G Ninja -DLMDB_INCLUDE_DIR="$work/include" -DLMDB_LIBRARY="$work/liblmdb.so"
 }
 
 with_lmdb() {
@@ -86,9 +86,9 @@ lmdb() {
 
 raft() {
   project Raft C
-  accepted cmake -S project -B build
-  refused "release 0.22.1" env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 cmake -S project -B build
-  accepted cmake -S project -B build
+  accepted cmake -S project -B build -G Ninja
+  refused "release 0.22.1" env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 cmake -S project -B build -G Ninja
+  accepted cmake -S project -B build -G Ninja
   refused "version_mismatch.*release 0.22.1" timeout 60 env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 \
     "$tool" serve data --listen "shm://$work/socket" --peer "shm://$work/socket"
   [ ! -e data ] || fail "a directory was created"
