@@ -4,6 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 
 #include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
@@ -97,13 +98,22 @@ TEST_CASE("a node of another process is backed up and inspected while it runs", 
 
 TEST_CASE("the directory of a killed process can be inspected, and nothing in it is touched",
           "[backup][kill]") {
-  OtherNode other;
-  std::this_thread::sleep_for(300ms);
-  other.kill();
-  const std::string store = other.inside("store");
-  const std::string log = read_file(store + "/log/data.mdb");
-  const std::string state = read_file(store + "/state/data.mdb");
-  const auto found = inspect(store, {.check = true}).value();
+  std::optional<OtherNode> other;
+  std::string store;
+  std::string log;
+  std::string state;
+  Inspection found;
+  // A process that is killed just after a checkpoint leaves no log beyond it.
+  for (int kills = 0; kills < 10; ++kills) {
+    other.emplace();
+    std::this_thread::sleep_for(300ms);
+    other->kill();
+    store = other->inside("store");
+    log = read_file(store + "/log/data.mdb");
+    state = read_file(store + "/state/data.mdb");
+    found = inspect(store, {.check = true}).value();
+    if (found.shards.at(1).last_index != found.shards.at(1).applied_index) break;
+  }
   INFO(first_damage(found));
   CHECK(found.damage_count == 0);
   CHECK(found.format == 3);
