@@ -15,49 +15,15 @@ Right right_for(const Request& request) noexcept {
 
 }  // namespace
 
-std::shared_ptr<const port::Permissions> AccessControl::snapshot() const {
-  const std::lock_guard lock(mutex_);
-  return permissions_;
-}
-
-void AccessControl::publish(port::Permissions permissions) {
-  auto next = std::make_shared<const port::Permissions>(std::move(permissions));
-  const std::lock_guard lock(mutex_);
-  permissions_.swap(next);
-}
-
-/// A corrupt catalog must not look like one without users.
-void AccessControl::load(port::Freshness freshness) {
-  port::Permissions permissions(context_.catalog().users());
-  permissions.set_freshness(freshness);
-  if (context_.catalog().damage() == errc::ok) publish(std::move(permissions));
-}
-
-std::vector<PrincipalId> AccessControl::reload(const std::vector<std::string>& names) {
-  std::vector<PrincipalId> changed;
-  for (const std::string& name : names) {
-    if (const auto former = permissions_->find(name)) changed.push_back(former->principal());
-    publish(permissions_->with(name, context_.catalog().user(name)));
-  }
-  return changed;
-}
-
-void AccessControl::set_freshness(port::Freshness freshness) {
-  if (freshness == permissions_->freshness()) return;
-  port::Permissions permissions = *permissions_;
-  permissions.set_freshness(freshness);
-  publish(std::move(permissions));
-}
-
 /// Every user may send to a reply queue, and the user of its session may do everything with it (S77).
 Error AccessControl::check_right(PrincipalId principal, Right right, std::string_view queue) const {
-  if (permissions_->administrator(principal)) return {};
-  if (!is_reply_queue(queue)) return permissions_->check(principal, right, queue);
-  if (permissions_->find(principal) != nullptr) {
+  if (current().administrator(principal)) return {};
+  if (!is_reply_queue(queue)) return current().check(principal, right, queue);
+  if (current().find(principal) != nullptr) {
     if (right == Right::send) return {};
     const auto session = session_of_reply_queue(queue);
-    const auto open = session ? context_.store->queues(data_shard).session(*session) : std::nullopt;
-    if (open && open->principal == principal) return {};
+    const SessionInfo* const open = session ? view_[data_shard].sessions.find(*session) : nullptr;
+    if (open != nullptr && open->principal == principal) return {};
   }
   return port::Permissions::denied(right, queue);
 }
@@ -82,12 +48,12 @@ Error AccessControl::check(port::QueueMachine& shard, const Request& request) co
   }
   const auto* redrive = command_if<engine::StartRedrive>(request);
   if (redrive == nullptr || error != errc::ok) return error;
-  const auto target = context_.catalog().find(redrive->target);
-  return target ? check_right(principal, Right::send, target->name) : Error();
+  const QueuePlace* const target = view_.catalog().queues.find(redrive->target);
+  return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
 }
 
 /// Finding a queue takes any right on it. Naming a new dead-letter queue takes the right to manage both.
-Error AccessControl::check_catalog(const Request& request) const {
+Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request& request) const {
   const PrincipalId principal = request.origin.principal;
   if (principal.value == 0) return {};
   if (asks(request, port::Question::list_queues)) return check_exists(request);
@@ -102,19 +68,19 @@ Error AccessControl::check_catalog(const Request& request) const {
   if (Error error = check_right(principal, Right::manage, name); error != errc::ok) return error;
   const QueueOptions* options = options_of(request);
   if (options == nullptr || options->dead_letter_queue.empty()) return {};
-  const auto existing = context_.catalog().find(name);
+  const auto existing = catalog.find(name);
   if (existing && existing->options.dead_letter_queue == options->dead_letter_queue) return {};
   return check_right(principal, Right::manage, options->dead_letter_queue);
 }
 
 Error AccessControl::check_administrator(const Request& request, std::string_view action) const {
-  if (permissions_->administrator(request.origin.principal)) return {};
+  if (current().administrator(request.origin.principal)) return {};
   return {errc::permission_denied, "only an administrator can " + std::string(action)};
 }
 
 Error AccessControl::check_exists(const Request& request) const {
   const PrincipalId principal = request.origin.principal;
-  if (principal.value == 0 || permissions_->find(principal) != nullptr) return {};
+  if (principal.value == 0 || current().find(principal) != nullptr) return {};
   return {errc::permission_denied, "the logged-in user was removed"};
 }
 

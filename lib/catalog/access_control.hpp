@@ -1,37 +1,25 @@
 #pragma once
-// What each user may do (S60), from an immutable snapshot that is replaced after every change of a user.
+// What each user may do (S60), by the `CatalogView`.
 
-#include <memory>
-#include <mutex>
-#include <string>
 #include <string_view>
-#include <vector>
 
-#include "node/context.hpp"
+#include "shard/node_view.hpp"
 
 namespace peerq::node {
 
-/// **Thread** `snapshot` any; the rest the strand.
+/// It only reads. **Thread** the strand of its view.
 class AccessControl {
  public:
-  explicit AccessControl(const Context& context) noexcept : context_(context) {}
+  explicit AccessControl(const NodeView& view) noexcept : view_(view) {}
 
-  std::shared_ptr<const port::Permissions> snapshot() const;
-  const port::Permissions& current() const noexcept { return *permissions_; }
-
-  /// Reads all users from the catalog.
-  void load(port::Freshness freshness);
-  /// Reads these users again. Returns those among them that existed before.
-  std::vector<PrincipalId> reload(const std::vector<std::string>& names);
-  /// Tells the authenticator how far it can rely on the snapshot.
-  void set_freshness(port::Freshness freshness);
+  const port::Permissions& current() const noexcept { return *view_.catalog().permissions; }
 
   // **Errors** of the checks: permission_denied.
 
   /// For a request to queues of this shard. Queues that the shard does not know pass.
   Error check(port::QueueMachine& shard, const Request& request) const;
   /// For a request of the scope `catalog`.
-  Error check_catalog(const Request& request) const;
+  Error check_catalog(port::CatalogMachine& catalog, const Request& request) const;
   /// `action` completes "only an administrator can".
   Error check_administrator(const Request& request, std::string_view action) const;
   /// Checks that the caller is the owner or still a user.
@@ -39,12 +27,8 @@ class AccessControl {
 
  private:
   Error check_right(PrincipalId principal, Right right, std::string_view queue) const;
-  void publish(port::Permissions permissions);
 
-  const Context& context_;
-  /// Written on the strand under the mutex, so the strand reads it without.
-  std::shared_ptr<const port::Permissions> permissions_ = std::make_shared<port::Permissions>();
-  mutable std::mutex mutex_;
+  const NodeView& view_;
 };
 
 }  // namespace peerq::node

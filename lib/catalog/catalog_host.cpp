@@ -16,20 +16,19 @@ constexpr std::size_t change_bytes = 1024;
 
 void CatalogHost::admit_queues(const RequestPointer& request) {
   Results& results = context_.results;
-  ShardRunner& catalog = shards_[catalog_shard];
-  if (results.refuse(request, catalog.replica.stopped) ||
-      results.refuse(request, access_.check_catalog(*request)))
+  if (results.refuse(request, catalog_.replica.stopped) ||
+      results.refuse(request, access_.check_catalog(context_.catalog(), *request)))
     return;
   if (auto* query = request->as<QueryRequest>()) {
-    if (!catalog.replica.may_read_for(*query)) return catalog.intake.push(request);
-    if (asks(*query, port::Question::find_queue)) return catalog.finish_read(request, find_queue(*query));
+    if (!catalog_.replica.may_read_for(*query)) return catalog_.intake.push(request);
+    if (asks(*query, port::Question::find_queue)) return catalog_.finish_read(request, find_queue(*query));
     list_queues(*query);
-    return catalog.finish_read(request, {});
+    return catalog_.finish_read(request, {});
   }
   if (results.refuse(request, placement_.check_home(*request))) return;
   const auto* create = command_if<engine::CreateQueue>(*request);
-  Error no_room = create != nullptr ? catalog.replica.check_room(0) : Error();
-  if (no_room == errc::ok) return catalog.intake.push(request, change_bytes);
+  Error no_room = create != nullptr ? catalog_.replica.check_room(0) : Error();
+  if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
   // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
   request->reply.config = find_equal(*create);
   results.finish(request, request->reply.config ? Error() : std::move(no_room));
@@ -47,10 +46,9 @@ std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQ
 Error CatalogHost::find_queue(QueryRequest& query) {
   auto found = context_.catalog().find(query.ask.name);
   if (!found) return engine::no_such_queue(query.ask.name);
-  const bool is_configured = placement_.is_configured(*found);
-  ShardRunner& shard = shards_.of(*found);
-  if (!placement_.is_remote(*found) && shard.has_stopped()) return shard.replica.stopped;
-  if (!is_configured) return engine::no_such_queue(query.ask.name);
+  const Error& stopped = catalog_.view[shard_of(*found)].stopped;
+  if (!placement_.is_remote(home_of(*found)) && stopped != errc::ok) return stopped;
+  if (!placement_.is_configured(*found)) return engine::no_such_queue(query.ask.name);
   query.answer.configs.push_back(std::move(*found));
   return {};
 }
@@ -85,8 +83,7 @@ void CatalogHost::list_queues(QueryRequest& query) const {
 
 void CatalogHost::admit_users(const RequestPointer& request) {
   Results& results = context_.results;
-  ShardRunner& catalog = shards_[catalog_shard];
-  if (catalog.has_stopped()) return results.finish(request, catalog.replica.stopped);
+  if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
   if (results.refuse(request, access_.check_administrator(*request, "list or change users"))) return;
   if (auto* query = request->as<QueryRequest>()) {
     list_users(*query);
@@ -94,8 +91,8 @@ void CatalogHost::admit_users(const RequestPointer& request) {
   }
   const auto* put = command_if<engine::PutUser>(*request);
   const bool grows = holds<engine::GrantRights>(*request) || (put != nullptr && put->create);
-  if (!grows || !results.refuse(request, catalog.replica.check_room(0)))
-    catalog.intake.push(request, change_bytes);
+  if (!grows || !results.refuse(request, catalog_.replica.check_room(0)))
+    catalog_.intake.push(request, change_bytes);
 }
 
 void CatalogHost::list_users(QueryRequest& query) const {

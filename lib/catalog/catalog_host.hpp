@@ -4,15 +4,18 @@
 #include <optional>
 
 #include "catalog/placement.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the catalog's strand.
 class CatalogHost {
  public:
-  CatalogHost(Context& context, ShardSet& shards, const AccessControl& access,
-              const Placement& placement) noexcept
-      : context_(context), shards_(shards), access_(access), placement_(placement) {}
+  explicit CatalogHost(ShardRunner& catalog) noexcept
+      : context_(catalog.services.context),
+        catalog_(catalog),
+        access_(catalog.access),
+        placement_(context_, catalog.view) {}
 
   /// For the scope `catalog`.
   void admit_queues(const RequestPointer& request);
@@ -26,9 +29,9 @@ class CatalogHost {
   std::optional<engine::QueueConfig> find_equal(const engine::CreateQueue& command) const;
 
   Context& context_;
-  ShardSet& shards_;
+  ShardRunner& catalog_;
   const AccessControl& access_;
-  const Placement& placement_;
+  const Placement placement_;
 };
 
 }  // namespace peerq::node

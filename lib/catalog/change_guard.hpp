@@ -17,7 +17,7 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the catalog's strand.
 class ChangeGuard {
  public:
   explicit ChangeGuard(const Context& context) noexcept : context_(context) {}

@@ -33,23 +33,23 @@ Error Placement::check_home(const Request& request) const {
 }
 
 bool Placement::is_member(PeerId peer) const {
-  return std::ranges::count(shards_.catalog().group->members(), peer, &port::Server::id) != 0;
+  return std::ranges::count(view_.raft(catalog_shard).members, peer, &port::Server::id) != 0;
 }
 
-bool Placement::is_remote(const engine::QueueConfig& queue) const {
-  return context_.is_clustered() && queue.options.home != 0 && PeerId(queue.options.home) != context_.self;
+bool Placement::is_remote(PeerId home) const {
+  return context_.is_clustered() && home != PeerId() && home != context_.self;
 }
 
 bool Placement::is_configured(const engine::QueueConfig& queue) const {
-  return is_remote(queue) || shards_.of(queue).replica.queues->config(queue.id) != nullptr;
+  return is_remote(home_of(queue)) || view_[shard_of(queue)].queues.contains(queue.id);
 }
 
 bool Placement::has_heard_of(QueueId queue) const {
-  return !context_.is_clustered() || queue < context_.catalog().next_queue();
+  return !context_.is_clustered() || queue < view_.catalog().next_queue;
 }
 
-bool Placement::reaches(const Replica& from, const engine::QueueConfig& target) const {
-  return !context_.is_clustered() || target.options.home == (from.group == nullptr ? context_.self.value : 0);
+bool Placement::reaches(const Replica& from, const QueuePlace& target) const {
+  return !context_.is_clustered() || target.home == (from.group == nullptr ? context_.self : PeerId());
 }
 
 }  // namespace peerq::node

@@ -8,6 +8,59 @@
 #include "node/replies.hpp"
 
 namespace peerq::node {
+namespace {
+
+/// Gets the result of a `Configure`. It runs on the catalog's strand.
+using OnConfigured = std::function<void(const Error&)>;
+
+void note_configured(ShardRunner& catalog, QueueId queue, std::uint64_t version) {
+  if (!catalog.replica.is_stopped())
+    catalog.intake.push(make_command(engine::Configured{queue, version}), 64);
+}
+
+void answer_catalog(ShardRunner& shard, const OnConfigured& done, const Error& error) {
+  if (done) shard.tell(catalog_shard, [done, error](ShardRunner&) { done(error); });
+}
+
+void after_configure(ShardRunner& shard, const engine::QueueConfig& queue, const OnConfigured& done) {
+  Replica& replica = shard.replica;
+  shard.tell(catalog_shard, [id = queue.id, version = queue.version](ShardRunner& catalog) {
+    note_configured(catalog, id, version);
+  });
+  if (replica.persistence == Persistence::interval)
+    replica.sync_intervals.update(queue.id, replica.queues->config(queue.id));
+  shard.senders.wake(queue.id);  // its limits may have changed
+  // Options take effect at once (S9), so the caller also waits for the delivery windows.
+  const auto windows = done ? shard.resolver.take_windows(queue.id) : nullptr;
+  if (windows == nullptr) return answer_catalog(shard, done, {});
+  windows->on_outcome = [&shard, done](const CommandRequest& ended) {
+    answer_catalog(shard, done, was_applied(ended) ? Error() : ended.error);
+  };
+  shard.intake.push(windows, 256);
+}
+
+/// Runs on the strand of the queue's shard. `done` is empty if nobody waits.
+void configure_shard(ShardRunner& shard, const engine::Configure& command, const OnConfigured& done) {
+  if (shard.replica.is_stopped()) return answer_catalog(shard, done, shard.replica.stopped);
+  const auto request = make_command(command);
+  request->on_outcome = [&shard, done](const CommandRequest& ended) {
+    if (ended.error != errc::ok) return answer_catalog(shard, done, ended.error);
+    after_configure(shard, std::get<engine::Configure>(ended.body).config, done);
+  };
+  shard.intake.push(request, 1024);
+}
+
+/// A corrupt catalog proves nothing.
+void drop_deleted_queues(ShardRunner& shard) {
+  if (shard.stop_if_damaged() || shard.view.is_stopped(catalog_shard)) return;
+  const CatalogView& catalog = shard.view.catalog();
+  for (const auto& [queue, version] : shard.replica.queues->queues()) {
+    if (queue >= catalog.next_queue || catalog.queues.contains(queue)) continue;
+    if (const auto* config = shard.replica.queues->config(queue)) configure_shard(shard, {*config, true}, {});
+  }
+}
+
+}  // namespace
 
 void QueueConfigurator::changed(const RequestPointer& request) {
   const engine::QueueConfig& queue = *request->reply.config;
@@ -24,40 +77,15 @@ void QueueConfigurator::changed(const RequestPointer& request) {
 
 /// A remote home learns of the change from its own catalog, even if it is down now.
 void QueueConfigurator::configure(const engine::Configure& command, std::uint64_t change) {
-  if (placement_.is_remote(command.config)) {
-    tell_catalog(command.config);
+  if (placement_.is_remote(home_of(command.config))) {
+    note_configured(catalog_, command.config.id, command.config.version);
     return confirm(change);
   }
-  ShardRunner& shard = shards_.of(command.config);
-  if (shard.replica.is_stopped()) return fail(change, shard.replica.stopped);
-  const auto request = make_command(command);
-  request->on_outcome = [this, &shard, change](const CommandRequest& ended) {
-    if (ended.error != errc::ok) return fail(change, ended.error);
-    configured(shard, std::get<engine::Configure>(ended.body).config, change);
-  };
-  shard.intake.push(request, 1024);
-}
-
-void QueueConfigurator::configured(ShardRunner& shard, const engine::QueueConfig& queue,
-                                   std::uint64_t change) {
-  Replica& replica = shard.replica;
-  tell_catalog(queue);
-  if (replica.persistence == Persistence::interval)
-    replica.sync_intervals.update(queue.id, replica.queues->config(queue.id));
-  shard.senders.wake(queue.id);  // its limits may have changed
-  // Options take effect at once (S9), so the caller also waits for the delivery windows.
-  const auto windows = change != 0 ? resolver_.take_windows(replica, queue.id) : nullptr;
-  if (windows == nullptr) return confirm(change);
-  windows->on_outcome = [this, change](const CommandRequest& ended) {
-    was_applied(ended) ? confirm(change) : fail(change, ended.error);
-  };
-  shard.intake.push(windows, 256);
-}
-
-void QueueConfigurator::tell_catalog(const engine::QueueConfig& queue) {
-  ShardRunner& catalog = shards_[catalog_shard];
-  if (!catalog.replica.is_stopped())
-    catalog.intake.push(make_command(engine::Configured{queue.id, queue.version}), 64);
+  OnConfigured done;
+  if (change != 0)
+    done = [this, change](const Error& error) { error == errc::ok ? confirm(change) : fail(change, error); };
+  catalog_.tell(shard_of(command.config),
+                [command, done](ShardRunner& shard) { configure_shard(shard, command, done); });
 }
 
 void QueueConfigurator::confirm(std::uint64_t change) {
@@ -85,11 +113,15 @@ void QueueConfigurator::expire() {
   });
 }
 
+void QueueConfigurator::end_all(const Error& error) {
+  while (!changes_.empty()) fail(changes_.begin()->first, error);
+}
+
 /// The leader does this too, because the caller of the change may have given up.
 void QueueConfigurator::configure_local(const engine::Effects& effects) {
   for (const engine::Reply& reply : effects.replies) {
     for (const engine::Configure& target : reply.to_configure) {
-      if (PeerId(target.config.options.home) == context_.self) configure(target, 0);
+      if (home_of(target.config) == context_.self) configure(target, 0);
     }
   }
 }
@@ -106,7 +138,6 @@ void QueueConfigurator::resume() {
       if (!placement_.is_configured(config))
         targets.try_emplace(id, engine::Configure{std::move(config), false});
     }
-    shards_.trim_caches();
   }
   // A queue is configured after its dead-letter queue, or its dead letters would find no queue.
   const std::function<void(QueueId)> configure_with_target = [&](QueueId id) {
@@ -119,39 +150,26 @@ void QueueConfigurator::resume() {
 }
 
 void QueueConfigurator::drop_deleted() {
-  for (ShardRunner& shard : shards_) {
-    if (shard.replica.group != nullptr || shard.has_stopped()) continue;
-    for (const auto& [queue, version] : shard.replica.queues->queues()) {
-      const engine::QueueConfig* const config = shard.replica.queues->config(queue);
-      if (config == nullptr || !placement_.has_heard_of(queue) || context_.catalog().find(queue)) continue;
-      if (shards_[catalog_shard].has_stopped()) return;  // a corrupt catalog proves nothing
-      configure({*config, true}, 0);
-    }
+  for (ShardId shard(0); shard.value < catalog_.view.shards(); ++shard.value) {
+    if (catalog_.view[shard].raft == nullptr) catalog_.tell(shard, drop_deleted_queues);
   }
 }
 
-void QueueConfigurator::delete_reply_queues(const std::vector<SessionId>& ended) {
-  for (const SessionId session : ended) {
-    if (const auto found = context_.catalog().find(reply_queue_name(session))) delete_reply_queue(*found);
-  }
-}
-
-void QueueConfigurator::delete_reply_queue(const engine::QueueConfig& queue) {
-  ShardRunner& catalog = shards_[catalog_shard];
-  if (!catalog.has_stopped())
-    catalog.intake.push(make_command(engine::DeleteQueue{queue.name, queue.id, true}), 1024);
+void delete_reply_queue(ShardRunner& catalog, SessionId session) {
+  const auto queue = catalog.services.context.catalog().find(reply_queue_name(session));
+  if (queue && !catalog.stop_if_damaged())
+    catalog.intake.push(make_command(engine::DeleteQueue{queue->name, queue->id, true}), 1024);
 }
 
 void QueueConfigurator::resume_reply_queues() {
-  ShardRunner& data = shards_[data_shard];
-  for (std::string after;;) {
+  const ShardStatus& data = catalog_.view[data_shard];
+  for (std::string after; !data.role.is_stopped();) {
     const auto page = context_.catalog().list(reply_queue_prefix, after, limits::page_max);
     if (page.empty()) return;
     after = page.back().name;
     for (const auto& queue : page) {
       const auto session = session_of_reply_queue(queue.name);
-      if (session && !data.replica.queues->session(*session) && !data.has_stopped())
-        delete_reply_queue(queue);
+      if (session && !data.sessions.contains(*session)) delete_reply_queue(catalog_, *session);
     }
   }
 }

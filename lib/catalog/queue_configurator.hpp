@@ -9,16 +9,15 @@
 #include <vector>
 
 #include "catalog/placement.hpp"
-#include "shard/schedule_resolver.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the catalog's strand.
 class QueueConfigurator {
  public:
-  QueueConfigurator(Context& context, ShardSet& shards, const Placement& placement,
-                    ScheduleResolver& resolver) noexcept
-      : context_(context), shards_(shards), placement_(placement), resolver_(resolver) {}
+  explicit QueueConfigurator(ShardRunner& catalog) noexcept
+      : context_(catalog.services.context), catalog_(catalog), placement_(context_, catalog.view) {}
 
   /// The catalog has applied this change of a queue. It is finished once the shards have it too.
   void changed(const RequestPointer& request);
@@ -29,13 +28,12 @@ class QueueConfigurator {
   /// Removes the local queues that were deleted while this peer was away.
   void drop_deleted();
 
-  /// Deletes the reply queues of sessions that have ended (S77).
-  void delete_reply_queues(const std::vector<SessionId>& ended);
-  /// The same for all sessions that ended before this peer led.
+  /// Deletes the reply queues of the sessions that ended before this peer led (S77).
   void resume_reply_queues();
 
   /// Ends the changes whose deadline has passed. Their queues are still configured.
   void expire();
+  void end_all(const Error& error);
 
  private:
   /// A change that waits for shards.
@@ -46,18 +44,17 @@ class QueueConfigurator {
 
   /// `change` is a key of `changes_`, or 0 if nobody waits.
   void configure(const engine::Configure& command, std::uint64_t change);
-  void configured(ShardRunner& shard, const engine::QueueConfig& queue, std::uint64_t change);
-  void tell_catalog(const engine::QueueConfig& queue);
   void confirm(std::uint64_t change);
   void fail(std::uint64_t change, const Error& error);
-  void delete_reply_queue(const engine::QueueConfig& queue);
 
   Context& context_;
-  ShardSet& shards_;
-  const Placement& placement_;
-  ScheduleResolver& resolver_;
+  ShardRunner& catalog_;
+  const Placement placement_;
   std::map<std::uint64_t, Change> changes_;
   std::uint64_t last_change_ = 0;
 };
+
+/// Proposes to delete the reply queue of a session that has ended, if it has one (S77).
+void delete_reply_queue(ShardRunner& catalog, SessionId session);
 
 }  // namespace peerq::node

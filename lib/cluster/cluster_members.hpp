@@ -3,10 +3,11 @@
 // shards' logs name (docs/internals/replication.md, membership).
 
 #include <algorithm>
+#include <optional>
 #include <vector>
 
-#include "cluster/peer_reports.hpp"
-#include "shard/shard_set.hpp"
+#include "cluster/peer_contacts.hpp"
+#include "shard/node_view.hpp"
 
 namespace peerq::node {
 
@@ -17,41 +18,39 @@ inline const port::Server* find_server(const std::vector<port::Server>& servers,
 
 inline bool is_voter(const port::Server& server) noexcept { return server.role == port::ServerRole::voter; }
 
-/// Whether the shard's newest configuration makes the peer a voter.
-bool votes_on(const Replica& replica, PeerId peer);
-
 /// The servers that the logs should name. A peer that has yet to connect is not among them; the one that it
 /// replaces still is.
 std::vector<port::Server> desired_servers(const std::vector<engine::MemberInfo>& members);
 
-/// **Thread** the strand.
+/// Answers from the shards' statuses. It only reads. **Thread** the strand of its view.
 class ClusterMembers {
  public:
-  ClusterMembers(const Context& context, const ShardSet& shards, const PeerReports& reports) noexcept
-      : context_(context), shards_(shards), reports_(reports) {}
-
-  /// Reads the desired members from the catalog.
-  void reload();
-  /// Tells the network the members of the catalog's log.
-  void connect();
+  ClusterMembers(const Context& context, const NodeView& view, const PeerContacts& contacts) noexcept
+      : context_(context), view_(view), contacts_(contacts) {}
 
   /// Empty if the membership was never changed.
-  const std::vector<engine::MemberInfo>& desired() const noexcept { return desired_; }
+  const std::vector<engine::MemberInfo>& desired() const noexcept { return view_.catalog().members; }
   bool is_drained(PeerId peer) const;
+  /// Whether the shard's newest configuration makes the peer a voter.
+  bool votes_on(ShardId shard, PeerId peer) const;
   /// Whether the peer votes on every shard that runs here. Other peers decline to lead.
   bool votes_on_all(PeerId peer) const;
   /// Whether the peer has recently reported a stopped shard.
   bool has_lost_shard(PeerId peer) const;
   port::PeerStage stage_of(const port::Server& member) const;
+  /// Whether the shard has had no leader for so long that even a peer that cannot serve campaigns.
+  bool is_leaderless(ShardId shard) const;
 
-  /// The logs of all shards name exactly the desired members. `reload` clears it.
-  bool is_reconciled = true;
+  std::optional<SteadyTime> heard_at(PeerId peer) const { return contacts_.heard_at(peer); }
+  /// Whether it is this peer, or one that has recently sent something.
+  bool is_heard(PeerId peer) const;
+  /// The peer's last report about the shard if it is recent, or null.
+  const PeerReport* recent_report(ShardId shard, PeerId peer) const;
 
  private:
   const Context& context_;
-  const ShardSet& shards_;
-  const PeerReports& reports_;
-  std::vector<engine::MemberInfo> desired_;
+  const NodeView& view_;
+  const PeerContacts& contacts_;
 };
 
 }  // namespace peerq::node

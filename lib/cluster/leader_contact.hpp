@@ -14,7 +14,7 @@
 
 namespace peerq::node {
 
-/// One for each shard. **Thread** the strand.
+/// One for each shard. **Thread** its strand.
 class LeaderContact {
  public:
   /// An AppendEntries of this shard has come from the leader of `term`.

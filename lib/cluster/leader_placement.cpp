@@ -9,82 +9,66 @@ namespace peerq::node {
 namespace {
 
 constexpr auto transfer_pause = std::chrono::seconds(1);
-/// After this many election timeouts without a leader, even a peer that cannot serve campaigns.
-constexpr int leaderless_timeouts = 5;
 
 }  // namespace
 
-/// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have
-/// the newest entries. It transfers leadership as soon as another peer has them.
-bool LeaderPlacement::may_campaign(const Replica& replica) const {
-  return (shards_.can_lead() && members_.votes_on_all(context_.self)) || is_leaderless(replica);
-}
-
-bool LeaderPlacement::is_leaderless(const Replica& replica) const {
-  return replica.group->leader() == PeerId(0) &&
-         context_.now - replica.raft.led_at >= leaderless_timeouts * context_.election_timeout;
-}
-
-bool LeaderPlacement::may_lead(const Replica& replica, PeerId peer) const {
-  const auto* report = reports_.recent(replica.id, peer);
+bool LeaderPlacement::may_lead(ShardId shard, PeerId peer) const {
+  const PeerReport* const report = members_.recent_report(shard, peer);
   return report != nullptr && report->status.may_lead;
 }
 
 /// Whether the peer has what this leader had a moment ago.
-bool LeaderPlacement::can_take_over(const Replica& replica, PeerId peer) const {
-  return may_lead(replica, peer) && replica.group->match(peer) >= replica.raft.digest_check.index;
+bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
+  return may_lead(shard, peer) && view_.raft(shard).match_of(peer) >= view_.raft(shard).compared_at;
 }
 
 PeerId LeaderPlacement::find_target(Candidates candidates) const {
-  const Replica& replica = shards_.data().is_raft_leader() ? shards_.data() : shards_.catalog();
+  const ShardId shard = view_.role(data_shard).is_raft_leader ? data_shard : catalog_shard;
+  const RaftStatus& raft = view_.raft(shard);
   std::tuple<bool, bool, bool, LogIndex, PeerId> best;
-  for (const port::Server& server : replica.group->members()) {
-    if (!is_voter(server) || !may_lead(replica, server.id)) continue;
+  for (const port::Server& server : raft.members) {
+    if (!is_voter(server) || !may_lead(shard, server.id)) continue;
     const bool is_desired = !members_.is_drained(server.id) && members_.votes_on_all(server.id) &&
                             members_.stage_of(server) != port::PeerStage::leaving;
-    const bool has_space = !reports_.last(replica.id, server.id)->status.is_full;
+    const bool has_space = !raft.peers.report_of(server.id)->status.is_full;
     if ((candidates == Candidates::with_space && !has_space) ||
         (candidates != Candidates::any && !is_desired))
       continue;
-    best = std::max(best, {can_take_over(replica, server.id), is_desired, has_space,
-                           replica.group->match(server.id), server.id});
+    best = std::max(
+        best, {can_take_over(shard, server.id), is_desired, has_space, raft.match_of(server.id), server.id});
   }
   return std::get<PeerId>(best);
 }
 
 void LeaderPlacement::transfer_to(PeerId target) {
   if (target == PeerId(0) || target == context_.self) return;
-  const auto is_led = [](const Replica& replica) {
-    return replica.takes_part() && replica.group->takes_entries();
-  };
-  for (const ShardRunner& shard : shards_.replicated()) {
-    if (is_led(shard.replica) && !can_take_over(shard.replica, target)) return;
+  for (const ShardId shard : leader_shards) {
+    if (view_.raft(shard).takes_entries && !can_take_over(shard, target)) return;
   }
-  for (ShardRunner& shard : shards_.replicated()) {
-    Replica& replica = shard.replica;
+  for (const ShardId shard : leader_shards) {
     // If it fails, the next heartbeat tries again.
-    if (is_led(replica))
-      (void)replica.drive(
-          [&](auto& update) { return replica.group->transfer(context_.now, target, update); });
+    if (view_.raft(shard).takes_entries)
+      catalog_.tell(shard, [target](ShardRunner& led) { led.replica.transfer_leadership(target); });
   }
 }
 
 void LeaderPlacement::leave_if_stopped() {
-  const Replica& running = shards_.catalog().is_stopped() ? shards_.data() : shards_.catalog();
-  if (running.takes_part() && running.group->takes_entries()) transfer_to(find_target(Candidates::any));
+  const ShardId running = view_.is_stopped(catalog_shard) ? data_shard : catalog_shard;
+  if (view_.raft(running).takes_entries) transfer_to(find_target(Candidates::any));
 }
 
 /// The leader of the data gives it to the leader of the catalog. That one gives the catalog away instead if
 /// it lacks much of the data, which can take long to arrive. So does one that does not vote on the data or
 /// hears of no leader for it: it may not know the leader, and any other peer is closer.
 void LeaderPlacement::align() {
-  const bool has_data = shards_.data().group->leading();
-  const Replica& own = has_data ? shards_.data() : shards_.catalog();
-  const Replica& other = has_data ? shards_.catalog() : shards_.data();
-  const bool lacks_data = !has_data && other.group->last() < other.raft.digest_check.index;
-  const bool is_apart = !has_data && (!votes_on(other, context_.self) || is_leaderless(other));
+  const bool has_data = view_.role(data_shard).is_raft_leader;
+  const ShardId own = has_data ? data_shard : catalog_shard;
+  const ShardId other = has_data ? catalog_shard : data_shard;
+  const bool lacks_data = !has_data && view_.raft(other).last < view_.raft(other).compared_at;
+  const bool is_apart =
+      !has_data && (!members_.votes_on(other, context_.self) || members_.is_leaderless(other));
   if (context_.now < align_at_ || !(has_data || lacks_data || is_apart)) return;
-  PeerId target = other.group->leader();
+  PeerId target = view_.role(other).leader;
   if (is_apart && !can_take_over(own, target)) target = find_target(Candidates::any);
   if (!can_take_over(own, target)) return;
   align_at_ = context_.now + transfer_pause;
@@ -95,7 +79,8 @@ void LeaderPlacement::align() {
 /// alternate.
 void LeaderPlacement::leave_if_unfit() {
   const bool is_drained = members_.is_drained(context_.self);
-  if (context_.now < leave_at_ || !(is_drained || storage_.is_full_or_stalled())) return;
+  if (context_.now < leave_at_ || !(is_drained || catalog_.services.storage.is_full_or_stalled(context_.now)))
+    return;
   leave_at_ = context_.now + transfer_pause;
   transfer_to(find_target(is_drained ? Candidates::desired : Candidates::with_space));
 }
@@ -112,7 +97,7 @@ Error LeaderPlacement::check_target(PeerId target) const {
 void LeaderPlacement::request_transfer(const RequestPointer& request, PeerId target) {
   if (context_.results.refuse(request, check_target(target))) return;
   // It may be about to come back, but membership changes wait meanwhile.
-  if (!reports_.is_heard(target))
+  if (!members_.is_heard(target))
     request->deadline = std::min(request->deadline, context_.now + member_patience);
   transfers_.push_back({request, target});
   transfer_to(target);
@@ -126,13 +111,13 @@ bool LeaderPlacement::retry_transfer() {
 void LeaderPlacement::poll_transfers() {
   std::erase_if(transfers_, [this](const Transfer& transfer) {
     const auto& [request, target] = transfer;
-    if (shards_.catalog().group->leader() == target && shards_.data().group->leader() == target) {
+    if (view_.role(catalog_shard).leader == target && view_.role(data_shard).leader == target) {
       context_.results.finish(request);
     } else if (request->cancelled) {
       context_.results.finish(request, errc::cancelled);
     } else if (request->deadline <= context_.now) {
       const char* const why =
-          reports_.is_heard(target) ? " did not become the leader in time; check its lag" : " is unreachable";
+          members_.is_heard(target) ? " did not become the leader in time; check its lag" : " is unreachable";
       context_.results.finish(request, Error(errc::timeout, "peer " + std::to_string(target.value) + why));
     } else {
       context_.note_deadline(request->deadline);
@@ -145,26 +130,6 @@ void LeaderPlacement::poll_transfers() {
 void LeaderPlacement::end_transfers() {
   for (const auto& transfer : std::exchange(transfers_, {}))
     context_.results.finish(transfer.request, errc::closed);
-}
-
-bool LeaderPlacement::resign() {
-  if (context_.has_left) return true;
-  // All shards are transferred at once, or they could go to different peers.
-  for (const ShardRunner& shard : shards_.replicated()) {
-    if (shard.replica.is_raft_leader() && !shard.idle()) return false;
-  }
-  bool awaits_successor = false;
-  for (ShardRunner& shard : shards_.replicated()) {
-    Replica& replica = shard.replica;
-    if (!replica.is_raft_leader()) continue;
-    const auto transfer = [&](auto& update) {
-      return replica.group->transfer(context_.now, find_target(Candidates::any), update);
-    };
-    if (!replica.group->takes_entries() || replica.drive(transfer)) awaits_successor = true;
-  }
-  if (awaits_successor) resign_by_ = std::min(resign_by_, context_.now + context_.election_timeout);
-  context_.has_left = !awaits_successor || context_.now >= resign_by_;
-  return context_.has_left;
 }
 
 }  // namespace peerq::node

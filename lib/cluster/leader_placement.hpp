@@ -7,10 +7,11 @@
 #include <vector>
 
 #include "cluster/cluster_members.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the catalog's strand.
 class LeaderPlacement {
  public:
   /// The peers that may be chosen as the next leader. Each value includes those before it.
@@ -20,16 +21,9 @@ class LeaderPlacement {
     any
   };
 
-  LeaderPlacement(const ShardServices& services, const ShardSet& shards, const PeerReports& reports,
-                  const ClusterMembers& members) noexcept
-      : context_(services.context),
-        storage_(services.storage),
-        shards_(shards),
-        reports_(reports),
-        members_(members) {}
+  LeaderPlacement(ShardRunner& catalog, const ClusterMembers& members) noexcept
+      : context_(catalog.services.context), catalog_(catalog), view_(catalog.view), members_(members) {}
 
-  /// Whether this peer asks for votes for the shard, and accepts its leadership.
-  bool may_campaign(const Replica& replica) const;
   /// The best next leader: one that is up to date, with the most of the data; 0 = none.
   PeerId find_target(Candidates candidates) const;
   /// Transfers every shard that this peer leads, or none if the target is behind on one.
@@ -52,32 +46,24 @@ class LeaderPlacement {
   void poll_transfers();
   void end_transfers();
 
-  /// For closing: lets the open entries end and transfers leadership, so that nobody waits for an election.
-  /// Returns whether that is over, and then sets `Context::has_left`.
-  bool resign();
-
  private:
   struct Transfer {
     RequestPointer request;
     PeerId target;
   };
 
-  bool is_leaderless(const Replica& replica) const;
-  bool may_lead(const Replica& replica, PeerId peer) const;
-  bool can_take_over(const Replica& replica, PeerId peer) const;
+  bool may_lead(ShardId shard, PeerId peer) const;
+  bool can_take_over(ShardId shard, PeerId peer) const;
   Error check_target(PeerId target) const;
 
   Context& context_;
-  const StorageMonitor& storage_;
-  const ShardSet& shards_;
-  const PeerReports& reports_;
+  ShardRunner& catalog_;
+  const NodeView& view_;
   const ClusterMembers& members_;
   std::vector<Transfer> transfers_;
   /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
   SteadyTime align_at_;
   SteadyTime leave_at_;
-  /// When `resign` stops waiting for the next leader.
-  SteadyTime resign_by_ = SteadyTime::never();
 };
 
 /// How long a peer may be unreachable before a change that waits for it is reported or refused.

@@ -13,10 +13,9 @@ using engine::MemberVerb;
 /// A peer that the catalog's log does not name is not let in. So a leaving peer is first removed from the
 /// data shard, which may need its vote. The exception is the leader, which transfers both shards at once;
 /// before that, a remaining peer must vote on the data.
-bool data_goes_first(const Replica& catalog, const Replica& data, const std::vector<port::Server>& desired,
-                     PeerId self) {
-  const auto in_catalog = catalog.group->members();
-  const auto in_data = data.group->settled_members().servers;
+bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desired, PeerId self) {
+  const auto& in_catalog = view.raft(catalog_shard).members;
+  const auto& in_data = view.raft(data_shard).committed_members;
   const auto has_joined = [&](const port::Server& server) {
     const port::Server* const found = find_server(in_catalog, server.id);
     return found != nullptr && found->role == server.role;
@@ -50,17 +49,23 @@ bool is_replaced_in_place(const port::Server& server, const std::vector<engine::
   });
 }
 
+Result<port::MemberStep> pursue_members(ShardRunner& shard, const std::vector<port::Server>& desired) {
+  Replica& replica = shard.replica;
+  if (!replica.is_raft_leader()) return errc::no_quorum;
+  return replica.drive(
+      [&](auto& update) { return replica.group->pursue(shard.services.context.now, desired, update); });
+}
+
 }  // namespace
 
 void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request) {
   auto& change = std::get<engine::ChangeMembers>(request->body);
   if (change.verb == MemberVerb::lead) return leadership_.request_transfer(request, change.peer);
-  const Servers& actual = request->keep(shards_.catalog().group->members());
+  const Servers& actual = request->keep(catalog_.replica.group->members());
   std::vector<engine::PresentMember> present;
   for (const port::Server& server : actual) present.push_back({server.id, server.address, is_voter(server)});
   change.present = request->keep(std::move(present));
-  if (!context_.results.refuse(request, check(change, actual)))
-    shards_[catalog_shard].intake.push(request, 8 * 1024);
+  if (!context_.results.refuse(request, check(change, actual))) catalog_.intake.push(request, 8 * 1024);
 }
 
 /// Checks only what the catalog cannot. The rest goes through its log, because a deposed leader's copy may be
@@ -69,7 +74,7 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   const port::Server* const peer = find_server(actual, change.peer);
   // Only a peer without a catalog log asks to be let in. One that had a log has forgotten its promises (S51).
   if (change.verb == MemberVerb::claim && peer != nullptr &&
-      (is_voter(*peer) || shards_.catalog().group->match(peer->id) != LogIndex(0))) {
+      (is_voter(*peer) || catalog_.replica.group->match(peer->id) != LogIndex(0))) {
     return {errc::peer_rejected, "peer " + std::to_string(change.peer.value) +
                                      " has lost its log and can only rejoin under a new id; "
                                      "replace it, and start it with an empty directory"};
@@ -108,7 +113,7 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
     ++voters;
     if (stops || is_replaced_in_place(server, members_.desired())) continue;
     if (drains && (is_subject || members_.is_drained(server.id))) continue;
-    if (reports_.is_heard(server.id) && !members_.has_lost_shard(server.id)) ++able;
+    if (members_.is_heard(server.id) && !members_.has_lost_shard(server.id)) ++able;
   }
   if (situation.empty() || able > voters / 2) return {};
   if (voters == 0) return {errc::invalid_argument, "the last voter of a cluster cannot be removed"};
@@ -121,43 +126,53 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
 
 void MembershipReconciler::poll() {
   if (leadership_.retry_transfer()) return;
-  if (!members_.is_reconciled) {
-    Servers desired = desired_servers(members_.desired());
-    const bool leaves = find_server(desired, context_.self) == nullptr;
+  if (!members_.desired().empty() && reconciled_version_ != catalog_.view.catalog().members_version) {
+    const bool leaves = find_server(desired_servers(members_.desired()), context_.self) == nullptr;
     const PeerId successor =
         leaves ? leadership_.find_target(LeaderPlacement::Candidates::desired) : PeerId();
     if (successor != PeerId(0)) return leadership_.transfer_to(successor);
-    const bool is_catalog_done =
-        !data_goes_first(shards_.catalog(), shards_.data(), desired, context_.self) &&
-        reconcile(shards_.catalog(), desired);
-    // Otherwise the data shard alone would transfer its leadership to any of its voters.
-    if (leaves &&
-        std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
-      desired.push_back({context_.self, {}, port::ServerRole::voter});
-    members_.is_reconciled = reconcile(shards_.data(), desired) && is_catalog_done;
-    if (members_.is_reconciled) trouble_.clear();
+    reconcile();
   }
   leadership_.leave_if_unfit();
 }
 
+void MembershipReconciler::reconcile() {
+  Servers desired = desired_servers(members_.desired());
+  const bool is_catalog_done = !data_goes_first(catalog_.view, desired, context_.self) &&
+                               note_step(catalog_shard, pursue_members(catalog_, desired), desired);
+  // Otherwise the data shard alone would transfer its leadership to any of its voters.
+  if (find_server(desired, context_.self) == nullptr &&
+      std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
+    desired.push_back({context_.self, {}, port::ServerRole::voter});
+  const std::uint64_t version = catalog_.view.catalog().members_version;
+  catalog_.ask(
+      data_shard, [desired](ShardRunner& data) { return pursue_members(data, desired); },
+      [this, desired, is_catalog_done, version](const Result<port::MemberStep>& step) {
+        if (!note_step(data_shard, step, desired) || !is_catalog_done) return;
+        reconciled_version_ = version;
+        trouble_.clear();
+      });
+}
+
 /// Returns whether the shard's log names the desired members.
-bool MembershipReconciler::reconcile(Replica& replica, const Servers& desired) {
-  if (!replica.is_raft_leader()) return false;
-  const auto step =
-      replica.drive([&](auto& update) { return replica.group->pursue(context_.now, desired, update); });
-  auto& since = waiting_since_[replica.id.value];
+bool MembershipReconciler::note_step(ShardId shard, const Result<port::MemberStep>& step,
+                                     const Servers& desired) {
   const bool waits = step && (*step == port::MemberStep::settling || *step == port::MemberStep::catching_up);
-  since = waits ? std::optional(since.value_or(context_.now)) : std::nullopt;
-  if (since && context_.now - *since >= member_patience) report_unreachable(replica, desired);
+  if (!waits) {
+    waiting_since_.erase(shard);
+  } else if (context_.now - waiting_since_.try_emplace(shard, context_.now).first->second >=
+             member_patience) {
+    report_unreachable(shard, desired);
+  }
   if (!step && step.error() != errc::no_quorum) report(step.error().text());
   return step && *step == port::MemberStep::done;
 }
 
 /// Before the next change, each remaining voter must have the last one, and a future voter must catch up.
-void MembershipReconciler::report_unreachable(const Replica& replica, const Servers& desired) {
-  for (const port::Server& server : replica.group->members()) {
+void MembershipReconciler::report_unreachable(ShardId shard, const Servers& desired) {
+  for (const port::Server& server : catalog_.view.raft(shard).members) {
     const port::Server* const stays = find_server(desired, server.id);
-    if (stays == nullptr || !is_voter(*stays) || reports_.is_heard(server.id)) continue;
+    if (stays == nullptr || !is_voter(*stays) || members_.is_heard(server.id)) continue;
     return report("waiting for peer " + std::to_string(server.id.value) + " at " + server.address +
                   ", which is unreachable; restart, remove or replace it");
   }

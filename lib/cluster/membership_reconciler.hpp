@@ -3,8 +3,9 @@
 // members to the catalog. The leader then takes the logs there, one step per heartbeat, so that another
 // leader can continue.
 
+#include <cstdint>
+#include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,17 +13,12 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the catalog's strand.
 class MembershipReconciler {
  public:
-  MembershipReconciler(Context& context, ShardSet& shards, const PeerReports& reports,
-                       ClusterMembers& members, LeaderPlacement& leadership)
-      : context_(context),
-        shards_(shards),
-        reports_(reports),
-        members_(members),
-        leadership_(leadership),
-        waiting_since_(shards.size()) {}
+  MembershipReconciler(ShardRunner& catalog, const ClusterMembers& members,
+                       LeaderPlacement& leadership) noexcept
+      : context_(catalog.services.context), catalog_(catalog), members_(members), leadership_(leadership) {}
 
   /// Checks and proposes an `engine::ChangeMembers`.
   void admit(const std::shared_ptr<CommandRequest>& request);
@@ -35,17 +31,19 @@ class MembershipReconciler {
   Error check(const engine::ChangeMembers& change, const Servers& actual) const;
   Error check_majority(const engine::ChangeMembers& change, const Servers& actual,
                        const Servers& desired) const;
-  bool reconcile(Replica& replica, const Servers& desired);
-  void report_unreachable(const Replica& replica, const Servers& desired);
+  void reconcile();
+  bool note_step(ShardId shard, const Result<port::MemberStep>& step, const Servers& desired);
+  void report_unreachable(ShardId shard, const Servers& desired);
   void report(const std::string& trouble);
 
   Context& context_;
-  ShardSet& shards_;
-  const PeerReports& reports_;
-  ClusterMembers& members_;
+  ShardRunner& catalog_;
+  const ClusterMembers& members_;
   LeaderPlacement& leadership_;
-  /// By shard id: since when a step has waited for followers.
-  std::vector<std::optional<SteadyTime>> waiting_since_;
+  /// The `CatalogView::members_version` at which the logs of all shards named exactly the desired members.
+  std::uint64_t reconciled_version_ = 0;
+  /// Since when a step has waited for followers.
+  std::map<ShardId, SteadyTime> waiting_since_;
   /// The obstacle that was logged last.
   std::string trouble_;
 };

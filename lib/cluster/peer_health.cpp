@@ -48,7 +48,7 @@ const port::PeerView* row_of(const port::ClusterView& view, PeerId peer) {
 void PeerHealth::poll() {
   const Context& context = services_.context;
   StorageMonitor& storage = services_.storage;
-  if (!context.is_running()) return;
+  if (!context.life.is_running()) return;
   // Without writes, nothing else would notice that there is space again.
   if (!storage.accepts_sends() && !storage.is_retrying() && context.now >= measure_disk_at_) {
     measure_disk_at_ = context.now + disk_measure_pause;
@@ -61,21 +61,18 @@ void PeerHealth::poll() {
 }
 
 PeerProblem PeerHealth::own_problem() const {
-  const auto any_shard = [this](auto has) {
-    return std::ranges::any_of(shards_.replicated(),
-                               [&has](const ShardRunner& shard) { return has(shard.replica); });
-  };
-  if (any_shard([](const Replica& one) { return one.stopped == errc::version_mismatch; }))
+  const Role catalog = view_.role(catalog_shard);
+  const Role data = view_.role(data_shard);
+  if (catalog.stopped == errc::version_mismatch || data.stopped == errc::version_mismatch)
     return PeerProblem::version_too_old;
   // Before the rest, because a rebuild needs space too.
-  if (!services_.storage.accepts_sends() || services_.writer.is_retrying() || receiver_.lacks_space())
+  if (!services_.storage.accepts_sends() || services_.writer.is_retrying() || catalog.lacks_space ||
+      data.lacks_space)
     return PeerProblem::disk_full;
-  if (services_.storage.is_full_or_stalled()) return PeerProblem::disk_stalled;
-  if (any_shard([](const Replica& one) { return one.raft.lost_through.has_value(); }))
-    return PeerProblem::old_copy;
-  if (!shards_.can_lead()) return PeerProblem::shard_stopped;
-  const bool receives = any_shard([this](const Replica& one) { return receiver_.is_receiving(one); });
-  return receives ? PeerProblem::receiving_snapshot : PeerProblem::none;
+  if (services_.storage.is_full_or_stalled(services_.context.now)) return PeerProblem::disk_stalled;
+  if (catalog.is_old_copy || data.is_old_copy) return PeerProblem::old_copy;
+  if (!view_.can_lead()) return PeerProblem::shard_stopped;
+  return catalog.is_receiving || data.is_receiving ? PeerProblem::receiving_snapshot : PeerProblem::none;
 }
 
 void PeerHealth::log_change(PeerId peer, PeerProblem problem) {
@@ -114,22 +111,22 @@ void PeerHealth::track_progress(const port::PeerView& peer) {
   const Progress now{peer.progress->applied, services_.context.now};
   Progress& known = progress_.try_emplace(peer.server.id, now).first->second;
   const bool is_excused =
-      now.applied >= shards_.data().machine->applied() || reported_by(peer.server.id) != PeerProblem::none;
+      now.applied >= data_.machine->applied() || reported_by(peer.server.id) != PeerProblem::none;
   if (now.applied != known.applied || is_excused) known = now;
 }
 
 /// By the peer's newest report on any shard.
 PeerProblem PeerHealth::reported_by(PeerId peer) const {
-  const PeerReports::Report* newest = nullptr;
-  for (const ShardRunner& shard : shards_.replicated()) {
-    const auto* found = reports_.recent(shard.replica.id, peer);
+  const PeerReport* newest = nullptr;
+  for (const ShardId shard : leader_shards) {
+    const PeerReport* const found = members_.recent_report(shard, peer);
     if (found != nullptr && (newest == nullptr || found->at >= newest->at)) newest = found;
   }
   if (newest == nullptr) return PeerProblem::none;
   const port::Standing& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
   // An older version names no problem.
-  if (report.entry_version != 0 && report.entry_version < shards_.data().raft.entry_version)
+  if (report.entry_version != 0 && report.entry_version < data_.raft.entry_version)
     return PeerProblem::version_too_old;
   if (!report.may_lead) return PeerProblem::shard_stopped;
   return report.is_full ? PeerProblem::disk_full_or_stalled : PeerProblem::none;
@@ -139,11 +136,11 @@ PeerProblem PeerHealth::problem_of(PeerId peer) const {
   const Context& context = services_.context;
   if (peer == context.self) return own_problem();
   if (const PeerProblem reported = reported_by(peer); reported != PeerProblem::none) return reported;
-  for (const ShardRunner& shard : shards_.replicated()) {
-    if (sender_.in_progress(shard.replica, peer) != nullptr) return PeerProblem::receiving_snapshot;
+  for (const ShardId shard : leader_shards) {
+    if (view_.raft(shard).peers.receiving.contains(peer)) return PeerProblem::receiving_snapshot;
   }
   const auto progress = progress_.find(peer);
-  const port::Consensus& data = *shards_.data().group;
+  const port::Consensus& data = *data_.group;
   const bool is_stuck = data.leading() && data.term() == term_ && progress != progress_.end() &&
                         context.now - progress->second.at >= progress_patience + 2 * context.election_timeout;
   return is_stuck ? PeerProblem::not_applying : PeerProblem::none;
@@ -153,7 +150,7 @@ PeerProblem PeerHealth::problem_of(PeerId peer) const {
 Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) const {
   if (peer == services_.context.self) return Reachability::reachable;
   if (!services_.context.network->unsent_bytes(peer)) return Reachability::unreachable;
-  if (reports_.is_heard(peer)) return Reachability::reachable;
+  if (members_.is_heard(peer)) return Reachability::reachable;
   return expects_messages ? Reachability::unreachable : Reachability::unknown;
 }
 
@@ -168,13 +165,12 @@ void PeerHealth::take_view(const port::Standing& report) {
 
 /// The members by this peer's own logs and catalog.
 void PeerHealth::list_members(port::ClusterView& view) const {
-  const Replica& data = shards_.data();
-  const Replica& catalog = shards_.catalog();
+  view_.update_raft();
   view.self = services_.context.self;
-  view.serving = shards_.active_leader();
-  view.last = data.group->last();
-  view.progress = data.progress();
-  const auto actual = data.group->members();
+  view.serving = view_.active_leader();
+  view.last = data_.group->last();
+  view.progress = data_.progress();
+  const auto actual = data_.group->members();
   for (const port::Server& server : actual) view.peers.push_back(describe(server));
 
   const auto add = [&view](const port::Server& server, port::PeerStage stage, bool drained) {
@@ -184,14 +180,14 @@ void PeerHealth::list_members(port::ClusterView& view) const {
     peer.drained = drained;
   };
   // After a crash the tables may still name peers that were removed. A new peer has no other list yet.
-  if (!catalog.knows_access() && find_server(actual, view.self) != nullptr) return;
+  if (!view_.knows_access() && find_server(actual, view.self) != nullptr) return;
   for (const auto& [address, row] : members_.desired()) {
     if (row.peer != PeerId(0) && find_server(actual, row.peer) != nullptr) continue;
     const auto stage = row.peer == PeerId(0) ? port::PeerStage::awaited : port::PeerStage::joining;
     add({row.peer, address, port::ServerRole::standby}, stage, row.drained);
   }
-  if (catalog.is_stopped()) return;  // it learns of no changes
-  for (const port::Server& server : catalog.group->members()) {
+  if (view_.is_stopped(catalog_shard)) return;  // it learns of no changes
+  for (const port::Server& server : view_.raft(catalog_shard).members) {
     if (find_server(actual, server.id) == nullptr && members_.stage_of(server) == port::PeerStage::leaving)
       add(server, port::PeerStage::leaving, false);
   }
@@ -199,7 +195,6 @@ void PeerHealth::list_members(port::ClusterView& view) const {
 
 /// A member of the data shard.
 port::PeerView PeerHealth::describe(const port::Server& server) const {
-  const Replica& data = shards_.data();
   port::PeerView peer;
   peer.server = server;
   peer.stage = members_.stage_of(server);
@@ -207,17 +202,19 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
   if (peer.stage == port::PeerStage::member && members_.has_lost_shard(server.id))
     peer.stage = port::PeerStage::damaged;
   peer.drained = members_.is_drained(server.id);
-  if (const auto heard = reports_.heard_at(server.id))
-    peer.silent_for = std::chrono::duration_cast<Milliseconds>(services_.context.now - *heard);
+  if (const auto heard = members_.heard_at(server.id))
+    peer.silent_for =
+        std::chrono::duration_cast<Milliseconds>(std::max(services_.context.now, *heard) - *heard);
   if (server.id == services_.context.self) {
-    peer.progress = data.progress();
-    if (data.group->leading()) peer.has = data.group->last();
-  } else if (data.group->leading()) {
-    peer.has = data.group->match(server.id);
-    peer.lacks_bytes = data.group->bytes_behind(*peer.has);
-    if (const auto* snapshot = sender_.in_progress(data, server.id))
-      peer.lacks_bytes += snapshot->bytes_to_send();
-    const auto* report = reports_.last(data.id, server.id);
+    peer.progress = data_.progress();
+    if (data_.group->leading()) peer.has = data_.group->last();
+  } else if (data_.group->leading()) {
+    peer.has = data_.group->match(server.id);
+    peer.lacks_bytes = data_.group->bytes_behind(*peer.has);
+    const PeerTable& peers = data_.raft.peers;
+    if (const auto found = peers.receiving.find(server.id); found != peers.receiving.end())
+      peer.lacks_bytes += found->second;
+    const PeerReport* const report = peers.report_of(server.id);
     if (report != nullptr && report->status.view) peer.progress = report->status.view->progress;
   }
   return peer;
@@ -226,13 +223,12 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
 port::ClusterView PeerHealth::view() const {
   port::ClusterView view;
   list_members(view);
-  const Replica& data = shards_.data();
   const port::ClusterView& leaders = leaders_view_;
-  const bool leads = !data.is_stopped() && data.group->leading();
+  const bool leads = !data_.is_stopped() && data_.group->leading();
   const bool was_told = !leads && leaders.self != view.self && !leaders.peers.empty() &&
-                        reports_.is_recent(leaders_view_at_) &&
-                        (data.is_stopped() || leaders.self == data.group->leader());
-  if (was_told && data.is_stopped()) view.serving = leaders.serving;
+                        services_.context.is_recent(leaders_view_at_) &&
+                        (data_.is_stopped() || leaders.self == data_.group->leader());
+  if (was_told && data_.is_stopped()) view.serving = leaders.serving;
   if (view.serving != PeerId(0) && reachability_of(view.serving, true) != Reachability::reachable)
     view.serving = PeerId(0);
   if (!leads && view.serving == PeerId(0)) {
@@ -256,13 +252,12 @@ port::ClusterView PeerHealth::view() const {
 
 /// Without a leader, only voters talk to each other: they ask for votes.
 void PeerHealth::complete_without_leader(port::ClusterView& view) const {
-  const Replica& data = shards_.data();
-  const bool campaigns = shards_.can_lead() && votes_on(data, view.self);
+  const bool campaigns = view_.can_lead() && members_.votes_on(data_shard, view.self);
   for (port::PeerView& peer : view.peers) {
     const PeerId id = peer.server.id;
     if (id == PeerId(0)) continue;
     peer.reachability =
-        reachability_of(id, (campaigns && is_voter(peer.server)) || id == data.group->leader());
+        reachability_of(id, (campaigns && is_voter(peer.server)) || id == data_.group->leader());
     if (id == view.self) peer.problem = own_problem();
   }
 }

@@ -5,23 +5,15 @@
 #include <map>
 
 #include "cluster/cluster_members.hpp"
-#include "cluster/snapshot_receiver.hpp"
-#include "cluster/snapshot_sender.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// Except for `own_problem`, it is only for the data shard. **Thread** the shard's strand.
 class PeerHealth {
  public:
-  PeerHealth(const ShardServices& services, const ShardSet& shards, const PeerReports& reports,
-             const ClusterMembers& members, const SnapshotSender& sender,
-             const SnapshotReceiver& receiver) noexcept
-      : services_(services),
-        shards_(shards),
-        reports_(reports),
-        members_(members),
-        sender_(sender),
-        receiver_(receiver) {}
+  PeerHealth(ShardRunner& shard, const ClusterMembers& members) noexcept
+      : services_(shard.services), view_(shard.view), data_(shard.replica), members_(members) {}
 
   /// Logs a change of this peer's own problem.
   void poll();
@@ -55,12 +47,10 @@ class PeerHealth {
   void track_progress(const port::PeerView& peer);
   void log_change(PeerId peer, port::PeerProblem problem);
 
-  ShardServices services_;
-  const ShardSet& shards_;
-  const PeerReports& reports_;
+  const ShardServices& services_;
+  NodeView& view_;
+  const Replica& data_;
   const ClusterMembers& members_;
-  const SnapshotSender& sender_;
-  const SnapshotReceiver& receiver_;
   std::map<PeerId, Logged> logged_;
   std::map<PeerId, Progress> progress_;
   /// The term in which `progress_` was collected.

@@ -1,6 +1,5 @@
 #include "cluster/shard_repair.hpp"
 
-#include <algorithm>
 #include <chrono>
 #include <variant>
 
@@ -8,140 +7,85 @@ namespace peerq::node {
 namespace {
 
 constexpr auto rebuild_request_pause = std::chrono::milliseconds(500);
-constexpr auto quarantine_retry = std::chrono::minutes(1);
 
 }  // namespace
 
-/// No peer can help with entries of a newer version, or with a group that has stopped. The files of a shard
-/// that has lost entries are old, not corrupt, so they are not copied.
-ShardRepair::Phase ShardRepair::phase_of(const Replica& replica) const {
-  const Repair& repair = repairs_[replica.id.value];
-  if (replica.stopped != errc::corrupt || repair.has_failed || replica.group->stopped() != errc::ok)
-    return Phase::none;
-  return repair.is_quarantined || replica.raft.lost_through ? Phase::requesting : Phase::quarantine;
-}
-
-bool ShardRepair::needs_quarantine() const {
-  const auto waits = [this](const ShardRunner& shard) {
-    return phase_of(shard.replica) == Phase::quarantine;
-  };
-  return services_.context.is_running() && std::ranges::any_of(shards_.replicated(), waits);
-}
-
-SteadyTime ShardRepair::next_deadline() const {
-  return needs_quarantine() ? quarantine_at_ : SteadyTime::never();
-}
-
-void ShardRepair::poll_quarantine() {
-  const Context& context = services_.context;
-  if (context.now < next_deadline()) return;
-  quarantine_at_ = SteadyTime::never();
-  services_.strand.offload(
-      port::Lane::helper,
-      [&context] {
-        return context.store->set_aside(
-            [&context](auto, auto) { return context.is_closing() ? errc::closed : Result<void>(); });
-      },
-      [this](const Result<std::string>& directory) { quarantined(directory); });
-}
-
-void ShardRepair::quarantined(const Result<std::string>& directory) {
-  Observer& observer = *services_.context.observer;
-  quarantine_at_ = directory ? SteadyTime() : services_.context.now + quarantine_retry;
-  if (!directory) {
-    if (directory.error() == errc::closed) return;
-    return observer.log(LogLevel::error,
-                        "cannot copy the corrupt files before the rebuild; retrying in a minute: " +
-                            directory.error().text());
-  }
-  if (!directory->empty())
-    observer.log(LogLevel::warning, "the corrupt files were copied for inspection to " + *directory);
-  for (const ShardRunner& shard : shards_.replicated()) {
-    if (phase_of(shard.replica) != Phase::quarantine) continue;
-    repairs_[shard.replica.id.value].is_quarantined = true;
-    observer.log(LogLevel::info, shard.replica.name + " shard: requesting a snapshot from the other peers");
-  }
-}
-
 /// This peer does not know the leader. It answers whoever sends a status report, which only a leader does
 /// unasked.
-void ShardRepair::on_message(Replica& replica, PeerId from, port::PeerWord& message) {
+void ShardRepair::on_message(PeerId from, port::PeerWord& message) {
   Context& context = services_.context;
-  if (phase_of(replica) != Phase::requesting) return;
-  if (auto* chunk = std::get_if<port::StateChunk>(&message.what))
-    return receiver_.on_chunk(replica, from, *chunk);
+  if (replica_.repair_phase() != RepairPhase::requesting) return;
+  if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver_.on_chunk(from, *chunk);
   if (const auto* offer = std::get_if<port::StateOffer>(&message.what))
-    return receiver_.on_offer(replica, from, *offer);
-  SteadyTime& request_at = repairs_[replica.id.value].request_at;
-  if (!std::holds_alternative<port::Standing>(message.what) || context.now < request_at) return;
-  request_at = context.now + rebuild_request_pause;
-  context.send(from, {replica.id, port::StateWanted{port::new_stream, replica.promised_through().value}});
+    return receiver_.on_offer(from, *offer);
+  if (!std::holds_alternative<port::Standing>(message.what) || context.now < request_at_) return;
+  request_at_ = context.now + rebuild_request_pause;
+  context.send(from, {replica_.id, port::StateWanted{port::new_stream, replica_.promised_through().value}});
 }
 
 /// A closing peer leaves a rebuild to its next run, which finds the snapshot named in the log.
-bool ShardRepair::poll(ShardRunner& shard) {
-  Replica& replica = shard.replica;
-  if (replica.is_stopped()) {
-    const Phase phase = phase_of(replica);
-    if (phase == Phase::none) receiver_.reset(replica);
-    if (phase == Phase::quarantine) receiver_.poll(replica);  // drops a transfer that began before the stop
-    if (phase != Phase::requesting || services_.context.is_closing()) return false;
+bool ShardRepair::poll() {
+  if (replica_.is_stopped()) {
+    const RepairPhase phase = replica_.repair_phase();
+    if (phase == RepairPhase::none) receiver_.reset();
+    if (phase == RepairPhase::quarantine) receiver_.poll();  // drops a transfer that began before the stop
+    if (phase != RepairPhase::requesting || services_.context.life.is_closing()) return false;
   }
-  receiver_.poll(replica);
-  if (!replica.raft.installing || !replica.raft.is_install_logged || !services_.storage.tables.idle())
-    return false;
+  receiver_.poll();
+  if (!replica_.raft.installing || !replica_.raft.is_install_logged) return false;
   // A stopped shard's log is opened again, so no write may be on its way.
-  if (replica.is_stopped() && (!services_.writer.idle() || services_.writer.has_work()))
+  if (replica_.is_stopped() && services_.writer.has_writes_of(replica_.id))
     return services_.writer.hurry(), false;
-  return install(shard);
+  if (!services_.tables.try_lock(replica_.id)) return false;
+  const bool is_installed = install();
+  services_.tables.unlock(true);
+  return is_installed;
 }
 
-bool ShardRepair::install(ShardRunner& shard) {
-  Replica& replica = shard.replica;
-  TableWrites& tables = services_.storage.tables;
-  if (tables.checkpoint == replica.id) tables.stop_waiting();
-  const port::SnapshotMeta snapshot = *replica.raft.installing;
-  auto installed = services_.context.store->take_over(replica.id, snapshot);
-  receiver_.reset(replica);
-  if (installed.error() == errc::node_failed) return shards_.fail_node("state", installed.error()), false;
-  if (installed) replica.attach_machine();
-  if (installed && replica.is_stopped()) installed = restart(replica);
-  if (!installed) return give_up(shard, installed.error()), false;
-  replica.raft.horizon.snapshot_installed();
-  replica.saved = snapshot;
-  replica.unsaved.log_bytes = replica.log.bytes();
-  replica.unsaved.has_changed = true;
-  replica.effects.clear();
-  shard.ticker.invalidate();
+bool ShardRepair::install() {
+  replica_.drop_waiting_checkpoint();
+  const port::SnapshotMeta snapshot = *replica_.raft.installing;
+  auto installed = services_.context.store->take_over(replica_.id, snapshot);
+  receiver_.reset();
+  if (installed.error() == errc::node_failed) return services_.context.fail_node(installed.error()), false;
+  if (installed) replica_.attach_machine();
+  if (installed && replica_.is_stopped()) installed = restart();
+  if (!installed) return give_up(installed.error()), false;
+  replica_.raft.horizon.snapshot_installed();
+  replica_.saved = snapshot;
+  replica_.unsaved.log_bytes = replica_.log.bytes().value();
+  replica_.unsaved.has_changed = true;
+  replica_.effects.clear();
+  shard_.ticker.invalidate();
   return true;
 }
 
-Result<void> ShardRepair::restart(Replica& replica) {
+Result<void> ShardRepair::restart() {
   Context& context = services_.context;
   ShardParts parts;
-  if (auto opened = reopen_(context, replica.id, parts); !opened) return opened;
-  replica.adopt(std::move(parts));
-  if (auto loaded = replica.load_log(); !loaded) return loaded;
-  repairs_[replica.id.value] = {};
-  replica.stopped = {};
-  replica.raft.lost_through.reset();
-  replica.raft.digest_check = {};
-  replica.raft.read_barrier = {};
-  replica.committed = replica.machine->applied();
-  replica.durable = replica.group->last();
-  replica.start_group();
-  context.observer->log(LogLevel::info, replica.name + " shard: rebuilt; continuing from entry " +
-                                            std::to_string(replica.committed.value));
-  context.observer->event(NodeEvent::shard_rebuilt, replica.name, 1);
+  if (auto opened = reopen_(context, replica_.id, parts); !opened) return opened;
+  replica_.adopt(std::move(parts));
+  if (auto loaded = replica_.load_log(); !loaded) return loaded;
+  request_at_ = {};
+  replica_.stopped = {};
+  replica_.raft.repair = {};
+  replica_.raft.digest_check = {};
+  replica_.raft.read_barrier = {};
+  replica_.committed = replica_.machine->applied();
+  replica_.durable = replica_.group->last();
+  replica_.start_group();
+  context.observer->log(LogLevel::info, replica_.name + " shard: rebuilt; continuing from entry " +
+                                            std::to_string(replica_.committed.value));
+  context.observer->event(NodeEvent::shard_rebuilt, replica_.name, 1);
   return {};
 }
 
-void ShardRepair::give_up(ShardRunner& shard, const Error& error) {
-  shard.stop(error);
-  repairs_[shard.replica.id.value].has_failed = true;
-  shard.replica.raft.lost_through.reset();
-  services_.context.observer->log(LogLevel::error, shard.replica.name + " shard: the rebuild failed: " +
-                                                       error.text() + "; replace this peer");
+void ShardRepair::give_up(const Error& error) {
+  shard_.stop(error);
+  replica_.raft.repair.has_failed = true;
+  replica_.raft.repair.lost_through.reset();
+  services_.context.observer->log(
+      LogLevel::error, replica_.name + " shard: the rebuild failed: " + error.text() + "; replace this peer");
 }
 
 }  // namespace peerq::node

@@ -37,54 +37,55 @@ Result<std::optional<port::SnapshotMeta>> store_chunks(port::StateReceiver& tabl
 
 }  // namespace
 
-bool SnapshotReceiver::is_receiving(const Replica& replica) const noexcept {
-  const auto& incoming = slots_[replica.id.value].incoming;
-  return incoming && incoming->is_rebuild == replica.is_stopped();
+bool SnapshotReceiver::is_receiving() const noexcept {
+  return incoming_ && incoming_->is_rebuild == replica_.is_stopped();
 }
 
-std::optional<SnapshotReceiver::Incoming>& SnapshotReceiver::incoming_of(const Replica& replica) {
-  auto& incoming = slots_[replica.id.value].incoming;
-  if (!is_receiving(replica)) incoming.reset();
-  return incoming;
+std::optional<SnapshotReceiver::Incoming>& SnapshotReceiver::current() {
+  if (!is_receiving()) incoming_.reset();
+  return incoming_;
 }
 
-void SnapshotReceiver::reset(Replica& replica) {
-  slots_[replica.id.value] = {};
-  replica.raft.installing.reset();
+void SnapshotReceiver::reset() {
+  incoming_.reset();
+  retry_at_ = {};
+  replica_.raft.installing.reset();
 }
 
 /// The newest offer wins. A repeated one means that the leader has heard nothing.
-void SnapshotReceiver::on_offer(Replica& replica, PeerId from, const port::StateOffer& offer) {
+void SnapshotReceiver::on_offer(PeerId from, const port::StateOffer& offer) {
   Context& context = services_.context;
-  if (!is_useful(replica, from, offer) || replica.raft.installing || context.is_closing()) return;
-  auto& incoming = incoming_of(replica);
+  if (!is_useful(replica_, from, offer) || replica_.raft.installing || context.life.is_closing()) return;
+  auto& incoming = current();
   if (incoming && incoming->from == from && incoming->stream == offer.stream) {
     if (context.now - incoming->progress_at < snapshot_silence_max / 2) return;
     incoming->progress_at = context.now;
     incoming->requested = incoming->arrived;
-    return request_chunks(replica.id, *incoming);
+    return request_chunks(*incoming);
   }
   incoming.reset();
-  if (context.now < slots_[replica.id.value].retry_at) return;
-  auto tables = context.store->receive(replica.id);
-  if (!tables) return failed(replica, tables.error());
-  if (*tables == nullptr) return;  // earlier staging tables are being removed; the offer comes again
-  incoming = Incoming{from, offer.term, offer.stream, replica.is_stopped(), std::move(*tables), context.now};
-  context.observer->log(LogLevel::info, replica.name + " shard: receiving a snapshot up to entry " +
+  if (context.now < retry_at_) return;
+  auto tables = context.store->receive(replica_.id);
+  if (!tables) return failed(tables.error());
+  // The `TableCollector` must first remove earlier staging tables. The offer comes again.
+  if (*tables == nullptr) return context.life.wake_all();
+  incoming = Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables), context.now};
+  context.observer->log(LogLevel::info, replica_.name + " shard: receiving a snapshot up to entry " +
                                             std::to_string(offer.meta.index.value) + " from peer " +
                                             std::to_string(from.value));
-  request_chunks(replica.id, *incoming);
+  request_chunks(*incoming);
 }
 
-void SnapshotReceiver::request_chunks(ShardId shard, Incoming& incoming) const {
+void SnapshotReceiver::request_chunks(Incoming& incoming) const {
   for (; !incoming.has_all && incoming.requested < incoming.stored + limits::state_chunks_ahead;
        ++incoming.requested)
-    services_.context.send(incoming.from, {shard, port::StateWanted{incoming.stream, incoming.requested}});
+    services_.context.send(incoming.from,
+                           {replica_.id, port::StateWanted{incoming.stream, incoming.requested}});
 }
 
 /// A chunk that follows a lost one is dropped, and both are requested again.
-void SnapshotReceiver::on_chunk(const Replica& replica, PeerId from, port::StateChunk& chunk) {
-  auto& incoming = incoming_of(replica);
+void SnapshotReceiver::on_chunk(PeerId from, port::StateChunk& chunk) {
+  auto& incoming = current();
   if (!incoming || incoming->from != from || incoming->stream != chunk.stream || incoming->has_all) return;
   incoming->progress_at = services_.context.now;
   if (chunk.chunk == snapshot_abandoned) return incoming.reset();
@@ -95,65 +96,61 @@ void SnapshotReceiver::on_chunk(const Replica& replica, PeerId from, port::State
   ++incoming->arrived;
 }
 
-void SnapshotReceiver::poll(Replica& replica) {
-  auto& incoming = incoming_of(replica);
-  if (!incoming || replica.raft.installing) return;
+void SnapshotReceiver::poll() {
+  auto& incoming = current();
+  if (!incoming || replica_.raft.installing) return;
   // The leader of an earlier term sends nothing more.
-  const bool is_current = replica.is_stopped() || incoming->term == replica.group->term();
-  if (!is_current || services_.context.is_closing()) return incoming.reset();
-  // A running checkpoint ends with a read snapshot of the tables, so this waits for the gap before the next
-  // one.
+  const bool is_current = replica_.is_stopped() || incoming->term == replica_.group->term();
+  if (!is_current || services_.context.life.is_closing()) return incoming.reset();
   const bool has_work = !incoming->chunks.empty() || incoming->has_all;
-  if (has_work && !incoming->is_storing && !services_.storage.tables.writes_checkpoint())
-    store(replica, *incoming);
+  if (has_work && !incoming->is_storing && services_.tables.try_lock(replica_.id)) store(*incoming);
 }
 
-void SnapshotReceiver::store(Replica& replica, Incoming& incoming) {
+void SnapshotReceiver::store(Incoming& incoming) {
   incoming.is_storing = true;
-  ++services_.storage.tables.others;
   const std::size_t count = incoming.chunks.size();
   services_.strand.offload(
       port::Lane::checkpoint,
       [tables = incoming.tables, chunks = std::exchange(incoming.chunks, {}), are_last = incoming.has_all] {
         return store_chunks(*tables, chunks, are_last);
       },
-      [this, &replica, count,
-       tables = incoming.tables](const Result<std::optional<port::SnapshotMeta>>& stored) {
-        --services_.storage.tables.others;
-        auto& current = incoming_of(replica);
-        if (!current || current->tables != tables) return;  // dropped meanwhile
-        if (!stored) return failed(replica, stored.error());
-        current->is_storing = false;
-        current->stored += count;
-        *stored ? log_install(replica, **stored) : request_chunks(replica.id, *current);
+      [this, count, tables = incoming.tables](const Result<std::optional<port::SnapshotMeta>>& stored) {
+        services_.tables.unlock(true);
+        auto& transfer = current();
+        if (!transfer || transfer->tables != tables) return;  // dropped meanwhile
+        if (!stored) return failed(stored.error());
+        transfer->is_storing = false;
+        transfer->stored += count;
+        *stored ? log_install(**stored) : request_chunks(*transfer);
       });
 }
 
-void SnapshotReceiver::failed(const Replica& replica, const Error& error) {
+void SnapshotReceiver::failed(const Error& error) {
   Context& context = services_.context;
-  slots_[replica.id.value] = {std::nullopt, context.now + receive_retry};
-  if (error == errc::node_failed) return shards_.fail_node("state", error);
-  if (error == errc::storage_full) lacks_space_until_ = context.now + no_space_memory;
+  incoming_.reset();
+  retry_at_ = context.now + receive_retry;
+  if (error == errc::node_failed) return context.fail_node(error);
+  if (error == errc::storage_full) replica_.raft.repair.lacks_space_until = context.now + no_space_memory;
   context.observer->log(LogLevel::warning,
-                        replica.name + " shard: cannot install a snapshot: " + error.text());
+                        replica_.name + " shard: cannot install a snapshot: " + error.text());
 }
 
 /// Restarts the log after the snapshot, with a record that names it.
-void SnapshotReceiver::log_install(Replica& replica, const port::SnapshotMeta& snapshot) {
+void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   Context& context = services_.context;
-  auto& incoming = incoming_of(replica);
-  const bool is_taken = replica.drive([&](port::ReplicatorUpdate& update) {
-    replica.is_stopped()
-        ? replica.group->begin_anew(snapshot, update)
-        : replica.group->install(context.now, incoming->from, incoming->term, snapshot, update);
+  auto& incoming = current();
+  const bool is_taken = replica_.drive([&](port::ReplicatorUpdate& update) {
+    replica_.is_stopped()
+        ? replica_.group->begin_anew(snapshot, update)
+        : replica_.group->install(context.now, incoming->from, incoming->term, snapshot, update);
     return update.install;
   });
   if (!is_taken) return incoming.reset();  // the log has caught up, or the leader has changed
-  replica.raft.installing = snapshot;
-  replica.raft.is_install_logged = false;
+  replica_.raft.installing = snapshot;
+  replica_.raft.is_install_logged = false;
   services_.writer.hurry();
   // Nobody can tell whether the snapshot includes what this peer had proposed up to its index.
-  replica.log.drop_truncated(
+  replica_.log.drop_truncated(
       [&](const InFlightEntry& entry) { return entry.index <= snapshot.index; },
       [&](const RequestPointer& request) { context.results.finish(request, errc::outcome_unknown); });
 }

@@ -6,26 +6,24 @@
 #include <optional>
 #include <vector>
 
-#include "shard/shard_set.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class SnapshotReceiver {
  public:
-  SnapshotReceiver(const ShardServices& services, ShardSet& shards)
-      : services_(services), shards_(shards), slots_(shards.size()) {}
+  explicit SnapshotReceiver(ShardRunner& shard) noexcept
+      : services_(shard.services), replica_(shard.replica) {}
 
-  void on_offer(Replica& replica, PeerId from, const port::StateOffer& offer);
-  void on_chunk(const Replica& replica, PeerId from, port::StateChunk& chunk);
+  void on_offer(PeerId from, const port::StateOffer& offer);
+  void on_chunk(PeerId from, port::StateChunk& chunk);
   /// Stores the chunks that have arrived. When the snapshot is complete, it sets `RaftState::installing`.
-  void poll(Replica& replica);
-  /// Drops the shard's transfer. Its staging tables become obsolete, unless they were installed.
-  void reset(Replica& replica);
+  void poll();
+  /// Drops the transfer. Its staging tables become obsolete, unless they were installed.
+  void reset();
 
-  bool is_receiving(const Replica& replica) const noexcept;
-  /// Whether a snapshot has recently found no space.
-  bool lacks_space() const noexcept { return services_.context.now < lacks_space_until_; }
+  bool is_receiving() const noexcept;
 
  private:
   struct Incoming {
@@ -46,23 +44,18 @@ class SnapshotReceiver {
     std::uint64_t requested = 0;
     bool has_all = false;
   };
-  struct Slot {
-    std::optional<Incoming> incoming;
-    /// After a failure no transfer starts before this time.
-    SteadyTime retry_at;
-  };
 
-  std::optional<Incoming>& incoming_of(const Replica& replica);
-  void request_chunks(ShardId shard, Incoming& incoming) const;
-  void store(Replica& replica, Incoming& incoming);
-  void failed(const Replica& replica, const Error& error);
-  void log_install(Replica& replica, const port::SnapshotMeta& snapshot);
+  std::optional<Incoming>& current();
+  void request_chunks(Incoming& incoming) const;
+  void store(Incoming& incoming);
+  void failed(const Error& error);
+  void log_install(const port::SnapshotMeta& snapshot);
 
-  ShardServices services_;
-  ShardSet& shards_;
-  /// By shard id.
-  std::vector<Slot> slots_;
-  SteadyTime lacks_space_until_;
+  const ShardServices& services_;
+  Replica& replica_;
+  std::optional<Incoming> incoming_;
+  /// After a failure no transfer starts before this time.
+  SteadyTime retry_at_;
 };
 
 }  // namespace peerq::node

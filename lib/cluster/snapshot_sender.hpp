@@ -6,10 +6,10 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <vector>
 
-#include "cluster/peer_reports.hpp"
-#include "shard/shard_set.hpp"
+#include "cluster/cluster_members.hpp"
+#include "cluster/snapshot_limits.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
@@ -49,44 +49,42 @@ inline std::uint64_t log_bytes_kept_for(const OutgoingSnapshots& snapshots) noex
   return bytes;
 }
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class SnapshotSender {
  public:
-  SnapshotSender(const ShardServices& services, const ShardSet& shards, PeerReports& reports)
-      : services_(services), reports_(reports), outgoing_(shards.size()) {}
+  SnapshotSender(ShardRunner& shard, const ClusterMembers& members, SnapshotLimits& shared_limits) noexcept
+      : services_(shard.services),
+        shard_(shard),
+        replica_(shard.replica),
+        members_(members),
+        limits_(shared_limits) {}
 
   /// Offers, reads and sends what the shard's followers need.
-  void poll(ShardRunner& shard);
-  /// When `poll` must run again. Valid after all shards were polled since `begin_poll`.
+  void poll();
+  /// When `poll` must run again.
   SteadyTime next_deadline() const noexcept { return poll_at_; }
-  void begin_poll() noexcept { poll_at_ = SteadyTime::never(); }
-  void on_wanted(ShardRunner& shard, PeerId from, const port::StateWanted& wanted);
+  void on_wanted(PeerId from, const port::StateWanted& wanted);
 
   /// Trims the log up to the last checkpoint, except for what followers need after their snapshots.
-  void trim_log(Replica& replica);
-  /// The snapshot that the peer is receiving and has not installed yet, or null.
-  const OutgoingSnapshot* in_progress(const Replica& replica, PeerId peer) const;
-  void reset(Replica& replica);
+  void trim_log();
+  void reset();
 
  private:
-  void start(Replica& replica);
-  bool advance(ShardRunner& shard, PeerId peer, OutgoingSnapshot& snapshot);
-  void offer(ShardId shard, PeerId peer, OutgoingSnapshot& snapshot) const;
-  void send_chunks(ShardId shard, PeerId peer, OutgoingSnapshot& snapshot);
-  void read_chunk(ShardRunner& shard, PeerId peer, OutgoingSnapshot& snapshot);
-  void serve_rebuild(ShardRunner& shard, PeerId from, LogIndex promised);
+  void start();
+  bool advance(PeerId peer, OutgoingSnapshot& snapshot);
+  void offer(PeerId peer, OutgoingSnapshot& snapshot) const;
+  void send_chunks(PeerId peer, OutgoingSnapshot& snapshot);
+  void read_chunk(PeerId peer, OutgoingSnapshot& snapshot);
+  void serve_rebuild(PeerId from, LogIndex promised);
 
-  ShardServices services_;
-  PeerReports& reports_;
-  /// By shard id.
-  std::vector<OutgoingSnapshots> outgoing_;
+  const ShardServices& services_;
+  ShardRunner& shard_;
+  Replica& replica_;
+  const ClusterMembers& members_;
+  SnapshotLimits& limits_;
+  OutgoingSnapshots outgoing_;
   SteadyTime poll_at_ = SteadyTime::never();
-  /// All transfers share one rate: no chunk leaves before this time.
-  SteadyTime next_chunk_at_;
   std::uint64_t last_stream_ = 0;
-  /// The follower being rebuilt, and when its turn expires. Followers are rebuilt one at a time.
-  PeerId rebuilding_;
-  SteadyTime rebuilding_until_;
 };
 
 }  // namespace peerq::node

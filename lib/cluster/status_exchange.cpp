@@ -22,48 +22,59 @@ Error state_differs(const DigestCheck& check) {
 }
 
 void rebuild_beyond(ShardRunner& shard, LogIndex index, const std::string& evidence) {
-  shard.replica.raft.lost_through = index;
+  shard.replica.raft.repair.lost_through = index;
   shard.replica.raft.horizon.await_snapshot();
   shard.stop({errc::corrupt, evidence + ": this peer " + std::string(explain(port::PeerProblem::old_copy))});
 }
 
+void rebuild_catalog(ShardRunner& catalog) {
+  if (catalog.replica.is_stopped() || catalog.replica.raft.installing) return;
+  rebuild_beyond(catalog, catalog.replica.raft.digest_check.index,
+                 "the catalog log is as old as the data log");
+}
+
 }  // namespace
 
-port::Standing StatusExchange::own_report(const Replica& replica) const {
-  const DigestCheck& check = replica.raft.digest_check;
-  port::Standing own{.may_lead = shards_.can_lead(),
+port::Standing StatusExchange::own_report() const {
+  const DigestCheck& check = replica_.raft.digest_check;
+  port::Standing own{.may_lead = shard_.view.can_lead(),
                      .entry_version = context_.entry_versions.newest,
                      .compared_at = check.digest ? check.index : LogIndex(),
                      .digest = check.digest.value_or(StateDigest()),
-                     .is_full = storage_.is_full_or_stalled(),
+                     .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
                      .wall = context_.clock->wall(),
                      .problem = health_.own_problem()};
-  if (replica.id == data_shard) own.view.emplace().progress = replica.progress();
+  if (replica_.id == data_shard) own.view.emplace().progress = replica_.progress();
   return own;
+}
+
+const PeerReport* StatusExchange::recent_report(PeerId peer) const {
+  const PeerReport* const report = replica_.raft.peers.report_of(peer);
+  return report != nullptr && context_.is_recent(report->at) ? report : nullptr;
 }
 
 /// A report may have taken up to a second, by which its clock seems behind. That is little beside the allowed
 /// lead.
-void StatusExchange::compare_clocks(Replica& replica) const {
+void StatusExchange::compare_clocks() const {
   std::vector<WallTime> clocks{context_.clock->wall()};
-  for (const port::Server& server : replica.group->members()) {
-    const auto* report = reports_.recent(replica.id, server.id);
+  for (const port::Server& server : replica_.group->members()) {
+    const auto* report = recent_report(server.id);
     if (!is_voter(server) || report == nullptr || report->status.wall <= WallTime()) continue;
     clocks.push_back(report->status.wall +
                      std::chrono::duration_cast<Milliseconds>(context_.now - report->at));
   }
-  replica.stamper->take_median(median(std::move(clocks)));
+  replica_.stamper->take_median(median(std::move(clocks)));
 }
 
 /// The digest of a majority of the voters; none if too few have reported one, or if they differ.
-std::optional<StateDigest> StatusExchange::agreed_digest(const Replica& replica) const {
-  const DigestCheck& check = replica.raft.digest_check;
+std::optional<StateDigest> StatusExchange::agreed_digest() const {
+  const DigestCheck& check = replica_.raft.digest_check;
   std::vector<StateDigest> digests;
   std::ptrdiff_t voters = 0;
-  for (const port::Server& server : replica.group->members()) {
+  for (const port::Server& server : replica_.group->members()) {
     if (!is_voter(server)) continue;
     ++voters;
-    const auto* report = reports_.last(replica.id, server.id);
+    const auto* report = replica_.raft.peers.report_of(server.id);
     if (server.id == context_.self) {
       digests.push_back(*check.digest);
     } else if (report != nullptr && report->status.compared_at == check.index) {
@@ -75,59 +86,59 @@ std::optional<StateDigest> StatusExchange::agreed_digest(const Replica& replica)
   return found == digests.end() ? std::nullopt : std::optional(*found);
 }
 
-void StatusExchange::send_reports(ShardRunner& shard) {
-  Replica& replica = shard.replica;
-  compare_clocks(replica);
-  DigestCheck& check = replica.raft.digest_check;
+void StatusExchange::send_reports() {
+  compare_clocks();
+  replica_.raft.has_news = true;
+  DigestCheck& check = replica_.raft.digest_check;
   if (!check.digest || context_.now >= check.until)
-    check = {replica.machine->applied(), replica.machine->digest(), context_.now + digest_check_time};
-  const auto agreed = agreed_digest(replica);
-  if (agreed && *agreed != *check.digest) return shard.stop(state_differs(check));
+    check = {replica_.machine->applied(), replica_.machine->digest(), context_.now + digest_check_time};
+  const auto agreed = agreed_digest();
+  if (agreed && *agreed != *check.digest) return shard_.stop(state_differs(check));
 
-  port::Standing own = own_report(replica);
+  port::Standing own = own_report();
   own.is_agreed = agreed.has_value();
-  own.term = replica.group->term();
-  own.last = replica.group->last();
+  own.term = replica_.group->term();
+  own.last = replica_.group->last();
   if (own.view) health_.view_for_followers(*own.view);
   std::uint16_t common_version = context_.entry_versions.newest;
-  for (const port::Server& server : replica.group->members()) {
+  for (const port::Server& server : replica_.group->members()) {
     if (server.id == context_.self) continue;
-    own.acknowledged = replica.group->match(server.id);
-    context_.send(server.id, {replica.id, own});
-    const auto* report = reports_.last(replica.id, server.id);
+    own.acknowledged = replica_.group->match(server.id);
+    context_.send(server.id, {replica_.id, own});
+    const auto* report = replica_.raft.peers.report_of(server.id);
     common_version = std::min(
         common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);
   }
-  replica.raft.entry_version = std::max(replica.raft.entry_version, common_version);
+  replica_.raft.entry_version = std::max(replica_.raft.entry_version, common_version);
 }
 
-void StatusExchange::on_report(ShardRunner& shard, PeerId from, const port::Standing& report) {
-  Replica& replica = shard.replica;
-  reports_.update(replica.id, from) = report;
-  if (from != replica.group->leader()) return;
+void StatusExchange::on_report(PeerId from, const port::Standing& report) {
+  replica_.raft.peers.reports[from] = {report, context_.now};
+  replica_.raft.has_news = true;
+  if (from != replica_.group->leader()) return;
   health_.take_view(report);
-  if (detect_old_copy(shard, report)) return;
+  if (detect_old_copy(report)) return;
   // If this peer leads next, it knows from the start which peers it can count on.
   for (std::size_t i = 0; report.view && i < report.view->peers.size(); ++i) {
     const port::PeerView& peer = report.view->peers[i];
     if (peer.server.id != context_.self && peer.silent_for && *peer.silent_for <= hearsay_max)
-      reports_.note_heard(peer.server.id, context_.now + (-*peer.silent_for));
+      contacts_.note_heard(peer.server.id, context_.now + (-*peer.silent_for));
   }
-  DigestCheck& check = replica.raft.digest_check;
+  DigestCheck& check = replica_.raft.digest_check;
   if (check.index != report.compared_at) {
     check = {.index = report.compared_at};
-    check.observe(*replica.machine);
+    check.observe(*replica_.machine);
   }
   if (report.is_agreed && check.digest && *check.digest != report.digest)
-    return shard.stop(state_differs(check));
-  context_.send(from, {replica.id, own_report(replica)});
+    return shard_.stop(state_differs(check));
+  context_.send(from, {replica_.id, own_report()});
 }
 
 /// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
 /// silent until the others have committed an entry that is newer than the report
 /// (docs/internals/replication.md, old copies).
-bool StatusExchange::detect_old_copy(ShardRunner& shard, const port::Standing& report) {
-  const port::Consensus& group = *shard.replica.group;
+bool StatusExchange::detect_old_copy(const port::Standing& report) {
+  const port::Consensus& group = *replica_.group;
   Term term = report.term;
   LogIndex last = report.last;
   LogIndex acknowledged = report.acknowledged;
@@ -137,32 +148,29 @@ bool StatusExchange::detect_old_copy(ShardRunner& shard, const port::Standing& r
     last = report.view->last;
     acknowledged = self == nullptr ? LogIndex() : self->has.value_or(LogIndex());
   }
-  if (term != group.term() || acknowledged <= group.last() || shard.replica.raft.installing) return false;
-  rebuild_beyond(shard, last,
+  if (term != group.term() || acknowledged <= group.last() || replica_.raft.installing) return false;
+  rebuild_beyond(shard_, last,
                  "the log ends at entry " + std::to_string(group.last().value) + " instead of " +
                      std::to_string(acknowledged.value));
   // An older leader would never get the catalog going again either, and does not say what it lacks.
-  const Replica& catalog = shards_.catalog();
-  if (report.term == Term(0) && !catalog.is_stopped() && !catalog.raft.installing)
-    rebuild_beyond(shards_[catalog_shard], catalog.raft.digest_check.index,
-                   "the catalog log is as old as the data log");
+  if (report.term == Term(0)) shard_.tell(catalog_shard, rebuild_catalog);
   return true;
 }
 
-void StatusExchange::on_report_while_stopped(const Replica& replica, PeerId from,
-                                             const port::Standing& report) {
+void StatusExchange::on_report_while_stopped(PeerId from, const port::Standing& report) {
   health_.take_view(report);
   if (report.term == Term(0)) return;  // an answer itself, or from an older leader
-  context_.send(from, {replica.id, port::Standing{.entry_version = context_.entry_versions.newest,
-                                                  .is_full = storage_.is_full_or_stalled(),
-                                                  .problem = health_.own_problem()}});
+  context_.send(
+      from, {replica_.id, port::Standing{.entry_version = context_.entry_versions.newest,
+                                         .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
+                                         .problem = health_.own_problem()}});
 }
 
 port::Freshness StatusExchange::freshness() const {
-  const Replica& catalog = shards_.catalog();
-  if (!catalog.knows_access()) return port::Freshness::unknown;
+  const Replica& catalog = replica_;
+  if (!shard_.view.knows_access()) return port::Freshness::unknown;
   if (catalog.is_stopped()) return port::Freshness::stale;
-  const auto* leader = reports_.recent(catalog_shard, catalog.group->leader());
+  const auto* leader = recent_report(catalog.group->leader());
   const bool is_current =
       catalog.group->leading()
           ? catalog.serves

@@ -12,39 +12,39 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class StatusExchange {
  public:
-  StatusExchange(const ShardServices& services, ShardSet& shards, PeerReports& reports,
-                 PeerHealth& health) noexcept
-      : context_(services.context),
-        storage_(services.storage),
-        shards_(shards),
-        reports_(reports),
+  StatusExchange(ShardRunner& shard, PeerContacts& contacts, PeerHealth& health) noexcept
+      : context_(shard.services.context),
+        shard_(shard),
+        replica_(shard.replica),
+        contacts_(contacts),
         health_(health) {}
 
-  port::Standing own_report(const Replica& replica) const;
+  port::Standing own_report() const;
   /// On the leader. Raises the entry version once all followers read it, and stops the shard if its state
   /// differs from the majority's.
-  void send_reports(ShardRunner& shard);
+  void send_reports();
   /// Stores a report. If it is the leader's, checks this peer against it and answers.
-  void on_report(ShardRunner& shard, PeerId from, const port::Standing& report);
+  void on_report(PeerId from, const port::Standing& report);
   /// A stopped shard takes no part in Raft, but still tells the leader why.
-  void on_report_while_stopped(const Replica& replica, PeerId from, const port::Standing& report);
+  void on_report_while_stopped(PeerId from, const port::Standing& report);
 
   /// Gives the leader's stamper the median of the voters' wall clocks.
-  void compare_clocks(Replica& replica) const;
-  /// How far this peer can rely on its copy of the users.
+  void compare_clocks() const;
+  /// For the catalog: how far this peer can rely on its copy of the users.
   port::Freshness freshness() const;
 
  private:
-  std::optional<StateDigest> agreed_digest(const Replica& replica) const;
-  bool detect_old_copy(ShardRunner& shard, const port::Standing& report);
+  std::optional<StateDigest> agreed_digest() const;
+  const PeerReport* recent_report(PeerId peer) const;
+  bool detect_old_copy(const port::Standing& report);
 
   Context& context_;
-  const StorageMonitor& storage_;
-  ShardSet& shards_;
-  PeerReports& reports_;
+  ShardRunner& shard_;
+  Replica& replica_;
+  PeerContacts& contacts_;
   PeerHealth& health_;
 };
 

@@ -1,79 +1,147 @@
 #include "node/local_node.hpp"
 
+#include <algorithm>
+#include <optional>
+#include <thread>
+
 #include "node/recovery.hpp"
-#include "node/step_loop.hpp"
+#include "node/shutdown.hpp"
 
 namespace peerq::node {
 
-LocalNode::LocalNode(NodeResources resources, std::vector<ShardParts> shards, ReopenShard reopen)
-    : Service(resources),
-      components_(
-          std::make_unique<Components>(*this, std::move(resources), std::move(shards), std::move(reopen))),
-      loop_(std::make_unique<StepLoop>(*components_)) {}
+struct LocalNode::Parts {
+  Parts(NodeResources resources, std::vector<ShardParts>&& shards, const ReopenShard& reopen)
+      : shared(std::move(resources), shards.size()),
+        outbox(shared.scheduler, shared.resources.network.get()),
+        loops(make_loops(std::move(shards), reopen)),
+        shutdown(shared, loops) {}
+
+  std::vector<std::unique_ptr<ShardLoop>> make_loops(std::vector<ShardParts>&& shards,
+                                                     const ReopenShard& reopen) {
+    std::vector<std::unique_ptr<ShardLoop>> made;
+    for (ShardParts& shard : shards) {
+      const ShardId id(static_cast<std::uint32_t>(made.size()));
+      made.push_back(std::make_unique<ShardLoop>(id, std::move(shard), shared, runners, outbox, reopen));
+      runners.push_back(&made.back()->parts.runner);
+    }
+    return made;
+  }
+  ShardComponents& shard(ShardId id) const { return loops[id.value]->parts; }
+
+  SharedParts shared;
+  PeerOutbox outbox;
+  /// By shard id.
+  std::vector<ShardRunner*> runners;
+  const std::vector<std::unique_ptr<ShardLoop>> loops;
+  Shutdown shutdown;
+};
+
+LocalNode::LocalNode(NodeResources resources, std::vector<ShardParts> shards, const ReopenShard& reopen)
+    : Service(resources), parts_(std::make_unique<Parts>(std::move(resources), std::move(shards), reopen)) {}
 
 LocalNode::~LocalNode() = default;
 
 void LocalNode::set_forwarder(std::weak_ptr<Forwarder> forwarder) {
-  components_->strand.forward_queue().connect(std::move(forwarder));
+  parts_->shared.forwards.connect(std::move(forwarder));
 }
 
 Result<void> LocalNode::recover() {
-  if (auto recovered = recover_shards(components_->services, components_->shards); !recovered)
-    return recovered;
-  loop_->start();
+  Scheduler& scheduler = parts_->shared.scheduler;
+  scheduler.set_owner(weak_from_this());
+  if (auto recovered = recover_shards(parts_->runners); !recovered) return recovered;
+  parts_->shared.storage.refresh();
+  // The links to other peers ask for timers as soon as they are told whom to reach.
+  scheduler.hold_all();
+  for (const auto& loop : parts_->loops) loop->open();
+  for (const auto& loop : parts_->loops) loop->start();
+  observer().event(NodeEvent::recovered, "", 1);
+  scheduler.start();
   observer().event(NodeEvent::opened, "", 1);
   return {};
 }
 
-void LocalNode::step(bool executor_stopped) { loop_->step(executor_stopped); }
+void LocalNode::submit(RequestPointer request) {
+  Strand& strand = parts_->shard(strand_of(*request)).strand;
+  strand.post(std::move(request));
+}
 
-void LocalNode::submit(RequestPointer request) { components_->strand.post(std::move(request)); }
+void LocalNode::call(const RequestPointer& request) {
+  parts_->shared.scheduler.call(parts_->shard(strand_of(*request)).strand, request);
+}
 
-void LocalNode::call(const RequestPointer& request) { components_->strand.call(request); }
-
-void LocalNode::await_word(std::atomic<std::uint32_t>& word) { components_->strand.await_word(word); }
+void LocalNode::await_word(std::atomic<std::uint32_t>& word) { parts_->shared.scheduler.await_word(word); }
 
 void LocalNode::cancel(Cancellation cancellation) {
-  components_->strand.post(Task([this, cancellation = std::move(cancellation)]() mutable {
-    components_->router.cancel(std::move(cancellation));
+  ShardComponents& shard = parts_->shard(strand_of(*cancellation.target));
+  shard.strand.post(Task([&shard, cancellation = std::move(cancellation)]() mutable {
+    shard.router.cancel(std::move(cancellation));
   }));
 }
 
 Result<void> LocalNode::close(SteadyTime deadline) {
-  components_->context.closing.store(true, std::memory_order_relaxed);
-  return quiet(deadline) ? components_->shutdown.result() : errc::timeout;
+  parts_->shared.scheduler.begin_closing();
+  return quiet(deadline) ? parts_->shutdown.result() : errc::timeout;
 }
 
 void LocalNode::abandon() {
-  components_->shutdown.request_abandon();
-  components_->context.closing.store(true, std::memory_order_relaxed);
-  components_->strand.poke();
+  parts_->shutdown.request_abandon();
+  parts_->shared.scheduler.begin_closing();
 }
 
-bool LocalNode::quiet(SteadyTime deadline) { return components_->strand.await_closed(deadline); }
+bool LocalNode::quiet(SteadyTime deadline) { return parts_->shared.scheduler.await_closed(deadline); }
 
-void LocalNode::shut() { components_->strand.stop(); }
+/// Only callers' threads are left, and they release their strands soon.
+void LocalNode::shut() {
+  for (parts_->shared.scheduler.run_stopped(); !parts_->shutdown.has_released_store();
+       parts_->shared.scheduler.run_stopped())
+    std::this_thread::yield();
+}
 
 std::shared_ptr<const port::Permissions> LocalNode::permissions() const {
-  return components_->access.snapshot();
+  return parts_->shared.board.get(catalog_shard)->catalog->permissions;
 }
 
 void LocalNode::confirm_clock() {
-  components_->strand.post(Task([this] { loop_->confirm_clock(); }));
+  std::vector<Strand*> strands;
+  for (ShardRunner* runner : parts_->runners) {
+    strands.push_back(&runner->services.strand);
+    strands.back()->mailbox().push(Task([runner] { runner->replica.stamper->confirm(); }));
+  }
+  parts_->shared.scheduler.poke(strands);
 }
 
 void LocalNode::report_damage(ShardId shard, Error damage) {
-  components_->strand.post(
-      Task([this, shard, damage = std::move(damage)] { components_->shards[shard].stop(damage); }));
+  ShardRunner& runner = parts_->shard(shard).runner;
+  runner.services.strand.post(Task([&runner, damage = std::move(damage)] { runner.stop(damage); }));
 }
 
+/// Messages for shards that are not replicated here are dropped.
 void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
-  components_->strand.post(
-      Task([this, from, words = std::move(words)]() mutable { components_->cluster.receive(from, words); }));
+  parts_->shared.contacts.note_heard(from, clock().steady());
+  std::vector<Strand*> strands;
+  for (const auto& loop : parts_->loops) {
+    RaftHost* const raft = loop->parts.raft.get();
+    if (raft == nullptr) continue;
+    PeerFrame frame{.from = from, .is_partial = words.empty()};
+    for (port::PeerWord& word : words) {
+      if (word.shard == loop->parts.runner.replica.id) {
+        frame.messages.push_back({word.shard, std::move(word.what)});
+      } else if (std::holds_alternative<port::Standing>(word.what)) {
+        ++frame.other_reports;
+      }
+    }
+    if (frame.messages.empty() && frame.other_reports == 0 && !frame.is_partial) continue;
+    strands.push_back(&loop->parts.strand);
+    strands.back()->mailbox().push(
+        Task([raft, frame = std::move(frame)]() mutable { raft->receive(frame); }));
+  }
+  parts_->shared.scheduler.poke(strands);
 }
 
-bool LocalNode::serves_queues() const noexcept { return components_->sequencer.is_active_leader(); }
+bool LocalNode::serves_queues() const noexcept {
+  return parts_->shard(data_shard).sequencer.is_active_leader();
+}
 
-port::Store& LocalNode::store() const noexcept { return *components_->context.store; }
+port::Store& LocalNode::store() const noexcept { return *parts_->shared.resources.store; }
 
 }  // namespace peerq::node

@@ -1,23 +1,23 @@
 #pragma once
-// The node in this process: owns its components, and takes requests and peer messages from any thread.
+// The node in this process: owns its shards, and passes requests and peer messages to their strands.
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
 #include <vector>
 
-#include "node/strand.hpp"
+#include "node/node_parts.hpp"
+#include "node/routing/forwarder.hpp"
 
 namespace peerq::node {
 
-struct Components;
-class StepLoop;
-
 /// **Thread** any.
-class LocalNode final : public Service, public port::PeerListener, public Stepper {
+class LocalNode final : public Service,
+                        public port::PeerListener,
+                        public std::enable_shared_from_this<LocalNode> {
  public:
   /// `shards` is indexed by shard id.
-  LocalNode(NodeResources resources, std::vector<ShardParts> shards, ReopenShard reopen);
+  LocalNode(NodeResources resources, std::vector<ShardParts> shards, const ReopenShard& reopen);
   ~LocalNode() override;
 
   /// For a peer of a cluster; call before `recover`.
@@ -49,10 +49,8 @@ class LocalNode final : public Service, public port::PeerListener, public Steppe
   port::Store& store() const noexcept;
 
  private:
-  void step(bool executor_stopped) override;
-
-  std::unique_ptr<Components> components_;
-  std::unique_ptr<StepLoop> loop_;
+  struct Parts;
+  std::unique_ptr<Parts> parts_;
 };
 
 }  // namespace peerq::node

@@ -32,11 +32,20 @@ class Mailbox {
   /// Removes everything that is there now and passes each item to its function, oldest first.
   template <class OnRequest, class OnTask>
   void drain(OnRequest on_request, OnTask on_task) {
+    handle(take(), on_request, on_task);
+  }
+
+  /// The first half of `drain`. The result must be passed to `handle`.
+  [[nodiscard]] Mail* take() noexcept {
     Mail* oldest = nullptr;
     for (Mail* newest = head_.exchange(nullptr, std::memory_order_acquire); newest != nullptr;) {
       Mail* const older = std::exchange(newest->next, oldest);
       oldest = std::exchange(newest, older);
     }
+    return oldest;
+  }
+  template <class OnRequest, class OnTask>
+  static void handle(Mail* oldest, OnRequest on_request, OnTask on_task) {
     while (oldest != nullptr) {
       Mail* const mail = std::exchange(oldest, oldest->next);
       if (RequestPointer request = std::move(mail->request)) {

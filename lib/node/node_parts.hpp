@@ -13,7 +13,7 @@ namespace peerq::node {
 
 /// The settings and resources of a node, apart from its shards.
 struct NodeResources : Environment {
-  std::unique_ptr<port::Store> store;
+  std::shared_ptr<port::Store> store;
   /// Null for a node that is not in a cluster.
   std::shared_ptr<port::PeerNetwork> network = nullptr;
   Milliseconds election_timeout{300};

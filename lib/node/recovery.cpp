@@ -38,14 +38,20 @@ Result<void> replay_record(Replica& replica, const port::LogRecord& record) {
 }
 
 /// A long log must not outgrow the memory budget. The log keeps its records until the node runs.
-Result<void> save_while_replaying(port::StateMachine& machine) {
+Result<void> save_while_replaying(port::Store& store, Replica& replica, Runners shards) {
+  port::StateMachine& machine = *replica.machine;
   if (!machine.checkpoint_due() || !machine.freeze(machine.applied())) return {};
   if (auto written = machine.write_checkpoint(); !written) return written;
-  const auto finished = machine.finish_checkpoint();
-  return finished ? Result<void>() : finished.error();
+  if (auto finished = machine.finish_checkpoint(); !finished) return std::move(finished).error();
+  for (const ShardRunner* shard : shards) {
+    if (shard->replica.persistence == Persistence::memory) continue;
+    if (auto refreshed = store.refresh(shard->replica.id); !refreshed) return refreshed;
+  }
+  return {};
 }
 
-Result<void> replay(port::Log& log, Replica& replica, LastRecord& last) {
+Result<void> replay(port::Store& store, Replica& replica, Runners shards, LastRecord& last) {
+  port::Log& log = store.log();
   const auto state = log.state(replica.id);
   if (!state) return state.error();
   const LogIndex first = next(replica.machine->applied());
@@ -54,7 +60,7 @@ Result<void> replay(port::Log& log, Replica& replica, LastRecord& last) {
     const bool is_barrier = record.type == port::EntryType::barrier;
     last = {record.type, is_barrier ? CloseMark::decode(record.body.bytes()) : std::nullopt};
     if (auto replayed = replay_record(replica, record); !replayed) return replayed;
-    return save_while_replaying(*replica.machine);
+    return save_while_replaying(store, replica, shards);
   });
 }
 
@@ -85,8 +91,8 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
   if (!is_interval) return;
   // The mark of a clean close must not stay the last record of a run that acknowledges before it writes.
   shard.batcher.propose();
-  replica.opened_at = replica.log.entries().back().index;
-  replica.follows_close_mark = last.close_mark.has_value();
+  replica.opening = {replica.log.entries().back().index, last.close_mark.has_value()};
+  shard.services.writer.hurry();
   for (const auto& [queue, version] : replica.queues->queues()) {
     replica.sync_intervals.update(queue, replica.queues->config(queue));
     replica.queues->trim();
@@ -95,39 +101,40 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
 
 }  // namespace
 
-Result<void> recover_shards(const ShardServices& services, ShardSet& shards) {
-  Context& context = services.context;
-  context.now = context.clock->steady();
+Result<void> recover_shards(Runners shards) {
   std::vector<LastRecord> last(shards.size());
-  for (ShardRunner& shard : shards) {
-    Replica& replica = shard.replica;
+  for (ShardRunner* shard : shards) {
+    Replica& replica = shard->replica;
+    Context& context = shard->services.context;
+    context.now = context.clock->steady();
     if (replica.persistence == Persistence::memory) continue;
     auto loaded = replica.group != nullptr ? replica.load_log()
-                                           : replay(context.store->log(), replica, last[replica.id.value]);
+                                           : replay(*context.store, replica, shards, last[replica.id.value]);
     replica.effects.clear();  // a grant keeps a read snapshot of the tables
     if (loaded) continue;
     // A sole voter leads at once, and has no peer that could rebuild the shard.
     if (loaded.error() != errc::corrupt || replica.group == nullptr || replica.group->leading())
       return loaded;
-    shard.stop(std::move(loaded).error());
+    shard->stop(std::move(loaded).error());
   }
   std::int64_t now_ms = 0;
-  for (ShardRunner& shard : shards) {
-    Replica& replica = shard.replica;
+  for (ShardRunner* shard : shards) {
+    Replica& replica = shard->replica;
+    Context& context = shard->services.context;
+    context.now = context.clock->steady();
     Stamps newest = replica.machine->stamps();
     if (PEERQ_PLANTED(delay_ignored_on_restart)) newest.wall = newest.wall + limits::delay_max;
     now_ms = std::max(now_ms, replica.stamper.emplace(*context.clock, newest).peek().wall.ms);
-    shard.ticker.stamped_at = context.now;
+    shard->ticker.stamped_at = context.now;
     replica.committed = replica.machine->applied();
     replica.durable = replica.group == nullptr ? replica.committed : replica.replicator->last();
     replica.serves = replica.group == nullptr;
     if (replica.group != nullptr) find_horizon(replica, last[interval_shard.value].close_mark);
   }
-  for (ShardRunner& shard : shards) {
-    if (shard.replica.persistence != Persistence::durable)
-      begin_epoch(shard, last[shard.replica.id.value], now_ms);
+  for (ShardRunner* shard : shards) {
+    if (shard->replica.persistence != Persistence::durable)
+      begin_epoch(*shard, last[shard->replica.id.value], now_ms);
   }
-  services.writer.hurry();
   return {};
 }
 

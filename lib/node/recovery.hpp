@@ -1,13 +1,18 @@
 #pragma once
 // Brings the shards of a node that is opening to the end of their logs.
 
-#include "shard/shard_set.hpp"
+#include <span>
+
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
+
+/// By shard id.
+using Runners = std::span<ShardRunner* const>;
 
 /// A shard that only this peer has applies what its log holds beyond its tables. A replicated one loads those
 /// entries, and applies them once a leader commits them. Blocks on the disk.
 /// **Errors** corrupt, version_mismatch, node_failed, storage_full.
-Result<void> recover_shards(const ShardServices& services, ShardSet& shards);
+Result<void> recover_shards(Runners shards);
 
 }  // namespace peerq::node

@@ -30,7 +30,7 @@ enum class Scope : std::uint8_t {
   internal,  ///< A command that a node proposes for itself. It is never forwarded.
 };
 
-/// Where a request is. Only the node's strand reads or writes it.
+/// Where a request is. Only the strand of its shard reads or writes it.
 enum class Stage : std::uint8_t {
   fresh,
   pending,    ///< Waits to become part of a log entry.
@@ -57,9 +57,9 @@ class WaitObserver {
 };
 
 /// A connection on which another peer forwards sends. A send that is refused for lack of a leader comes again
-/// on a new connection, so the later sends of this one must be refused too (S61). **Thread** the strand.
+/// on a new connection, so the later sends of this one must be refused too (S61).
 struct ForwardingConnection {
-  bool is_broken = false;
+  std::atomic<bool> is_broken{false};
 };
 
 /// The condition of a catalog change; see `ChangeGuard`.
@@ -371,7 +371,7 @@ struct CommandRequest final : Request {
   }
 
   engine::CommandBody body;
-  /// For a command of the node itself: runs on the strand when it has ended, instead of `on_done`.
+  /// For a command of the node itself: runs on its shard's strand when it has ended, instead of `on_done`.
   UniqueFunction<void(const CommandRequest&)> on_outcome;
 
  private:

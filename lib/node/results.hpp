@@ -1,7 +1,7 @@
 #pragma once
-// Where components put a request that they are done with. Nothing is called from here: the strand completes
-// finished requests after the step, and the router takes the others. This is how a shard reaches the
-// components above it without knowing them.
+// Where components put a request that they are done with. Nothing is called from here: finished requests
+// are completed after the step, and the router takes the others. This is how a runner reaches the components
+// above it without knowing them.
 
 #include <cstdint>
 #include <deque>

@@ -1,66 +1,114 @@
 #include "node/shutdown.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace peerq::node {
 
 Result<void> Shutdown::result() const {
-  if (services_.context.has_failed()) return services_.context.failure;
+  if (life_.has_failed()) return life_.failure;
   if (!has_given_up_) return {};
   return Error(errc::storage_full,
                "the node is closed, but its last writes found no space on the disk. No acknowledged message "
                "of a sync queue is lost; free space before the next start");
 }
 
-bool Shutdown::poll() {
-  Context& context = services_.context;
-  context.abandoned = context.abandoned || wants_abandon_.load(std::memory_order_relaxed);
-  if (!context.abandoned && commit_.is_hopeless()) context.abandoned = has_given_up_ = true;
-  for (ShardRunner& shard : shards_)
-    context.abandoned ? shard.end_all(errc::closed) : shard.end_waiting(errc::closed);
-  cluster_.leadership().end_transfers();
-  const bool writes = !context.abandoned && !context.has_failed();
-  if (!writes) services_.storage.tables.stop_waiting();
-  if (writes && !cluster_.leadership().resign()) return false;
-
-  if (services_.writer.has_work()) services_.writer.hurry();
-  const bool has_tasks =
-      services_.strand.has_offloaded() || services_.storage.tables.checkpoint || !services_.writer.idle();
-  if (has_tasks || (writes && (!idle() || !save_and_mark()))) return true;
-  if (!context.closed.exchange(true, std::memory_order_release)) {
-    context.observer->event(NodeEvent::closed, "", 1);
-    services_.strand.note_progress();
-  }
-  return true;
+void Shutdown::step(Round& round) {
+  if (!shared_.scheduler.holds_all()) return;
+  if (has_released_store()) return shared_.scheduler.step_all(round);
+  if (life_.executor_stopped) return release_store(round);
+  life_.abandoned = life_.abandoned || wants_abandon_.load(std::memory_order_relaxed);
+  if (!life_.abandoned && shared_.writer.is_hopeless()) life_.abandoned = has_given_up_ = true;
+  if (life_.abandoned) shared_.writer.halt();
+  shared_.scheduler.step_all(round);
+  // If a shard has been woken, it may have a message, and this strand gets another step.
+  if (!life_.closed.load(std::memory_order_relaxed)) advance(round.empty() && !life_.wants_steps);
 }
 
-/// Replicated shards do not count: this peer has left their groups, and their entries may stay open for long.
-bool Shutdown::idle() const {
-  const auto is_done = [](const ShardRunner& shard) {
-    return shard.replica.group != nullptr || shard.replica.is_stopped() || shard.idle();
-  };
-  return !services_.writer.has_work() && std::all_of(shards_.begin(), shards_.end(), is_done);
+void Shutdown::release_store(Round& round) {
+  shared_.writer.halt();
+  for (const auto& loop : loops_) loop->shut_down();
+  shared_.scheduler.step_all(round);  // empties the mailboxes, whose tasks can own parts of the store
+  life_.closed.store(true, std::memory_order_release);
+  shared_.resources.store.reset();
+  has_released_store_.store(true, std::memory_order_release);
+}
+
+void Shutdown::advance(bool is_quiet) {
+  const bool writes = !life_.abandoned && !life_.has_failed();
+  if (writes && !resign()) return;
+  shared_.writer.hurry();
+  const auto has_offloaded = [](const auto& loop) { return loop->parts.strand.has_offloaded(); };
+  if (!is_quiet || std::ranges::any_of(loops_, has_offloaded)) return;
+  if (writes && (!is_drained() || !save_and_mark())) return;
+  shared_.writer.halt();
+  if (!shared_.writer.idle()) return;
+  life_.closed.store(true, std::memory_order_release);
+  shared_.resources.observer->event(NodeEvent::closed, "", 1);
+  shared_.scheduler.note_progress();
+}
+
+/// Lets the open entries end and transfers leadership, so that nobody waits for an election. Returns whether
+/// that was over before this step.
+bool Shutdown::resign() {
+  if (life_.has_left) return true;
+  // All shards are transferred at once, or they could go to different peers.
+  for (const ShardId id : leader_shards) {
+    if (shard(id).runner.replica.is_raft_leader() && !shard(id).runner.idle()) return false;
+  }
+  ShardComponents& catalog = shard(catalog_shard);
+  catalog.runner.view.refresh();
+  bool awaits_successor = false;
+  for (const ShardId id : leader_shards) {
+    Replica& replica = shard(id).runner.replica;
+    if (!replica.is_raft_leader()) continue;
+    const PeerId target = catalog.catalog->cluster.leadership().find_target(LeaderPlacement::Candidates::any);
+    if (replica.transfer_leadership(target)) strand_.run_again();
+    awaits_successor = awaits_successor || !replica.group->takes_entries();
+  }
+  const SteadyTime now = catalog.context.now;
+  if (awaits_successor) resign_by_ = std::min(resign_by_, now + catalog.context.election_timeout);
+  life_.has_left = !awaits_successor || now >= resign_by_;
+  if (life_.has_left) strand_.run_again();
+  return false;
+}
+
+/// The entries of replicated shards do not count: this peer has left their groups, and they may stay open for
+/// long.
+bool Shutdown::is_drained() const {
+  return std::ranges::all_of(loops_,
+                             [this](const auto& loop) {
+                               const ShardRunner& runner = loop->parts.runner;
+                               const Replica& replica = runner.replica;
+                               return !shared_.writer.has_writes_of(replica.id) &&
+                                      !loop->parts.checkpointer.is_waiting() &&
+                                      (replica.group != nullptr || replica.is_stopped() || runner.idle());
+                             }) &&
+         shared_.tables.checkpoint == TableLock::Checkpoint::none;
 }
 
 /// Writes the last checkpoints, and then a barrier as the interval shard's last record, which says that its
-/// log is complete. It comes last so that no trim removes it. Returns whether all of that is done.
+/// log is complete. It comes last so that no trim removes it. Each of the two begins when the shards are
+/// drained. Returns whether both are done.
 bool Shutdown::save_and_mark() {
   if (is_marked_) return true;
-  checkpointer_.save_all();
-  checkpointer_.poll();
-  if (services_.storage.tables.checkpoint || services_.writer.has_work()) return false;
-  checkpointer_.disable();
+  strand_.run_again();
+  if (!std::exchange(is_saving_, true)) {
+    for (const auto& loop : loops_) loop->parts.checkpointer.save_all();
+    return false;
+  }
+  for (const auto& loop : loops_) loop->parts.checkpointer.disable();
   is_marked_ = true;
-  ShardRunner& interval = shards_[interval_shard];
-  Replica& replica = interval.replica;
-  if (replica.is_stopped()) return true;
-  const auto highest = [](const Replica& of) { return of.raft.horizon.highest(of.committed); };
+  ShardRunner& interval = shard(interval_shard).runner;
+  if (interval.replica.is_stopped()) return false;
+  const auto highest = [this](ShardId id) {
+    const Replica& replica = shard(id).runner.replica;
+    return replica.raft.horizon.highest(replica.committed);
+  };
   InFlightEntry mark{.index = {}, .term = {}, .type = port::EntryType::barrier};
-  if (services_.context.is_clustered())
-    mark.bytes = CloseMark{highest(shards_.catalog()), highest(shards_.data())}.encode();
-  replica.propose(std::move(mark));
-  while (replica.can_apply()) interval.apply_next();
-  services_.writer.hurry();
+  if (interval.services.context.is_clustered())
+    mark.bytes = CloseMark{highest(catalog_shard), highest(data_shard)}.encode();
+  interval.replica.propose(std::move(mark));
   return false;
 }
 

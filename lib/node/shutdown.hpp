@@ -1,44 +1,48 @@
 #pragma once
 // Closes a node: ends the waiting requests, transfers leadership, writes everything, saves every shard, and
 // marks the close as clean. An abandoned or failed node only waits for its running tasks.
+//
+// These decisions need all shards at one instant. So this is the closing strand, to which the `Scheduler`
+// gives all others: from then on one thread at a time runs the whole node.
 
 #include <atomic>
+#include <memory>
+#include <vector>
 
-#include "cluster/cluster_manager.hpp"
-#include "node/disk/checkpointer.hpp"
-#include "node/disk/group_commit.hpp"
+#include "node/shard_loop.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand, except where noted.
-class Shutdown {
+/// **Thread** any.
+class Shutdown final : Stepper {
  public:
-  Shutdown(const ShardServices& services, ShardSet& shards, ClusterManager& cluster,
-           const GroupCommit& commit, Checkpointer& checkpointer) noexcept
-      : services_(services),
-        shards_(shards),
-        cluster_(cluster),
-        commit_(commit),
-        checkpointer_(checkpointer) {}
+  /// `loops` is indexed by shard id. All other strands must exist.
+  Shutdown(SharedParts& shared, const std::vector<std::unique_ptr<ShardLoop>>& loops)
+      : shared_(shared), life_(shared.life), loops_(loops), strand_(shared.scheduler, *this) {}
 
-  /// **Thread** any.
   void request_abandon() noexcept { wants_abandon_.store(true, std::memory_order_relaxed); }
-  /// What `close` returns. **Thread** any, once `Context::closed` is set.
+  /// What `close` returns, once `Lifecycle::closed` is set.
   Result<void> result() const;
-
-  /// Takes the next step while the node is closing. False while leadership is being transferred.
-  bool poll();
+  bool has_released_store() const noexcept { return has_released_store_.load(std::memory_order_acquire); }
 
  private:
-  bool idle() const;
+  void step(Round& round) override;
+  void release_store(Round& round);
+  void advance(bool is_quiet);
+  bool resign();
+  bool is_drained() const;
   bool save_and_mark();
+  ShardComponents& shard(ShardId id) const { return loops_[id.value]->parts; }
 
-  ShardServices services_;
-  ShardSet& shards_;
-  ClusterManager& cluster_;
-  const GroupCommit& commit_;
-  Checkpointer& checkpointer_;
+  SharedParts& shared_;
+  Lifecycle& life_;
+  const std::vector<std::unique_ptr<ShardLoop>>& loops_;
+  Strand strand_;
   std::atomic<bool> wants_abandon_{false};
+  std::atomic<bool> has_released_store_{false};
+  /// When `resign` stops waiting for the next leader.
+  SteadyTime resign_by_ = SteadyTime::never();
+  bool is_saving_ = false;
   bool is_marked_ = false;
   /// The last writes found no space.
   bool has_given_up_ = false;

@@ -1,29 +1,36 @@
 #include "shard/batcher.hpp"
 
 #include <algorithm>
+#include <chrono>
 
 namespace peerq::node {
 namespace {
 
 /// The most entries that a leader has in flight. More would only make them smaller.
 constexpr std::size_t entries_in_flight_max = 4;
+/// How often a shard checks whether the others have applied their entries.
+constexpr auto unapplied_pause = std::chrono::milliseconds(10);
 
 }  // namespace
 
 bool Batcher::may_propose() const {
-  if (!replica_.serves || replica_.is_stopped() || intake_.yields || services_.context.abandoned)
+  if (!replica_.serves || replica_.is_stopped() || intake_.yields || services_.context.life.abandoned)
     return false;
   if (intake_.pending.empty() && !ticker_.wants_tick && !receivers_.has_woken()) return false;
   if (replica_.persistence == Persistence::memory) return true;
   if (services_.writer.is_retrying() || replica_.machine->over_budget()) return false;
-  if (replica_.log.bytes() > limits::unapplied_shard_bytes_max) return false;
-  if (services_.storage.unapplied_bytes > limits::unapplied_node_bytes_max) return false;
+  if (replica_.log.bytes().value() > limits::unapplied_shard_bytes_max) return false;
+  if (services_.storage.unapplied_bytes.value() > limits::unapplied_node_bytes_max) {
+    services_.strand.arm(services_.context.now + unapplied_pause);
+    return false;
+  }
   if (replica_.persistence == Persistence::interval)
-    return !replica_.is_opening() && services_.storage.tables.awaits_log != replica_.id;
+    return !replica_.is_opening() && !replica_.unsaved.holds_entries;
   const port::Consensus* group = replica_.group;
   if (group != nullptr && (!group->takes_entries() || replica_.log.entries().size() >= entries_in_flight_max))
     return false;
-  return services_.writer.idle() || intake_.pending.bytes() >= limits::entry_size_aim;
+  return intake_.pending.bytes().value() >= limits::entry_size_aim ||
+         services_.writer.takes_entry(replica_.id);
 }
 
 bool Batcher::propose() {
@@ -38,6 +45,7 @@ bool Batcher::propose() {
   header.reclaim_rests = replica_.reclaim_yields();
   entry.stamped_at = replica_.stamper->steady_at(header.stamps.lease);
 
+  building_bytes.set(intake_.pending.bytes().value());
   take_pending(entry);
   receivers_.piggyback(entry.requests);
   commands_.clear();
@@ -57,6 +65,7 @@ bool Batcher::propose() {
   if (replica_.group != nullptr) header.version = std::min(header.version, replica_.raft.entry_version);
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);
   replica_.propose(std::move(entry));
+  building_bytes.set(0);
   return true;
 }
 

@@ -31,6 +31,8 @@ class Batcher {
   std::span<const engine::Command> commands() const noexcept { return commands_; }
 
   SendFence fence;
+  /// Covers the requests of an entry while they are neither pending nor with the log writer.
+  Gauge building_bytes;
 
  private:
   void take_pending(InFlightEntry& entry);

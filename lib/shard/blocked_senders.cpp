@@ -185,7 +185,7 @@ void BlockedSenders::poll() {
 bool BlockedSenders::wait_again(const Send& send) {
   const engine::Reply& reply = send->reply;
   const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
-  if (send->answered || !blocks(send->queue) || context_.is_closing()) return false;
+  if (send->answered || !blocks(send->queue) || context_.life.is_closing()) return false;
   if (send->deadline <= context_.now || send->cancelled || (!all_refused && goes_whole(*send))) return false;
   if (reply.code != errc::queue_full && !all_refused)
     send->parts.keep(send->items, reply.items, found_queue_full);

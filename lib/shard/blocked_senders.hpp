@@ -51,7 +51,7 @@ class BlockedSenders {
   /// Whether sends wait for this queue.
   bool has_waiting(QueueId queue) const;
   /// The payload bytes of all waiting sends.
-  std::size_t bytes() const noexcept { return bytes_; }
+  const Gauge& bytes() const noexcept { return bytes_; }
 
  private:
   struct WaitQueue {
@@ -81,7 +81,7 @@ class BlockedSenders {
   std::set<QueueId> woken_;
   /// Every waiting send, by deadline and position.
   std::map<std::pair<SteadyTime, std::uint64_t>, const SendRequest*> by_deadline_;
-  std::size_t bytes_ = 0;
+  Gauge bytes_;
   std::uint64_t last_position_ = 0;
 };
 

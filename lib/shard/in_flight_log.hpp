@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/gauge.hpp"
 #include "node/request.hpp"
 
 namespace peerq::node {
@@ -26,17 +27,13 @@ struct InFlightEntry {
 /// **Thread** the strand.
 class InFlightLog {
  public:
-  /// `node_bytes` is the sum of `bytes()` over all shards.
-  explicit InFlightLog(std::size_t& node_bytes) noexcept : node_bytes_(node_bytes) {}
-
   /// In log order.
   const std::deque<InFlightEntry>& entries() const noexcept { return entries_; }
   bool empty() const noexcept { return entries_.empty(); }
-  std::size_t bytes() const noexcept { return bytes_; }
+  const Gauge& bytes() const noexcept { return bytes_; }
 
   void push(InFlightEntry&& entry) {
     bytes_ += entry.bytes.size();
-    node_bytes_ += entry.bytes.size();
     entries_.push_back(std::move(entry));
   }
 
@@ -54,7 +51,7 @@ class InFlightLog {
   InFlightEntry pop() {
     InFlightEntry entry = std::move(entries_.front());
     entries_.pop_front();
-    uncount(entry);
+    bytes_ -= entry.bytes.size();
     return entry;
   }
 
@@ -63,7 +60,7 @@ class InFlightLog {
   void truncate(LogIndex from) {
     for (; !entries_.empty() && entries_.back().index >= from; entries_.pop_back()) {
       InFlightEntry& entry = entries_.back();
-      uncount(entry);
+      bytes_ -= entry.bytes.size();
       entry.bytes = {};
       const std::pair key(entry.term, entry.index);
       if (!entry.requests.empty()) truncated_.emplace(key, std::move(entry));
@@ -93,23 +90,17 @@ class InFlightLog {
   }
 
   void clear() {
-    node_bytes_ -= std::exchange(bytes_, 0);
+    bytes_.set(0);
     entries_.clear();
     truncated_.clear();
   }
 
  private:
-  void uncount(const InFlightEntry& entry) noexcept {
-    bytes_ -= entry.bytes.size();
-    node_bytes_ -= entry.bytes.size();
-  }
-
   std::deque<InFlightEntry> entries_;
   /// Entries of this peer that another leader has truncated. Their outcome is known once a later term
   /// commits.
   std::map<std::pair<Term, LogIndex>, InFlightEntry> truncated_;
-  std::size_t bytes_ = 0;
-  std::size_t& node_bytes_;
+  Gauge bytes_;
 };
 
 }  // namespace peerq::node

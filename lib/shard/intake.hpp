@@ -2,6 +2,7 @@
 // The admitted requests of a shard, on their way into its next entry.
 
 #include "shard/attempts_in_flight.hpp"
+#include "shard/pending.hpp"
 #include "shard/replica.hpp"
 
 namespace peerq::node {

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "catalog/placement.hpp"
 #include "node/replies.hpp"
 #include "shard/cold_payloads.hpp"
 
@@ -70,171 +72,167 @@ std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message
                                      .note = as_bytes(note)});
 }
 
-}  // namespace
-
-void MessageMover::note(ShardId shard, const std::vector<QueueId>& queues) {
-  is_active_ = is_active_ || !queues.empty();
-  sources_[shard.value].queues.insert(queues.begin(), queues.end());
+bool takes_moves(const ShardRunner& target) {
+  const Replica& replica = target.replica;
+  return replica.serves && !replica.is_stopped() &&
+         (replica.persistence == Persistence::memory || target.services.storage.accepts_sends());
 }
 
-void MessageMover::resume() {
-  for (const ShardRunner& shard : shards_) {
-    const Replica& replica = shard.replica;
-    if (replica.queues != nullptr && replica.serves) note(replica.id, replica.queues->queues_moving());
-  }
-}
+/// Gets the target's reply to a message; none if it was not applied. It runs on the source's strand.
+using OnArrived = std::function<void(const engine::MovingRow::Key&, std::optional<errc>)>;
 
-void MessageMover::poll() {
-  const Context& context = services_.context;
-  if (!is_active_ || !context.is_running()) return;
-  for (ShardRunner& shard : shards_) {
-    const Replica& replica = shard.replica;
-    Source& source = source_of(shard);
-    if (!replica.serves || replica.is_stopped()) continue;
-    for (; !source.queues.empty(); source.queues.erase(source.queues.begin())) {
-      const QueueId queue = *source.queues.begin();
-      for (const QueueId target : replica.queues->targets_moving(queue))
-        source.chains.add({queue, target}, context.now);
-    }
-    while (source.idle()) {
-      const auto chain = source.chains.next(context.now);
-      if (!chain || shard.has_stopped()) break;
-      prepare(shard, *chain);
-    }
-    if (!replica.is_stopped() && !source.held.empty() && replica.durable >= source.held_until)
-      fetch_and_offer(shard);
-  }
-  is_active_ = std::ranges::any_of(sources_, [](const Source& source) {
-    return !source.idle() || !source.queues.empty() || source.chains.next_at() != SteadyTime::never();
-  });
-}
-
-SteadyTime MessageMover::next_deadline() const {
-  SteadyTime at = SteadyTime::never();
-  if (!is_active_) return at;
-  for (const ShardRunner& shard : shards_) {
-    const Source& source = sources_[shard.replica.id.value];
-    if (shard.replica.serves && !shard.replica.is_stopped() && source.idle())
-      at = std::min(at, source.chains.next_at());
-  }
-  return at;
-}
-
-/// Makes a batch of the chain's first messages, as many as fit, or postpones the chain.
-void MessageMover::prepare(ShardRunner& shard, MoveChain chain) {
-  const Replica& replica = shard.replica;
-  const SteadyTime now = services_.context.now;
-  Source& source = source_of(shard);
-  Messages messages = replica.queues->moving(chain.queue, chain.target, limits::moves_max);
-  if (shard.has_stopped()) return;
-  if (messages.empty()) return source.chains.remove(chain);
-  const auto config = services_.context.catalog().find(chain.target);
-  // A catalog that is corrupt or behind does not prove that the target was deleted.
-  const bool is_unknown = shards_[catalog_shard].has_stopped() || !placement_.has_heard_of(chain.target);
-  source.chains.put_off(chain, is_unknown ? now + limits::redrive_pause : now);
-  if (is_unknown) return;
-  if (!config) return refuse(shard, messages, errc::queue_deleted);
-  if (!placement_.reaches(replica, *config)) return refuse(shard, messages, errc::not_supported);
-
-  const Replica& target = shards_.of(*config).replica;
-  std::size_t count = takes_moves(target) ? count_fitting(*target.queues, messages) : 0;
-  source.returning.reset();
-  if (takes_moves(target) && count == 0 && is_of_stopped_redrive(*replica.queues, messages.front())) {
-    count = 1;  // if the target lacks the first, it lacks the others too
-    const auto is_of_another = [redrive =
-                                    messages.front().row.redrive](const engine::MovingMessage& message) {
-      return message.row.redrive != redrive;
-    };
-    source.returning.emplace(messages.begin() + 1,
-                             std::find_if(messages.begin() + 1, messages.end(), is_of_another));
-  }
-  if (count == 0) return source.chains.put_off(chain, now + limits::redrive_pause);
-  messages.resize(count_in_batch(messages, count));
-  source.held = std::move(messages);
-  source.target = target.id;
-  // An interval shard could forget that it has set them aside, and would then have them twice.
-  source.held_until = replica.persistence == Persistence::interval ? replica.machine->applied() : LogIndex(0);
-}
-
-bool MessageMover::takes_moves(const Replica& target) const {
-  return target.serves && !target.is_stopped() &&
-         (target.persistence == Persistence::memory || services_.storage.accepts_sends());
-}
-
-void MessageMover::fetch_and_offer(ShardRunner& shard) {
-  Source& source = source_of(shard);
-  ShardRunner& target = shards_[source.target];
-  Messages batch = std::exchange(source.held, {});
-  source.in_flight = batch.size();
-  if (!has_cold_payload(batch)) return offer(shard, target, batch);
-  services_.strand.offload(
-      port::Lane::helper,
-      [batch = std::move(batch)]() mutable -> Result<Messages> {
-        if (Error error = fetch_payloads(batch); error != errc::ok) return error;
-        return std::move(batch);
-      },
-      [this, &shard, &target](const Result<Messages>& fetched) {
-        if (fetched) return offer(shard, target, *fetched);
-        source_of(shard).in_flight = 0;
-        shard.stop(fetched.error());
-      });
-}
-
-void MessageMover::offer(ShardRunner& shard, ShardRunner& target, const Messages& messages) {
+/// Runs on the target's strand.
+void propose_arrivals(ShardRunner& target, ShardId source, const std::vector<engine::MovingMessage>& messages,
+                      const OnArrived& arrived) {
+  const auto reply = [&target, source, arrived](const engine::MovingRow::Key& key, std::optional<errc> code) {
+    target.tell(source, [arrived, key, code](ShardRunner&) { arrived(key, code); });
+  };
   bool has_room = true;  // once one has none, the others must not overtake it
   std::uint64_t previous = 0;
   for (const auto& message : messages) {
     const std::size_t bytes = message.payload.bytes.size() + move_bytes;
-    has_room = has_room && takes_moves(target.replica) && target.replica.check_room(bytes) == errc::ok;
+    has_room = has_room && takes_moves(target) && target.replica.check_room(bytes) == errc::ok;
     if (!has_room) {
-      retry(shard, message.key);
+      reply(message.key, std::nullopt);
       continue;
     }
     const auto arrive = make_arrive(message, std::exchange(previous, message.key.transfer));
-    arrive->on_outcome = [this, &shard, key = message.key](const CommandRequest& ended) {
-      answered(shard, key, ended);
+    arrive->on_outcome = [reply, key = message.key](const CommandRequest& ended) {
+      reply(key, was_applied(ended) ? std::optional(ended.reply.code) : std::nullopt);
     };
     target.intake.push(arrive, bytes);
   }
 }
 
-void MessageMover::answered(ShardRunner& shard, const engine::MovingRow::Key& key,
-                            const CommandRequest& arrive) {
-  if (!was_applied(arrive)) return retry(shard, key);
-  const errc code = arrive.reply.code;
-  const auto returning = std::exchange(source_of(shard).returning, std::nullopt);
-  if (returning && code == errc::queue_full) {
-    confirm(shard, key, code);
-    return refuse(shard, *returning, code);
-  }
-  if (code == errc::ok) return confirm(shard, key, code);
-  const bool is_final =
-      code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported;
-  is_final ? confirm(shard, key, errc::queue_deleted) : retry(shard, key);
+}  // namespace
+
+void MessageMover::resume() {
+  if (replica_.queues != nullptr && replica_.serves) note(replica_.queues->queues_moving());
 }
 
-void MessageMover::refuse(ShardRunner& shard, const Messages& messages, errc code) {
-  source_of(shard).in_flight += messages.size();
-  for (const auto& message : messages) confirm(shard, message.key, code);
+void MessageMover::reset() {
+  queues_.clear();
+  chains_ = {};
+  batch_ = {};
+  ++resets_;
+}
+
+void MessageMover::poll() {
+  if (!can_move()) return;
+  for (; !queues_.empty(); queues_.erase(queues_.begin())) {
+    const QueueId queue = *queues_.begin();
+    for (const QueueId target : replica_.queues->targets_moving(queue))
+      chains_.add({queue, target}, context_.now);
+  }
+  while (batch_.idle()) {
+    const auto chain = chains_.next(context_.now);
+    if (!chain || shard_.stop_if_damaged()) break;
+    prepare(*chain);
+  }
+  if (!replica_.is_stopped() && !batch_.held.empty() && replica_.durable >= batch_.held_until)
+    fetch_and_offer();
+}
+
+SteadyTime MessageMover::next_deadline() const {
+  return can_move() && batch_.idle() ? chains_.next_at() : SteadyTime::never();
+}
+
+/// Asks the target how many of the chain's first messages fit, or postpones the chain.
+void MessageMover::prepare(MoveChain chain) {
+  Messages messages = replica_.queues->moving(chain.queue, chain.target, limits::moves_max);
+  if (shard_.stop_if_damaged()) return;
+  if (messages.empty()) return chains_.remove(chain);
+  const Placement placement(context_, shard_.view);
+  const QueuePlace* const place = shard_.view.catalog().queues.find(chain.target);
+  // A catalog that is corrupt or behind does not prove that the target was deleted.
+  const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target);
+  chains_.put_off(chain, is_unknown ? context_.now + limits::redrive_pause : context_.now);
+  if (is_unknown) return;
+  if (place == nullptr) return refuse(messages, errc::queue_deleted);
+  if (!placement.reaches(replica_, *place)) return refuse(messages, errc::not_supported);
+
+  batch_ = {.held = {}, .target = place->shard, .held_until = {}, .in_flight = 1, .returning = {}};
+  const auto count = [messages](ShardRunner& target) {
+    return takes_moves(target) ? std::optional(count_fitting(*target.replica.queues, messages))
+                               : std::nullopt;
+  };
+  shard_.ask(place->shard, count,
+             unless_reset([this, chain, messages](std::optional<std::size_t> fitting) mutable {
+               hold(chain, std::move(messages), fitting);
+             }));
+}
+
+/// Makes a batch of the messages that fit. `fitting` is none if the target takes nothing now.
+void MessageMover::hold(MoveChain chain, Messages messages, std::optional<std::size_t> fitting) {
+  batch_.in_flight = 0;
+  if (!can_move()) return;
+  std::size_t count = fitting.value_or(0);
+  if (fitting == 0 && is_of_stopped_redrive(*replica_.queues, messages.front())) {
+    count = 1;  // if the target lacks the first, it lacks the others too
+    const auto is_of_another = [redrive =
+                                    messages.front().row.redrive](const engine::MovingMessage& message) {
+      return message.row.redrive != redrive;
+    };
+    batch_.returning.emplace(messages.begin() + 1,
+                             std::find_if(messages.begin() + 1, messages.end(), is_of_another));
+  }
+  if (count == 0) return chains_.put_off(chain, context_.now + limits::redrive_pause);
+  messages.resize(count_in_batch(messages, count));
+  batch_.held = std::move(messages);
+  // An interval shard could forget that it has set them aside, and would then have them twice.
+  if (replica_.persistence == Persistence::interval) batch_.held_until = replica_.machine->applied();
+}
+
+void MessageMover::fetch_and_offer() {
+  Messages messages = std::exchange(batch_.held, {});
+  batch_.in_flight = messages.size();
+  if (!has_cold_payload(messages)) return offer(std::move(messages));
+  shard_.services.strand.offload(
+      port::Lane::helper,
+      [messages = std::move(messages)]() mutable -> Result<Messages> {
+        if (Error error = fetch_payloads(messages); error != errc::ok) return error;
+        return std::move(messages);
+      },
+      unless_reset([this](Result<Messages> fetched) {
+        if (fetched) return offer(std::move(*fetched));
+        batch_.in_flight = 0;
+        shard_.stop(fetched.error());
+      }));
+}
+
+void MessageMover::offer(Messages messages) {
+  OnArrived arrived = unless_reset(
+      [this](const engine::MovingRow::Key& key, std::optional<errc> code) { answered(key, code); });
+  shard_.tell(batch_.target,
+              [source = replica_.id, messages = std::move(messages), arrived = std::move(arrived)](
+                  ShardRunner& target) { propose_arrivals(target, source, messages, arrived); });
+}
+
+void MessageMover::answered(const engine::MovingRow::Key& key, std::optional<errc> code) {
+  const auto returning = code ? std::exchange(batch_.returning, std::nullopt) : std::nullopt;
+  if (returning && code == errc::queue_full) {
+    confirm(key, *code);
+    return refuse(*returning, *code);
+  }
+  if (code == errc::ok) return confirm(key, *code);
+  if (code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported)
+    return confirm(key, errc::queue_deleted);
+  // The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
+  chains_.put_off({key.queue, key.target}, context_.now + limits::redrive_pause);
+  --batch_.in_flight;
+}
+
+void MessageMover::refuse(const Messages& messages, errc code) {
+  batch_.in_flight += messages.size();
+  for (const auto& message : messages) confirm(message.key, code);
 }
 
 /// Tells the source that the message has arrived, or why it stays.
-void MessageMover::confirm(ShardRunner& shard, const engine::MovingRow::Key& key, errc code) {
-  if (shard.replica.is_stopped()) return ended(shard);
+void MessageMover::confirm(const engine::MovingRow::Key& key, errc code) {
+  if (replica_.is_stopped()) return void(--batch_.in_flight);
   const auto moved = make_command(engine::Moved{key.queue, key.target, key.transfer, code});
-  moved->on_outcome = [this, &shard](const CommandRequest&) { ended(shard); };
-  shard.intake.push(moved, move_bytes);
-}
-
-/// The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
-void MessageMover::retry(const ShardRunner& shard, const engine::MovingRow::Key& key) {
-  is_active_ = true;
-  source_of(shard).chains.put_off({key.queue, key.target}, services_.context.now + limits::redrive_pause);
-  ended(shard);
-}
-
-void MessageMover::ended(const ShardRunner& shard) {
-  if (std::size_t& in_flight = source_of(shard).in_flight; in_flight > 0) --in_flight;
+  moved->on_outcome = unless_reset([this](const CommandRequest&) { --batch_.in_flight; });
+  shard_.intake.push(moved, move_bytes);
 }
 
 }  // namespace peerq::node

@@ -5,42 +5,40 @@
 // Each shard has one batch of one chain in flight, and the chains take turns. The messages of a stopped
 // redrive return only after the target has said that it does not have them: after a crash it might.
 
+#include <cstdint>
 #include <optional>
 #include <set>
 #include <vector>
 
-#include "catalog/placement.hpp"
 #include "shard/move_chains.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// Moves the messages of one shard, the source. **Thread** its strand.
 class MessageMover {
  public:
-  MessageMover(const ShardServices& services, ShardSet& shards, const Placement& placement)
-      : services_(services), shards_(shards), placement_(placement), sources_(shards.size()) {}
+  explicit MessageMover(ShardRunner& shard) noexcept
+      : shard_(shard), replica_(shard.replica), context_(shard.services.context) {}
 
   /// These queues have set messages aside.
-  void note(ShardId shard, const std::vector<QueueId>& queues);
-  /// Finds the messages that were set aside before this peer served their shards.
+  void note(const std::vector<QueueId>& queues) { queues_.insert(queues.begin(), queues.end()); }
+  /// Finds the messages that were set aside before this peer served the shard.
   void resume();
   /// This peer no longer serves the shard.
-  void reset(ShardId shard) { sources_[shard.value] = {}; }
+  void reset();
   void poll();
   SteadyTime next_deadline() const;
 
  private:
   using Messages = std::vector<engine::MovingMessage>;
 
-  struct Source {
-    /// Queues whose chains have to be listed.
-    std::set<QueueId> queues;
-    MoveChains chains;
-    /// The next batch. It is offered to `target` once the source's entry `held_until` is durable.
+  struct Batch {
+    /// They are offered to `target` once the source's entry `held_until` is durable.
     Messages held;
     ShardId target;
     LogIndex held_until;
-    /// How many messages of the offered batch have not ended.
+    /// How many questions to the target, or offered messages, have not ended.
     std::size_t in_flight = 0;
     /// Set if the batch is the first message of a stopped redrive: if it is refused, these return with it.
     std::optional<Messages> returning;
@@ -48,24 +46,33 @@ class MessageMover {
     bool idle() const noexcept { return in_flight == 0 && held.empty(); }
   };
 
-  void prepare(ShardRunner& shard, MoveChain chain);
-  bool takes_moves(const Replica& target) const;
-  void fetch_and_offer(ShardRunner& shard);
-  void offer(ShardRunner& shard, ShardRunner& target, const Messages& messages);
-  void answered(ShardRunner& shard, const engine::MovingRow::Key& key, const CommandRequest& arrive);
-  void refuse(ShardRunner& shard, const Messages& messages, errc code);
-  void confirm(ShardRunner& shard, const engine::MovingRow::Key& key, errc code);
-  void retry(const ShardRunner& shard, const engine::MovingRow::Key& key);
-  void ended(const ShardRunner& shard);
-  Source& source_of(const ShardRunner& shard) { return sources_[shard.replica.id.value]; }
+  bool can_move() const noexcept {
+    return replica_.serves && !replica_.is_stopped() && context_.life.is_running();
+  }
+  void prepare(MoveChain chain);
+  void hold(MoveChain chain, Messages messages, std::optional<std::size_t> fitting);
+  void fetch_and_offer();
+  void offer(Messages messages);
+  void answered(const engine::MovingRow::Key& key, std::optional<errc> code);
+  void refuse(const Messages& messages, errc code);
+  void confirm(const engine::MovingRow::Key& key, errc code);
 
-  ShardServices services_;
-  ShardSet& shards_;
-  const Placement& placement_;
-  /// By shard id.
-  std::vector<Source> sources_;
-  /// False only if no source has anything to move, which spares most steps a look at each.
-  bool is_active_ = false;
+  /// Returns a function that calls `function`, unless `reset` was called first.
+  template <class Function>
+  auto unless_reset(Function function) {
+    return [this, resets = resets_, function = std::move(function)](auto&&... arguments) mutable {
+      if (resets == resets_) function(std::forward<decltype(arguments)>(arguments)...);
+    };
+  }
+
+  ShardRunner& shard_;
+  const Replica& replica_;
+  const Context& context_;
+  /// Queues whose chains have to be listed.
+  std::set<QueueId> queues_;
+  MoveChains chains_;
+  Batch batch_;
+  std::uint64_t resets_ = 0;
 };
 
 }  // namespace peerq::node

@@ -6,6 +6,7 @@
 #include <deque>
 #include <memory>
 
+#include "node/gauge.hpp"
 #include "node/request.hpp"
 
 namespace peerq::node {
@@ -33,11 +34,11 @@ class Pending {
   void clear() {
     passed_ += slots_.size();
     slots_.clear();
-    bytes_ = 0;
+    bytes_.set(0);
   }
 
   bool empty() const noexcept { return slots_.empty(); }
-  std::size_t bytes() const noexcept { return bytes_; }
+  const Gauge& bytes() const noexcept { return bytes_; }
   /// The number of slots, including empty ones.
   std::size_t size() const noexcept { return slots_.size(); }
   /// Every slot; null where a request was removed.
@@ -56,7 +57,7 @@ class Pending {
   std::deque<std::shared_ptr<Request>> slots_;
   /// How many slots were removed at the front.
   std::uint64_t passed_ = 0;
-  std::size_t bytes_ = 0;
+  Gauge bytes_;
 };
 
 }  // namespace peerq::node

@@ -189,7 +189,7 @@ void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
 void ReceiveWaiters::found_nothing(const Receive& receive) {
   const bool may_have_more = receive->reply.skipped;
   if (may_have_more) receive->visit_queues([this](QueueId queue) { woken_.insert(queue); });
-  if (receive->answered || context_.is_closing()) return context_.results.finish(receive);
+  if (receive->answered || context_.life.is_closing()) return context_.results.finish(receive);
   if (receive->wait_until > context_.now) return wait(receive);
   // An empty answer is given only if the queue really has nothing.
   may_have_more ? propose(receive) : context_.results.finish(receive);
@@ -226,14 +226,11 @@ void ReceiveWaiters::queue_deleted(QueueId queue) {
   for (const auto& waiter : waiters_.take_all(queue)) context_.results.finish(waiter, errc::queue_deleted);
 }
 
-void ReceiveWaiters::check_rights_of(const std::vector<PrincipalId>& users) {
+void ReceiveWaiters::check_rights() {
   const auto refusal = [this](const ReceiveRequest& waiter) {
     return access_.check(*replica_.queues, waiter);
   };
-  const auto is_refused = [&](const ReceiveRequest& waiter) {
-    return std::count(users.begin(), users.end(), waiter.origin.principal) != 0 &&
-           refusal(waiter) != errc::ok;
-  };
+  const auto is_refused = [&](const ReceiveRequest& waiter) { return refusal(waiter) != errc::ok; };
   for (const auto& waiter : waiters_.take_if(is_refused)) context_.results.finish(waiter, refusal(*waiter));
 }
 

@@ -49,8 +49,8 @@ class ReceiveWaiters {
   void expire();
   SteadyTime next_deadline() const noexcept { return waiters_.next_deadline(); }
   void queue_deleted(QueueId queue);
-  /// Ends the waiters of these users that have lost their right.
-  void check_rights_of(const std::vector<PrincipalId>& users);
+  /// Ends the waiters whose users have lost their right.
+  void check_rights();
   /// Removes all waiters.
   std::vector<Receive> take_all();
   /// Forgets what was reserved for proposed receives.

@@ -6,12 +6,13 @@ Replica::Replica(ShardId shard, ShardParts&& parts, const ShardServices& service
     : id(shard),
       persistence(parts.persistence),
       name(parts.name),
-      log(services.storage.unapplied_bytes),
       services_(services),
       decoder_(services.context.codec->make_decoder()) {
   raft.entry_version = services.context.entry_versions.common;
   adopt(std::move(parts));
   attach_machine();
+  services.storage.unapplied_bytes.watch(log.bytes());
+  if (persistence != Persistence::memory) services.tables.enroll(id);
 }
 
 void Replica::attach_machine() {
@@ -68,6 +69,26 @@ void Replica::persisted(const port::LogWrite& write) {
   if (!is_stopped()) drive([this](auto& update) { replicator->persisted(services_.context.now, update); });
 }
 
+bool Replica::transfer_leadership(PeerId target) {
+  if (!takes_part() || !group->takes_entries()) return false;
+  raft.has_news = true;
+  return drive([&](auto& update) { return group->transfer(services_.context.now, target, update); })
+      .has_value();
+}
+
+void Replica::trim_log(LogIndex index) {
+  if (is_stopped()) return;
+  port::SnapshotMeta up_to = saved;
+  up_to.index = index;
+  drive([&](auto& update) { replicator->trim(services_.context.now, up_to, update); });
+}
+
+void Replica::drop_waiting_checkpoint() {
+  if (std::exchange(unsaved.retry_at, SteadyTime::never()) == SteadyTime::never()) return;
+  services_.tables.checkpoint = TableLock::Checkpoint::none;
+  services_.context.life.wake_all();
+}
+
 void Replica::carry_out(port::ReplicatorUpdate&& update) {
   Context& context = services_.context;
   bool has_news = false;
@@ -77,13 +98,14 @@ void Replica::carry_out(port::ReplicatorUpdate&& update) {
     for (const port::LogRecord& record : write.records) {
       log.append(record);
       unsaved.log_bytes += record.body.size();
+      raft.has_news = raft.has_news || record.type == port::EntryType::change;
     }
     has_news = has_news || !write.records.empty() || write.hard;
   }
   if (!update.writes.empty()) {
-    const bool is_urgent = has_news && persistence == Persistence::durable;
-    if (has_news && !is_urgent) services_.writer.flush_by(context.now + sync_intervals.shortest());
-    services_.writer.enqueue(std::move(update.writes), is_urgent);
+    const SteadyTime due =
+        persistence == Persistence::durable ? LogWriter::at_once : context.now + sync_intervals.shortest();
+    services_.writer.enqueue(std::move(update.writes), has_news ? due : SteadyTime::never());
   }
   if (update.trim) services_.writer.trim(std::move(*update.trim));
   committed = std::max(committed, update.committed);
@@ -122,18 +144,28 @@ Result<void> Replica::apply(const InFlightEntry& entry, const engine::EntryView*
   if (applied && view != nullptr) unsaved.reclaims = effects.reclaims;
   if (!applied || group == nullptr) return applied;
   raft.digest_check.observe(*machine);
+  raft.has_news = raft.has_news || is_configuration;
   const bool moves_peers = is_configuration && id == catalog_shard && entry.index > LogIndex(1);
   if (moves_peers || effects.members || !effects.users.empty()) unsaved.changes_access = true;
   return {};
 }
 
 bool Replica::takes_part() const noexcept {
-  return group != nullptr && !is_stopped() && !services_.context.abandoned && !services_.context.has_left;
+  return group != nullptr && !is_stopped() && !services_.context.life.abandoned &&
+         !services_.context.life.has_left;
 }
 
 bool Replica::may_read_for(const Request& request) const noexcept {
   return group == nullptr || request.stale_ok || request.stage == Stage::proposed ||
          machine->applied() >= raft.read_barrier;
+}
+
+/// No peer can help with entries of a newer version, or with a group that has stopped. The files of a shard
+/// that has lost entries are old, not corrupt, so they are not copied.
+RepairPhase Replica::repair_phase() const noexcept {
+  const RepairState& repair = raft.repair;
+  if (stopped != errc::corrupt || repair.has_failed || group->stopped() != errc::ok) return RepairPhase::none;
+  return repair.is_quarantined || repair.lost_through ? RepairPhase::requesting : RepairPhase::quarantine;
 }
 
 Error Replica::check_room(std::size_t bytes) const {

@@ -11,21 +11,26 @@
 #include <type_traits>
 #include <vector>
 
+#include "node/context.hpp"
 #include "node/disk/storage_monitor.hpp"
 #include "node/strand.hpp"
 #include "shard/in_flight_log.hpp"
 #include "shard/restart_horizon.hpp"
+#include "shard/shard_status.hpp"
 #include "shard/stamper.hpp"
 #include "shard/sync_intervals.hpp"
 
 namespace peerq::node {
 
-/// The parts of a node that every shard uses. None of them knows a shard.
+/// What the components of a shard use: its own context and strand, and the thread-safe parts that all shards
+/// share. None of them knows a shard.
 struct ShardServices {
   Context& context;
   Strand& strand;
   LogWriter& writer;
   StorageMonitor& storage;
+  TableLock& tables;
+  StatusBoard& board;
 };
 
 /// What has happened since the last checkpoint began.
@@ -39,6 +44,10 @@ struct Unsaved {
   bool changes_access = false;
   /// A checkpoint is wanted now: space is short, or a peer needs a newer snapshot.
   bool is_pressed = false;
+  /// An interval shard takes no entries, because its checkpoint is due and its log must catch up.
+  bool holds_entries = false;
+  /// Set while a frozen checkpoint waits for space.
+  SteadyTime retry_at = SteadyTime::never();
 };
 
 /// The entry at which peers compare the digests of their states (I12).
@@ -54,6 +63,30 @@ struct DigestCheck {
   }
 };
 
+enum class RepairPhase : std::uint8_t {
+  none,        ///< The shard runs, or no other peer can help it.
+  quarantine,  ///< Its files must be copied first.
+  requesting,  ///< It asks the leader for a snapshot.
+};
+
+/// How far a shard is with replacing its state by a snapshot.
+struct RepairState {
+  /// Set while the shard is rebuilt because it lost entries: the snapshot must reach beyond this index.
+  std::optional<LogIndex> lost_through;
+  bool is_quarantined = false;
+  bool has_failed = false;
+  bool is_receiving = false;
+  /// A snapshot has recently found no space.
+  SteadyTime lacks_space_until;
+};
+
+/// The first entry of an interval shard in this run. The shard takes no other until it is durable.
+struct OpeningEntry {
+  LogIndex index;
+  /// The record before it marks a clean close of a peer.
+  bool follows_close_mark = false;
+};
+
 /// What only a replicated shard has.
 struct RaftState {
   /// When the group was last known to have a leader.
@@ -61,9 +94,11 @@ struct RaftState {
   /// Until this entry is applied, another peer may have become the leader, so reads need an entry.
   LogIndex read_barrier;
   RestartHorizon horizon;
-  /// Set while the shard is rebuilt because it lost entries: the snapshot must reach beyond this index.
-  std::optional<LogIndex> lost_through;
+  RepairState repair;
   DigestCheck digest_check;
+  PeerTable peers;
+  /// The shard's `RaftStatus` is to be published at the end of the step.
+  bool has_news = false;
   /// The newest entry version that all peers read. It only rises.
   std::uint16_t entry_version = 0;
   /// Records to read from the log for followers.
@@ -108,6 +143,13 @@ class Replica {
   void propose(InFlightEntry&& entry);
   /// The write is durable.
   void persisted(const port::LogWrite& write);
+  /// Begins to transfer leadership to `target`, or to any voter that has the whole log if that is 0. False if
+  /// this peer does not lead, is transferring already, or has no such peer.
+  bool transfer_leadership(PeerId target);
+  /// Removes the records up to `index`, which the last checkpoint must hold.
+  void trim_log(LogIndex index);
+  /// Gives up the checkpoint that waits for space, if this shard has one.
+  void drop_waiting_checkpoint();
 
   /// Whether the next entry is committed and nothing holds it back.
   bool can_apply() const;
@@ -123,18 +165,17 @@ class Replica {
   /// Whether the state may answer `request` without an entry. One that was in an entry has passed the
   /// barrier.
   bool may_read_for(const Request& request) const noexcept;
-  /// For the catalog: whether logins and rights can be checked here.
-  bool knows_access() const { return raft.horizon.covers_access(machine->applied()); }
+  RepairPhase repair_phase() const noexcept;
   /// The last entry that this peer may have acknowledged to a leader.
   LogIndex promised_through() const {
-    return std::max(group->last(), raft.lost_through.value_or(LogIndex()));
+    return std::max(group->last(), raft.repair.lost_through.value_or(LogIndex()));
   }
   port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
   /// Whether the first entry of this run is not durable yet.
-  bool is_opening() const noexcept { return durable < opened_at; }
+  bool is_opening() const noexcept { return durable < opening.index; }
   /// Whether reclaiming pauses so that a running checkpoint can end first.
   bool reclaim_yields() const {
-    return services_.storage.tables.checkpoint && machine->small_checkpoint_due();
+    return services_.tables.checkpoint != TableLock::Checkpoint::none && machine->small_checkpoint_due();
   }
   /// As `StorageMonitor::check_room`; a memory shard always has room.
   Error check_room(std::size_t bytes) const;
@@ -166,10 +207,7 @@ class Replica {
   port::SnapshotMeta saved;
   Unsaved unsaved;
 
-  /// For an interval shard: the first entry of this run. It takes no other entry until this one is durable.
-  LogIndex opened_at;
-  /// The record before that one marks a clean close of a peer.
-  bool follows_close_mark = false;
+  OpeningEntry opening;
   SyncIntervals sync_intervals;
 
  private:

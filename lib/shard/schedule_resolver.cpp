@@ -31,109 +31,87 @@ std::vector<std::int64_t> milliseconds_of(const std::vector<WallTime>& times) {
   return out;
 }
 
-void ScheduleResolver::note(const Replica& replica) {
-  Items& due = work_[replica.id.value].due;
-  for (const QueueId queue : replica.effects.calendars) due.windows.insert(queue);
-  for (const auto& key : replica.effects.schedules) due.schedules.insert(key);
-  is_active_ = is_active_ || !due.empty();
+void ScheduleResolver::note_applied() {
+  for (const QueueId queue : replica_.effects.calendars) due_.windows.insert(queue);
+  for (const auto& key : replica_.effects.schedules) due_.schedules.insert(key);
 }
 
 void ScheduleResolver::resume() {
-  is_active_ = true;
-  for (const ShardRunner& shard : shards_) {
-    const Replica& replica = shard.replica;
-    if (replica.queues == nullptr || !replica.serves) continue;
-    Items& due = work_[replica.id.value].due;
-    for (const auto& [queue, version] : replica.queues->queues()) {
-      due.windows.insert(queue);
-      find_short_schedules(*replica.queues, queue, due.schedules);
-    }
+  if (replica_.queues == nullptr || !replica_.serves) return;
+  for (const auto& [queue, version] : replica_.queues->queues()) {
+    due_.windows.insert(queue);
+    find_short_schedules(*replica_.queues, queue, due_.schedules);
   }
 }
 
 void ScheduleResolver::poll() {
-  if ((!is_active_ && context_.now < retry_at_) || !context_.is_running()) return;
   if (context_.now >= retry_at_) {
     retry_at_ = SteadyTime::never();
-    for (Work& work : work_) {
-      work.due.windows.merge(std::exchange(work.postponed.windows, {}));
-      work.due.schedules.merge(std::exchange(work.postponed.schedules, {}));
-    }
+    due_.windows.merge(std::exchange(postponed_.windows, {}));
+    due_.schedules.merge(std::exchange(postponed_.schedules, {}));
   }
-  for (ShardRunner& shard : shards_) {
-    if (shard.replica.serves && !shard.replica.is_stopped()) resolve(shard, work_[shard.replica.id.value]);
-  }
-  is_active_ = std::ranges::any_of(work_, [](const Work& work) { return !work.due.empty(); });
+  if (!due_.empty() && replica_.serves && !replica_.is_stopped() && context_.life.is_running()) resolve();
 }
 
 SteadyTime ScheduleResolver::next_deadline() const {
-  if (!is_active_) return retry_at_;
-  for (const ShardRunner& shard : shards_) {
-    const bool has_work = !work_[shard.replica.id.value].due.empty();
-    if (has_work && shard.replica.serves && !shard.replica.is_stopped())
-      return std::min(retry_at_, resume_at_);
-  }
-  return retry_at_;
+  return due_.empty() || !context_.life.is_running() ? retry_at_ : std::min(retry_at_, resume_at_);
 }
 
-void ScheduleResolver::resolve(ShardRunner& shard, Work& work) {
-  while (!work.due.windows.empty() && context_.now >= resume_at_) {
-    auto queue = work.due.windows.extract(work.due.windows.begin());
-    const auto command = resolve_windows(shard.replica, queue.value());
-    if (!command) work.postponed.windows.insert(std::move(queue));
-    if (command && *command != nullptr) shard.intake.push(*command, 256);
-    shard.replica.queues->trim();  // after an open, this loop reads every queue
+void ScheduleResolver::resolve() {
+  while (!due_.windows.empty() && context_.now >= resume_at_) {
+    auto queue = due_.windows.extract(due_.windows.begin());
+    const auto command = resolve_windows(queue.value());
+    if (!command) postponed_.windows.insert(std::move(queue));
+    if (command && *command != nullptr) intake_.push(*command, 256);
+    replica_.queues->trim();  // after an open, this loop reads every queue
   }
-  while (!work.due.schedules.empty() && context_.now >= resume_at_) {
-    auto key = work.due.schedules.extract(work.due.schedules.begin());
-    if (extend_schedule(shard, key.value()) != errc::ok) work.postponed.schedules.insert(std::move(key));
+  while (!due_.schedules.empty() && context_.now >= resume_at_) {
+    auto key = due_.schedules.extract(due_.schedules.begin());
+    if (extend_schedule(key.value()) != errc::ok) postponed_.schedules.insert(std::move(key));
   }
 }
 
-std::shared_ptr<CommandRequest> ScheduleResolver::take_windows(const Replica& replica, QueueId queue) {
-  auto& due = work_[replica.id.value].due.windows;
-  if (!due.contains(queue)) return nullptr;
-  auto command = resolve_windows(replica, queue);
+std::shared_ptr<CommandRequest> ScheduleResolver::take_windows(QueueId queue) {
+  if (!due_.windows.contains(queue)) return nullptr;
+  auto command = resolve_windows(queue);
   if (!command) return nullptr;
-  due.erase(queue);
+  due_.windows.erase(queue);
   return std::move(*command);
 }
 
 /// Null if the queue has no windows.
-Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(const Replica& replica,
-                                                                          QueueId queue) {
-  const engine::QueueConfig* config = replica.queues->config(queue);
+Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(QueueId queue) {
+  const engine::QueueConfig* config = replica_.queues->config(queue);
   if (config == nullptr || config->options.windows.empty()) return std::shared_ptr<CommandRequest>();
   const auto turns =
-      context_.calendar->turns(config->options.windows, replica.stamper->peek().wall, limits::window_turns);
+      context_.calendar->turns(config->options.windows, replica_.stamper->peek().wall, limits::window_turns);
   if (!turns) return failed("the delivery windows of queue " + config->name, turns.error());
   return make_command(engine::SetWindow{queue, config->version, turns->open, milliseconds_of(turns->turns)});
 }
 
-Error ScheduleResolver::extend_schedule(ShardRunner& shard, const engine::ScheduleKey& key) {
-  const auto found = shard.replica.queues->schedule(key);
+Error ScheduleResolver::extend_schedule(const engine::ScheduleKey& key) {
+  const auto found = replica_.queues->schedule(key);
   if (!found || !*found || (*found)->runs.size() >= limits::schedule_runs_low) return {};
   const engine::ScheduleRow& row = **found;
   std::uint64_t missed = 0;
-  const auto after = skip_missed(shard.replica, row, missed);
+  const auto after = skip_missed(row, missed);
   if (!after) return failed("schedule " + key.name, after.error());
   const auto runs = context_.calendar->runs(row.specification, row.zone, row.anchor, *after,
                                             limits::schedule_runs - row.runs.size());
   if (!runs) return failed("schedule " + key.name, runs.error());
   if (runs->empty()) return {};
-  shard.intake.push(make_command(engine::ExtendSchedule{key.queue, key.name, row.version,
-                                                        milliseconds_of(*runs), missed, row.last_known().ms}),
-                    1024);
+  intake_.push(make_command(engine::ExtendSchedule{key.queue, key.name, row.version, milliseconds_of(*runs),
+                                                   missed, row.last_known().ms}),
+               1024);
   return {};
 }
 
 /// The time after which runs are listed. Missed runs that would only be counted are added to `missed`
 /// instead, so that a short interval catches up with a long outage at once. The last of them is listed: the
 /// message for all of them is sent when the engine reaches it.
-Result<WallTime> ScheduleResolver::skip_missed(const Replica& replica, const engine::ScheduleRow& row,
-                                               std::uint64_t& missed) {
+Result<WallTime> ScheduleResolver::skip_missed(const engine::ScheduleRow& row, std::uint64_t& missed) {
   WallTime after = row.last_known();
-  const WallTime late = replica.stamper->peek().wall + -limits::schedule_grace;
+  const WallTime late = replica_.stamper->peek().wall + -limits::schedule_grace;
   std::size_t page = limits::schedule_runs;
   for (bool more = row.only_counts_missed() && after < late; more;) {
     page = std::min({2 * page, limits::schedule_runs_max, limits::schedule_pass_max - runs_examined_});

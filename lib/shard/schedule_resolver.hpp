@@ -9,7 +9,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "shard/shard_set.hpp"
+#include "shard/intake.hpp"
 
 namespace peerq::node {
 
@@ -19,20 +19,21 @@ std::vector<std::int64_t> milliseconds_of(const std::vector<WallTime>& times);
 /// **Thread** the strand.
 class ScheduleResolver {
  public:
-  ScheduleResolver(Context& context, ShardSet& shards)
-      : context_(context), shards_(shards), work_(shards.size()) {}
+  ScheduleResolver(Context& context, const Replica& replica, Intake& intake) noexcept
+      : context_(context), replica_(replica), intake_(intake) {}
 
   /// Takes what the shard's last entry reported.
-  void note(const Replica& replica);
+  void note_applied();
   /// Resolves all windows again, because the zones' rules may have changed, and finds the short schedules.
   void resume();
   /// This peer no longer serves the shard.
-  void reset(ShardId shard) { work_[shard.value] = {}; }
+  void reset() { due_ = postponed_ = {}; }
   void poll();
+  /// Only while this peer serves the shard.
   SteadyTime next_deadline() const;
 
   /// If the queue's windows wait to be resolved and can be: the command, which the caller must propose.
-  std::shared_ptr<CommandRequest> take_windows(const Replica& replica, QueueId queue);
+  std::shared_ptr<CommandRequest> take_windows(QueueId queue);
 
  private:
   struct Items {
@@ -41,24 +42,19 @@ class ScheduleResolver {
 
     bool empty() const noexcept { return windows.empty() && schedules.empty(); }
   };
-  struct Work {
-    Items due;
-    /// Their zones could not be read. They wait for `retry_at_`, so that they hold up no others.
-    Items postponed;
-  };
 
-  void resolve(ShardRunner& shard, Work& work);
-  Result<std::shared_ptr<CommandRequest>> resolve_windows(const Replica& replica, QueueId queue);
-  Error extend_schedule(ShardRunner& shard, const engine::ScheduleKey& key);
-  Result<WallTime> skip_missed(const Replica& replica, const engine::ScheduleRow& row, std::uint64_t& missed);
+  void resolve();
+  Result<std::shared_ptr<CommandRequest>> resolve_windows(QueueId queue);
+  Error extend_schedule(const engine::ScheduleKey& key);
+  Result<WallTime> skip_missed(const engine::ScheduleRow& row, std::uint64_t& missed);
   Error failed(const std::string& what, const Error& error);
 
   Context& context_;
-  ShardSet& shards_;
-  /// By shard id.
-  std::vector<Work> work_;
-  /// False only if nothing is due on any shard, which spares most steps a look at each.
-  bool is_active_ = false;
+  const Replica& replica_;
+  Intake& intake_;
+  Items due_;
+  /// Their zones could not be read. They wait for `retry_at_`, so that they hold up no others.
+  Items postponed_;
   /// Nothing is resolved before this time.
   SteadyTime resume_at_;
   SteadyTime retry_at_ = SteadyTime::never();

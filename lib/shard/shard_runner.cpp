@@ -39,19 +39,28 @@ auto with_payload_rows(Request& request, Use use) {
 
 }  // namespace
 
-ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& services,
-                         const AccessControl& access, ChangeGuard* guard)
-    : replica(id, std::move(parts), services),
+ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& shard_services,
+                         const std::vector<ShardRunner*>& runners, ChangeGuard* guard)
+    : services(shard_services),
+      replica(id, std::move(parts), services),
+      view(services.context, services.board, replica),
+      access(view),
       intake(replica, services.context.results),
       ticker(services.context, replica),
       receivers(services.context, access, replica, intake, ticker),
       senders(services.context, replica, intake),
       outcomes(services.context, replica),
       batcher(services, replica, intake, ticker, receivers, guard),
+      resolver(services.context, replica, intake),
       context_(services.context),
-      strand_(services.strand),
+      runners_(runners),
       guard_(guard) {
-  if (replica.persistence != Persistence::memory) services.storage.watch(intake.pending);
+  if (replica.persistence != Persistence::memory) {
+    services.storage.unwritten_bytes.watch(intake.pending.bytes());
+    services.storage.unwritten_bytes.watch(batcher.building_bytes);
+  }
+  services.storage.waiting_bytes.watch(intake.pending.bytes());
+  services.storage.waiting_bytes.watch(senders.bytes());
 }
 
 port::EntryType ShardRunner::apply_next() {
@@ -94,13 +103,14 @@ port::EntryType ShardRunner::apply_next() {
 
 Result<void> ShardRunner::apply(const InFlightEntry& entry) {
   if (entry.type != port::EntryType::command) return replica.apply(entry, nullptr);
-  const Result<engine::EntryView> view =
+  const Result<engine::EntryView> decoded =
       replica.persistence == Persistence::memory
           ? engine::EntryView{.header = entry.header, .commands = batcher.commands(), .bytes = {}}
           : replica.decode(entry.bytes);
-  if (!view) return view.error();
-  auto applied = replica.apply(entry, &*view);
-  if (applied && guard_ != nullptr) guard_->note_applied(view->commands);
+  if (!decoded) return decoded.error();
+  auto applied = replica.apply(entry, &*decoded);
+  if (applied)
+    guard_ != nullptr ? guard_->note_applied(decoded->commands) : view.note_applied(decoded->commands);
   return applied;
 }
 
@@ -112,6 +122,7 @@ void ShardRunner::wake_after_entry() {
     receivers.queue_deleted(queue);
     senders.queue_deleted(queue);
   }
+  resolver.note_applied();
   report_events(replica, *context_.observer);
 }
 
@@ -182,10 +193,11 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
   if (!with_payload_rows(*request, [](const auto& rows) { return has_cold_payload(rows); }))
     return context_.results.finish(request);
   request->stage = Stage::fetching;
-  const auto fetch = [this, alive = strand_.keep_alive(), request](bool is_stopped) {
+  const auto fetch = [this, alive = services.strand.keep_alive(), request](bool is_stopped) {
     Error error = is_stopped ? errc::closed
                              : with_payload_rows(*request, [](auto& rows) { return fetch_payloads(rows); });
-    if (error != errc::ok && error != errc::closed) strand_.post(Task([this, error] { stop(error); }));
+    if (error != errc::ok && error != errc::closed)
+      services.strand.post(Task([this, error] { stop(error); }));
     const auto* receive = request->as<ReceiveRequest>();
     if (error != errc::ok && receive != nullptr && receive->erase)
       error = {errc::outcome_unknown,
@@ -239,8 +251,8 @@ std::size_t ShardRunner::expire_admitted() {
 
 SteadyTime ShardRunner::next_deadline() {
   if (replica.is_stopped() || !replica.serves) return SteadyTime::never();
-  return std::min(
-      {receivers.next_deadline(), senders.next_deadline(), outcomes.next_deadline(), ticker.next_deadline()});
+  return std::min({receivers.next_deadline(), senders.next_deadline(), outcomes.next_deadline(),
+                   ticker.next_deadline(), resolver.next_deadline()});
 }
 
 void ShardRunner::begin_serving() {
@@ -261,10 +273,11 @@ void ShardRunner::stop_serving() {
   receivers.reset();
   senders.reset();
   batcher.fence.clear();
+  resolver.reset();
   ticker.wants_tick = false;
 }
 
-bool ShardRunner::has_stopped() {
+bool ShardRunner::stop_if_damaged() {
   if (!replica.is_stopped() && replica.machine->damage() != errc::ok) stop(replica.machine->damage());
   return replica.is_stopped();
 }
@@ -273,7 +286,7 @@ void ShardRunner::stop(Error error) {
   if (replica.is_stopped()) return;
   replica.stopped = std::move(error);
   replica.machine->stop();
-  std::string why = replica.raft.lost_through ? replica.stopped.detail : replica.stopped.text();
+  std::string why = replica.raft.repair.lost_through ? replica.stopped.detail : replica.stopped.text();
   if (replica.stopped == errc::corrupt && replica.group == nullptr &&
       replica.persistence != Persistence::memory)
     why += "; nothing was deleted. Keep the directory, check the disk and restore a backup";
@@ -283,7 +296,7 @@ void ShardRunner::stop(Error error) {
 }
 
 void ShardRunner::finish_read(const RequestPointer& request, Error result) {
-  context_.results.finish(request, has_stopped() ? replica.stopped : std::move(result));
+  context_.results.finish(request, stop_if_damaged() ? replica.stopped : std::move(result));
 }
 
 std::vector<RequestPointer> ShardRunner::take_waiting() {
@@ -301,7 +314,7 @@ void ShardRunner::end_waiting(const Error& error) {
 void ShardRunner::end_all(const Error& error) {
   Results& results = context_.results;
   const Error unknown =
-      context_.has_failed()
+      context_.life.has_failed()
           ? Error(errc::node_failed, error.detail)
           : Error(errc::outcome_unknown,
                   "the operation was interrupted and may have taken effect: " + error.text());

@@ -1,24 +1,55 @@
 #pragma once
 // Runs one shard: its replica, the requests that wait on it, and the replies of its entries.
 //
-// A runner knows no other shard. What it cannot finish by itself it hands back through `Results`. Each of its
-// requests is in exactly one place: pending, waiting, or in an unapplied entry.
+// A runner has its own strand. It reads other shards only through its `NodeView`, and acts on them only by
+// `tell` and `ask`. What it cannot finish by itself it hands back through `Results`. Each of its requests is
+// in exactly one place: pending, waiting, or in an unapplied entry.
 
+#include <map>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "shard/batcher.hpp"
 #include "shard/blocked_senders.hpp"
 #include "shard/outcome_waiters.hpp"
+#include "shard/schedule_resolver.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// A session (S18) that this process has opened on a shard, or taken over; see `SessionKeeper`.
+struct SessionUse {
+  SessionInfo info;
+  /// When the shard last refreshed it, and when it last asked the other shards to.
+  SteadyTime touched_at;
+  SteadyTime announced_at = {};
+};
+
+/// **Thread** its strand.
 class ShardRunner {
  public:
-  /// `guard` is null for a shard of queues.
-  ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& services, const AccessControl& access,
-              ChangeGuard* guard);
+  /// `runners` will hold all runners of the node, by shard id. `guard` is null for a shard of queues.
+  ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& shard_services,
+              const std::vector<ShardRunner*>& runners, ChangeGuard* guard);
+
+  /// After this step, calls `message` with a shard's runner, on its strand. Messages to one shard keep their
+  /// order. They are lost only if the executor has stopped.
+  template <class Message>
+  void tell(ShardId to, Message message) {
+    ShardRunner& target = *runners_[to.value];
+    services.strand.send(target.services.strand,
+                         [&target, message = std::move(message)]() mutable { message(target); });
+  }
+  /// As `tell`, and then calls `then` with the result, on this strand.
+  template <class Question, class Then>
+  void ask(ShardId to, Question question, Then then) {
+    tell(to, [from = replica.id, question = std::move(question),
+              then = std::move(then)](ShardRunner& target) mutable {
+      target.tell(from, [answer = question(target), then = std::move(then)](ShardRunner&) mutable {
+        then(std::move(answer));
+      });
+    });
+  }
 
   /// Applies the next entry, which `Replica::can_apply` must allow, and answers its requests. Returns its
   /// type.
@@ -41,8 +72,8 @@ class ShardRunner {
   /// Hands back all requests that are not proposed. They continue at the next leader (S22, S81).
   void stop_serving();
 
-  /// Whether the shard has stopped. Stops it first if a read has found corruption.
-  bool has_stopped();
+  /// Stops the shard if a read has found corruption. Returns whether it is stopped, for any reason.
+  bool stop_if_damaged();
   /// The shard serves nothing any more, and all its requests end.
   void stop(Error error);
   /// Finishes a request that was answered by reading the state. Corruption must not look like a missing row.
@@ -51,13 +82,18 @@ class ShardRunner {
   /// Ends all requests. The outcome of proposed ones is unknown.
   void end_all(const Error& error);
 
+  const ShardServices services;
   Replica replica;
+  NodeView view;
+  AccessControl access;
   Intake intake;
   Ticker ticker;
   ReceiveWaiters receivers;
   BlockedSenders senders;
   OutcomeWaiters outcomes;
   Batcher batcher;
+  ScheduleResolver resolver;
+  std::map<SessionId, SessionUse> sessions;
 
  private:
   Result<void> apply(const InFlightEntry& entry);
@@ -70,7 +106,7 @@ class ShardRunner {
   std::vector<RequestPointer> take_waiting();
 
   Context& context_;
-  Strand& strand_;
+  const std::vector<ShardRunner*>& runners_;
   ChangeGuard* guard_;
 };
 

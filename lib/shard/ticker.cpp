@@ -14,7 +14,7 @@ constexpr auto wall_clock_poll = std::chrono::seconds(1);
 }  // namespace
 
 SteadyTime Ticker::due_at() {
-  if (context_.is_closing()) return SteadyTime::never();  // it is still due at the next open
+  if (context_.life.is_closing()) return SteadyTime::never();  // it is still due at the next open
   if (due_at_) return *due_at_;
   const SteadyTime now = context_.now;
   const engine::NextDue due = replica_.machine->next_due();

@@ -213,13 +213,13 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.network = std::move(parts.network);
   resources.election_timeout = parts.election_timeout;
   resources.entry_versions = parts.entry_versions;
-  node::ReopenShard reopen = [entropy = parts.entropy, cache = parts.log_cache_bytes](
-                                 const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
+  const node::ReopenShard reopen = [entropy = parts.entropy, cache = parts.log_cache_bytes](
+                                       const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
     return open_raft_group(own, id, *entropy, cache, shard);
   };
   auto shards = open_shards(resources, reopen);
   if (!shards) return std::move(shards).error();
-  auto core = std::make_shared<node::LocalNode>(std::move(resources), std::move(*shards), std::move(reopen));
+  auto core = std::make_shared<node::LocalNode>(std::move(resources), std::move(*shards), reopen);
   std::shared_ptr<node::Service> service = core;
   if (parts.make_service) service = parts.make_service(core);
   auto recovered = core->recover();

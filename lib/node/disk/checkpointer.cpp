@@ -6,110 +6,130 @@
 namespace peerq::node {
 namespace {
 
+using CheckpointState = TableLock::Checkpoint;
+
 /// A shard is saved at the latest when its log has grown by this much.
 constexpr std::size_t unsaved_log_bytes_max = 64 * 1024 * 1024;
 constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
-/// Tables that a snapshot is about to replace are not worth saving.
-bool can_be_saved(const Replica& replica) {
-  return replica.persistence != Persistence::memory && !replica.is_stopped() && !replica.raft.installing;
-}
-
 }  // namespace
 
+void Checkpointer::refresh_tables() {
+  if (!services_.tables.must_refresh(replica_.id)) return;
+  if (const auto refreshed = services_.context.store->refresh(replica_.id); !refreshed)
+    shard_.stop(refreshed.error());
+  services_.tables.refreshed(replica_.id);
+  shard_.ticker.invalidate();           // reclaiming may have waited for a checkpoint
+  replica_.unsaved.has_changed = true;  // it may have the largest delta now
+}
+
 void Checkpointer::poll() {
-  TableWrites& tables = services_.storage.tables;
-  const bool held_a_shard = std::exchange(tables.awaits_log, std::nullopt).has_value();
+  if (replica_.persistence == Persistence::memory) return;
+  const bool was_held = std::exchange(replica_.unsaved.holds_entries, false);
+  is_waiting_ = false;
   take_pressure();
   start_due();
-  if (held_a_shard && !tables.awaits_log) services_.strand.run_again();
+  if (was_held && !replica_.unsaved.holds_entries) services_.strand.run_again();
 }
 
 void Checkpointer::take_pressure() {
-  if (!services_.storage.take_pressure()) return;
-  for (ShardRunner& shard : shards_) shard.replica.unsaved.is_pressed = true;
+  const std::uint64_t shortages = services_.storage.shortages();
+  if (std::exchange(shortages_, shortages) != shortages) replica_.unsaved.is_pressed = true;
 }
 
 void Checkpointer::start_due() {
-  TableWrites& tables = services_.storage.tables;
-  if (services_.context.abandoned || services_.context.has_failed()) return tables.stop_waiting();
+  const Context& context = services_.context;
+  if (context.life.abandoned || context.life.has_failed()) return replica_.drop_waiting_checkpoint();
   if (is_disabled_) return;
-  if (tables.retry_at <= services_.context.now) {
-    tables.retry_at = SteadyTime::never();
-    return write(shards_[*tables.checkpoint]);
+  if (replica_.unsaved.retry_at <= context.now) {
+    if (services_.tables.try_lock(replica_.id)) write();
+    return;
   }
-  if (tables.checkpoint) return;
-  for (ShardRunner& shard : shards_) {
-    if (can_be_saved(shard.replica) && is_due(shard.replica) && start(shard)) return;
-  }
-  // Lets a peer that crashes check logins without a leader. It comes last, so it cannot starve other shards.
-  ShardRunner& catalog = shards_[catalog_shard];
-  if (catalog.replica.unsaved.changes_access && can_be_saved(catalog.replica)) start(catalog);
+  // Tables that a snapshot is about to replace are not worth saving.
+  if (replica_.is_stopped() || replica_.raft.installing) return;
+  const CheckpointState running = services_.tables.checkpoint;
+  if (is_writing_ || running == CheckpointState::waits_for_space || !is_due()) return;
+  is_waiting_ = true;
+  running == CheckpointState::none ? start() : services_.tables.wait(replica_.id);
+}
+
+void Checkpointer::start() {
+  Unsaved& unsaved = replica_.unsaved;
+  TableLock& tables = services_.tables;
+  // A checkpoint never holds more than the durable log.
+  const bool is_durable = replica_.durable >= replica_.machine->applied();
+  if (!is_durable) services_.writer.hurry();
+  // An interval shard pauses until its log has caught up, and keeps its turn. But on a full disk another
+  // shard's checkpoint may free the space that the log waits for.
+  if (!is_durable && replica_.persistence == Persistence::interval && !services_.writer.is_retrying())
+    tables.wait(replica_.id);
+  unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);
+  if (unsaved.holds_entries) return;
+  if (tables.checkpoint != CheckpointState::none) return tables.unlock(false);  // it has just found no space
+  is_waiting_ = false;
+  unsaved.log_bytes = replica_.log.bytes().value();  // these belong to the next checkpoint
+  unsaved.changes_access = false;
+  frozen_at_ = replica_.machine->applied();
+  replica_.machine->freeze(replica_.durable) ? write() : tables.unlock(false);
 }
 
 /// If the shard is not due, it is not examined again until it changes.
-bool Checkpointer::is_due(Replica& replica) const {
-  Unsaved& unsaved = replica.unsaved;
+bool Checkpointer::is_due() {
+  Unsaved& unsaved = replica_.unsaved;
+  const port::StateMachine& machine = *replica_.machine;
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
   // An interval shard is ahead of its log, so small checkpoints would make the writer sync without a pause.
-  const bool may_be_small = unsaved.reclaims && replica.persistence == Persistence::durable;
-  if (replica.machine->checkpoint_due() || (may_be_small && replica.machine->small_checkpoint_due()))
-    return true;
-  if (saves_all_ || unsaved.log_bytes >= unsaved_log_bytes_max || (is_short && unsaved.log_bytes > 0))
-    return true;
+  const bool may_be_small = unsaved.reclaims && replica_.persistence == Persistence::durable;
+  // Saving a change of access lets a peer that crashes check logins without a leader.
+  const bool is_wanted = saves_all_ || unsaved.changes_access || (is_short && unsaved.log_bytes > 0) ||
+                         unsaved.log_bytes >= unsaved_log_bytes_max || machine.checkpoint_due() ||
+                         (may_be_small && machine.small_checkpoint_due());
+  if (is_wanted && frozen_at_ != machine.applied()) return true;
   unsaved.has_changed = unsaved.is_pressed = false;
   return false;
 }
 
-bool Checkpointer::start(ShardRunner& shard) {
-  Replica& replica = shard.replica;
-  if (replica.durable < replica.machine->applied()) {
-    // A checkpoint never holds more than the durable log.
-    services_.storage.tables.awaits_log = replica.id;
-    services_.writer.hurry();
-    return false;
-  }
-  replica.unsaved.log_bytes = replica.log.bytes();  // these belong to the next checkpoint
-  replica.unsaved.changes_access = false;
-  if (!replica.machine->freeze(replica.durable)) return false;
-  services_.storage.tables.checkpoint = replica.id;
-  write(shard);
-  return true;
-}
-
-void Checkpointer::write(ShardRunner& shard) {
+void Checkpointer::write() {
+  replica_.unsaved.retry_at = SteadyTime::never();
+  services_.tables.checkpoint = CheckpointState::writing;
+  is_writing_ = true;
+  services_.context.life.wake_all();  // an interval shard that holds its entries for its turn goes on
   services_.strand.offload(
       port::Lane::checkpoint,
-      [machine = shard.replica.machine] { return machine->write_checkpoint(); },  // durable:
-      [this, &shard](const Result<void>& result) { written(shard, result); });
+      [machine = replica_.machine] { return machine->write_checkpoint(); },  // durable:
+      [this](const Result<void>& result) {
+        is_writing_ = false;
+        written(result);
+        const bool retries = replica_.unsaved.retry_at != SteadyTime::never();
+        services_.tables.checkpoint = retries ? CheckpointState::waits_for_space : CheckpointState::none;
+        services_.tables.unlock(true);
+        if (retries) services_.storage.note_full();
+      });
 }
 
-void Checkpointer::written(ShardRunner& shard, const Result<void>& result) {
+void Checkpointer::written(const Result<void>& result) {
   Context& context = services_.context;
   StorageMonitor& storage = services_.storage;
-  Replica& replica = shard.replica;
-  for (ShardRunner& each : shards_) each.ticker.invalidate();  // reclaiming may have waited for this
-  if (!result) context.observer->event(NodeEvent::checkpoint_failed, replica.name, 1);
-  if (result.error() == errc::storage_full && !context.is_closing()) {
-    storage.tables.retry_at = context.now + checkpoint_retry;  // the delta stays frozen
-    return storage.note_full();
+  if (!result) context.observer->event(NodeEvent::checkpoint_failed, replica_.name, 1);
+  if (result.error() == errc::storage_full && !context.life.is_closing()) {
+    replica_.unsaved.retry_at = context.now + checkpoint_retry;  // the delta stays frozen
+    return;
   }
-  storage.tables.checkpoint.reset();
   if (result.error() == errc::storage_full) return disable();
-  if (result.error() == errc::node_failed) return shards_.fail_node("state", result.error());
-  if (!result) return shard.stop(result.error());
+  if (result.error() == errc::node_failed) return context.fail_node(result.error());
+  if (!result) return shard_.stop(result.error());
 
-  auto saved = replica.machine->finish_checkpoint();
-  if (!saved) return shard.stop(saved.error());
-  context.observer->event(NodeEvent::checkpoint_done, replica.name, 1);
-  replica.saved = {.index = saved->index,
-                   .term = saved->term,
-                   .configuration_index = saved->configuration_index,
-                   .configuration = std::move(saved->configuration)};
-  sender_.trim_log(replica);
+  auto saved = replica_.machine->finish_checkpoint();
+  if (!saved) return shard_.stop(saved.error());
+  context.observer->event(NodeEvent::checkpoint_done, replica_.name, 1);
+  replica_.saved = {.index = saved->index,
+                    .term = saved->term,
+                    .configuration_index = saved->configuration_index,
+                    .configuration = std::move(saved->configuration)};
+  sender_ != nullptr ? sender_->trim_log() : replica_.trim_log(replica_.saved.index);
   take_pressure();
-  if (std::exchange(replica.unsaved.is_pressed, false) || saves_all_ || !storage.accepts_sends())
+  if (std::exchange(replica_.unsaved.is_pressed, false) || saves_all_ || !storage.accepts_sends())
     services_.writer.hurry();
   storage.refresh();
 }

@@ -1,38 +1,58 @@
 #pragma once
-// Writes the shards' state to their tables, one shard at a time, and then trims the log.
+// Writes a shard's state to its tables, and then trims the log.
 //
 // A checkpoint freezes the delta (strand), writes it (checkpoint lane), and switches to it (strand). The log
 // is trimmed only after the state is durable.
+
+#include <cstdint>
+#include <optional>
 
 #include "cluster/snapshot_sender.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Checkpointer {
  public:
-  Checkpointer(const ShardServices& services, ShardSet& shards, SnapshotSender& sender) noexcept
-      : services_(services), shards_(shards), sender_(sender) {}
+  /// `sender` is null if no other peer has the shard.
+  Checkpointer(ShardRunner& shard, SnapshotSender* sender) noexcept
+      : shard_(shard), replica_(shard.replica), services_(shard.services), sender_(sender) {}
 
+  /// At the start of a step: moves to a new read snapshot if any shard has written to the tables.
+  void refresh_tables();
   /// Starts a checkpoint if one is due.
   void poll();
-  /// For closing: from now on every shard with unsaved changes is due.
+  SteadyTime next_deadline() const noexcept {
+    const SteadyTime at = replica_.unsaved.retry_at;
+    return at > services_.context.now ? at : SteadyTime::never();  // otherwise it waits for the lock
+  }
+
+  /// For closing: from now on any unsaved change is due.
   void save_all() noexcept { saves_all_ = true; }
+  /// Whether a checkpoint is due and could not start in the last `poll`.
+  bool is_waiting() const noexcept { return is_waiting_; }
   /// Starts no more checkpoints; the log keeps everything.
   void disable() noexcept { is_disabled_ = true; }
 
  private:
   void start_due();
-  bool is_due(Replica& replica) const;
-  bool start(ShardRunner& shard);
-  void write(ShardRunner& shard);
-  void written(ShardRunner& shard, const Result<void>& result);
+  bool is_due();
+  void start();
+  void write();
+  void written(const Result<void>& result);
   void take_pressure();
 
-  ShardServices services_;
-  ShardSet& shards_;
-  SnapshotSender& sender_;
+  ShardRunner& shard_;
+  Replica& replica_;
+  const ShardServices& services_;
+  SnapshotSender* sender_;
+  /// The last entry at which the delta was frozen, or was found to be empty.
+  std::optional<LogIndex> frozen_at_;
+  /// `StorageMonitor::shortages` as it was last seen.
+  std::uint64_t shortages_ = 0;
   bool saves_all_ = false;
+  bool is_waiting_ = false;
+  bool is_writing_ = false;
   bool is_disabled_ = false;
 };
 

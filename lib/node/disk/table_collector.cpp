@@ -12,18 +12,18 @@ constexpr auto collect_retry = std::chrono::milliseconds(500);
 /// It also runs while a checkpoint waits for space, because it frees some.
 void TableCollector::poll() {
   Context& context = services_.context;
-  if (context.now < next_at_ || !services_.storage.tables.idle() || !context.is_running()) return;
+  if (context.now < next_at_ || !context.life.is_running()) return;
   const auto shard = context.store->leftover();
   if (!shard) return failed(shard.error());
   if (!*shard) {
     if (!context.is_clustered()) next_at_ = SteadyTime::never();  // a single node receives no snapshots
     return;
   }
-  ++services_.storage.tables.others;
+  if (!services_.tables.try_lock(catalog_shard)) return;
   services_.strand.offload(
       port::Lane::checkpoint, [store = context.store.get(), id = **shard] { return store->strip(id); },
       [this](const Result<void>& result) {
-        --services_.storage.tables.others;
+        services_.tables.unlock(true);
         if (!result) failed(result.error());
         services_.storage.refresh();
       });
@@ -31,7 +31,7 @@ void TableCollector::poll() {
 
 /// Unless the disk is full, the tables stay until the next open.
 void TableCollector::failed(const Error& error) {
-  if (error == errc::node_failed) return shards_.fail_node("state", error);
+  if (error == errc::node_failed) return services_.context.fail_node(error);
   next_at_ = error == errc::storage_full ? services_.context.now + collect_retry : SteadyTime::never();
   if (error != errc::storage_full)
     services_.context.observer->log(LogLevel::warning, "cannot remove obsolete tables: " + error.text());

@@ -2,15 +2,14 @@
 // Removes obsolete tables: those that a snapshot replaced, and those of a snapshot that never completed. It
 // removes a slice at a time, so that checkpoints can run in between.
 
-#include "shard/shard_set.hpp"
+#include "shard/replica.hpp"
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// One for all shards. **Thread** the catalog's strand.
 class TableCollector {
  public:
-  TableCollector(const ShardServices& services, ShardSet& shards) noexcept
-      : services_(services), shards_(shards) {}
+  explicit TableCollector(const ShardServices& services) noexcept : services_(services) {}
 
   void poll();
   SteadyTime next_deadline() const noexcept {
@@ -20,8 +19,7 @@ class TableCollector {
  private:
   void failed(const Error& error);
 
-  ShardServices services_;
-  ShardSet& shards_;
+  const ShardServices& services_;
   /// The next slice is not removed before this time.
   SteadyTime next_at_;
 };

@@ -117,56 +117,55 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
 }  // namespace
 
 void Admission::admit(const RequestPointer& request) {
-  ShardRunner& shard = shards_[request->shard];
-  if (shard.has_stopped()) return context_.results.finish(request, shard.replica.stopped);
-  if (auto result = dispatch(shard, request)) shard.finish_read(request, std::move(*result));
+  if (shard_.stop_if_damaged()) return context_.results.finish(request, shard_.replica.stopped);
+  if (auto result = dispatch(request)) shard_.finish_read(request, std::move(*result));
 }
 
-std::optional<Error> Admission::dispatch(ShardRunner& shard, const RequestPointer& request) {
-  port::QueueMachine* const machine = shard.replica.queues;
+std::optional<Error> Admission::dispatch(const RequestPointer& request) {
+  port::QueueMachine* const machine = shard_.replica.queues;
   if (machine == nullptr)
     return Error(errc::invalid_argument, "the request names a shard that holds no queues");
   if (request->kind == Kind::session)
     return sessions_.admit(pointer_as<SessionRequest>(request)), std::nullopt;
   if (auto* backup = request->as<BackupRequest>()) {
     backup->copier = context_.store->copier();
-    return shard.intake.push(request), std::nullopt;
+    return shard_.intake.push(request), std::nullopt;
   }
   // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
   // queues.
   if (request->kind != Kind::transact && machine->config(request->queue) == nullptr)
     return Error(errc::queue_deleted);
-  if (Error error = access_.check(*machine, *request); error != errc::ok) return error;
+  if (Error error = shard_.access.check(*machine, *request); error != errc::ok) return error;
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
     // Its reply is known, whatever is full or empty now.
     request->answered = machine->remembers(request->origin);
-    if (request->answered) return shard.intake.push(request), std::nullopt;
+    if (request->answered) return shard_.intake.push(request), std::nullopt;
   }
   switch (request->kind) {
-    case Kind::send: return admit_send(shard, request);
-    case Kind::receive: return shard.receivers.admit(pointer_as<ReceiveRequest>(request));
-    case Kind::settle: return admit_settle(shard, request);
-    case Kind::transact: return admit_transact(shard, request);
-    case Kind::command: return admit_command(shard, request);
-    default: return admit_query(shard, request);
+    case Kind::send: return admit_send(request);
+    case Kind::receive: return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
+    case Kind::settle: return admit_settle(request);
+    case Kind::transact: return admit_transact(request);
+    case Kind::command: return admit_command(request);
+    default: return admit_query(request);
   }
 }
 
-std::optional<Error> Admission::admit_send(ShardRunner& shard, const RequestPointer& request) {
+std::optional<Error> Admission::admit_send(const RequestPointer& request) {
   auto& send = request->get<SendRequest>();
-  const engine::QueueConfig& queue = *shard.replica.queues->config(send.queue);
+  const engine::QueueConfig& queue = *shard_.replica.queues->config(send.queue);
   if (Error error = check_sizes(queue, send.items, send.atomic); error != errc::ok) {
     if (send.atomic || send.items.size() == 1) return error;
     send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
     return Error();
   }
-  if (Error error = shard.replica.check_room(send.payload_bytes); error != errc::ok) return error;
+  if (Error error = shard_.replica.check_room(send.payload_bytes); error != errc::ok) return error;
   if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
   identify_by_content(queue, send);
   if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok)
     return error;
-  shard.senders.admit(pointer_as<SendRequest>(request));
+  shard_.senders.admit(pointer_as<SendRequest>(request));
   return std::nullopt;
 }
 
@@ -189,20 +188,20 @@ void Admission::identify_by_content(const engine::QueueConfig& queue, Outgoing& 
 }
 
 /// A result is stored (S77) and needs space like a message. A delete without one needs none (S54).
-std::optional<Error> Admission::admit_settle(ShardRunner& shard, const RequestPointer& request) {
+std::optional<Error> Admission::admit_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const std::size_t results = size_of_results(settle.results);
-  if (Error error = results > 0 ? shard.replica.check_room(results) : Error(); error != errc::ok)
+  if (Error error = results > 0 ? shard_.replica.check_room(results) : Error(); error != errc::ok)
     return error;
-  mark_outdated(shard.replica.queues->receipt_epoch(settle.queue), settle.epochs, settle.items);
-  shard.intake.push(request, command_bytes + 24 * settle.items.size() + results);
+  mark_outdated(shard_.replica.queues->receipt_epoch(settle.queue), settle.epochs, settle.items);
+  shard_.intake.push(request, command_bytes + 24 * settle.items.size() + results);
   return std::nullopt;
 }
 
 /// Each check covers all queues before the next: existence, size, storage, capacity.
-std::optional<Error> Admission::admit_transact(ShardRunner& shard, const RequestPointer& request) {
+std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
-  port::QueueMachine& machine = *shard.replica.queues;
+  port::QueueMachine& machine = *shard_.replica.queues;
   for (std::size_t i = 0; i < transact.parts.size(); ++i) {
     auto& part = transact.parts[i];
     const auto* config = machine.config(part.queue);
@@ -221,7 +220,7 @@ std::optional<Error> Admission::admit_transact(ShardRunner& shard, const Request
     overhead += 32 * part.sends.items.size() + 24 * part.erases.size();
   }
   if (stored > 0) {
-    if (Error error = shard.replica.check_room(stored); error != errc::ok) return error;
+    if (Error error = shard_.replica.check_room(stored); error != errc::ok) return error;
     if (Error error = sequencer_.check_waiting(transact); error != errc::ok) return error;
   }
   for (auto& part : transact.parts) {
@@ -231,25 +230,25 @@ std::optional<Error> Admission::admit_transact(ShardRunner& shard, const Request
     mark_outdated(machine.receipt_epoch(part.queue), part.epochs, part.erases);
   }
   // Last, because it reads rows: a shard that finds corruption has no configurations any more.
-  if (Error error = check_overtaking(shard, transact); error != errc::ok) return error;
-  shard.intake.push(request, stored + overhead);
+  if (Error error = check_overtaking(shard_, transact); error != errc::ok) return error;
+  shard_.intake.push(request, stored + overhead);
   return std::nullopt;
 }
 
-std::optional<Error> Admission::admit_command(ShardRunner& shard, const RequestPointer& request) {
+std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   auto& command = request->get<CommandRequest>();
   std::size_t bytes = command_bytes + sizeof(MessageId) * items_of(command);
   if (auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
-    if (Error error = complete_schedule(shard.replica, command, *schedule); error != errc::ok) return error;
+    if (Error error = complete_schedule(command, *schedule); error != errc::ok) return error;
     bytes = schedule->item.payload.size() + 1024;
   }
-  shard.intake.push(request, bytes);
+  shard_.intake.push(request, bytes);
   return std::nullopt;
 }
 
 /// Checks a schedule's message like one that is sent, and sets the fields that the proposer decides.
-Error Admission::complete_schedule(const Replica& replica, CommandRequest& request,
-                                   engine::PutSchedule& schedule) const {
+Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const {
+  const Replica& replica = shard_.replica;
   Error error = check_sizes(*replica.queues->config(schedule.queue), std::span(&schedule.item, 1), true);
   if (error == errc::ok) error = replica.check_room(schedule.item.payload.size());
   if (error != errc::ok) return error;
@@ -259,22 +258,21 @@ Error Admission::complete_schedule(const Replica& replica, CommandRequest& reque
   if (!runs) return runs.error();
   schedule.runs_ms = request.keep(milliseconds_of(*runs));
   schedule.elsewhere = 0;  // the few that other shards have in flight are not counted
-  for (const ShardRunner& other : shards_) {
-    if (other.replica.queues != nullptr && other.replica.id != replica.id)
-      schedule.elsewhere += static_cast<std::uint32_t>(other.replica.queues->schedule_count());
+  for (ShardId other(0); other.value < shard_.view.shards(); ++other.value) {
+    if (other != replica.id) schedule.elsewhere += static_cast<std::uint32_t>(shard_.view[other].schedules);
   }
   return {};
 }
 
-std::optional<Error> Admission::admit_query(ShardRunner& shard, const RequestPointer& request) {
+std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
   if (asks(query, port::Question::outcome))
-    return shard.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
-  if (!shard.replica.may_read_for(query)) return shard.intake.push(request), std::nullopt;
-  if (Error error = answer_from_state(shard.replica, query); error != errc::ok) return error;
+    return shard_.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
+  if (!shard_.replica.may_read_for(query)) return shard_.intake.push(request), std::nullopt;
+  if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
   // The engine counts only entries of commands, and only those since it was opened.
-  if (query.answer.page) query.answer.page->applied = shard.replica.machine->applied();
-  shard.finish_with_payloads(request);
+  if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
+  shard_.finish_with_payloads(request);
   return std::nullopt;
 }
 

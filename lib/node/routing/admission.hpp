@@ -9,31 +9,28 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Admission {
  public:
-  Admission(Context& context, ShardSet& shards, const AccessControl& access, SessionKeeper& sessions,
-            const SendSequencer& sequencer) noexcept
-      : context_(context), shards_(shards), access_(access), sessions_(sessions), sequencer_(sequencer) {}
+  Admission(ShardRunner& shard, SessionKeeper& sessions, const SendSequencer& sequencer) noexcept
+      : context_(shard.services.context), shard_(shard), sessions_(sessions), sequencer_(sequencer) {}
 
   void admit(const RequestPointer& request);
 
  private:
   // These return the request's result if it ends here.
-  std::optional<Error> dispatch(ShardRunner& shard, const RequestPointer& request);
-  std::optional<Error> admit_send(ShardRunner& shard, const RequestPointer& request);
-  std::optional<Error> admit_settle(ShardRunner& shard, const RequestPointer& request);
-  std::optional<Error> admit_transact(ShardRunner& shard, const RequestPointer& request);
-  std::optional<Error> admit_command(ShardRunner& shard, const RequestPointer& request);
-  std::optional<Error> admit_query(ShardRunner& shard, const RequestPointer& request);
+  std::optional<Error> dispatch(const RequestPointer& request);
+  std::optional<Error> admit_send(const RequestPointer& request);
+  std::optional<Error> admit_settle(const RequestPointer& request);
+  std::optional<Error> admit_transact(const RequestPointer& request);
+  std::optional<Error> admit_command(const RequestPointer& request);
+  std::optional<Error> admit_query(const RequestPointer& request);
 
-  Error complete_schedule(const Replica& replica, CommandRequest& request,
-                          engine::PutSchedule& schedule) const;
+  Error complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const;
   void identify_by_content(const engine::QueueConfig& queue, Outgoing& sent) const;
 
   Context& context_;
-  ShardSet& shards_;
-  const AccessControl& access_;
+  ShardRunner& shard_;
   SessionKeeper& sessions_;
   const SendSequencer& sequencer_;
 };

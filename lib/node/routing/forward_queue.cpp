@@ -11,28 +11,24 @@ constexpr int rounds_max = 8;
 
 }  // namespace
 
-void ForwardQueue::forward(RequestPointer request) {
-  request->stage = Stage::forwarded;
-  staged_.emplace_back().request = std::move(request);
+void ForwardQueue::publish(Forwards& items) {
+  for (auto& item : items) std::visit([this](auto& one) { push(std::move(one)); }, item);
+  items.clear();
 }
 
-void ForwardQueue::forward(Cancellation cancellation) {
-  staged_.emplace_back().task = [this, cancellation = std::move(cancellation)] {
+void ForwardQueue::push(RequestPointer&& request) { published_.push(std::move(request)); }
+
+void ForwardQueue::push(Cancellation&& cancellation) {
+  published_.push(Task([this, cancellation = std::move(cancellation)] {
     if (const auto forwarder = forwarder_.lock()) forwarder->forward_cancellation(cancellation);
-  };
+  }));
 }
 
-void ForwardQueue::forward(LeaderChange change) {
-  staged_.emplace_back().task = [this, change = std::move(change)]() mutable {
+void ForwardQueue::push(LeaderChange&& change) {
+  published_.push(Task([this, change = std::move(change)]() mutable {
     const auto forwarder = forwarder_.lock();
     forwarder != nullptr ? forwarder->leader_changed(std::move(change)) : change.done();
-  };
-}
-
-void ForwardQueue::publish() {
-  for (Mail& mail : staged_)
-    mail.task ? published_.push(std::move(mail.task)) : published_.push(std::move(mail.request));
-  staged_.clear();
+  }));
 }
 
 void ForwardQueue::flush(port::Executor& executor, const std::shared_ptr<void>& alive) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <vector>
 
+#include "node/gauge.hpp"
 #include "node/request.hpp"
 
 namespace peerq::node {
@@ -62,7 +63,7 @@ class ReorderBuffer {
   bool empty() const noexcept { return held_.empty(); }
   std::size_t size() const noexcept { return held_.size(); }
   /// The payload bytes of the held requests.
-  std::uint64_t bytes() const noexcept { return bytes_; }
+  const Gauge& bytes() const noexcept { return bytes_; }
 
  private:
   using Held = std::map<std::uint64_t, RequestPointer>;
@@ -84,7 +85,7 @@ class ReorderBuffer {
   }
 
   Held held_;
-  std::uint64_t bytes_ = 0;
+  Gauge bytes_;
 };
 
 }  // namespace peerq::node

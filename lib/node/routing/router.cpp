@@ -12,7 +12,7 @@ void Router::route(const RequestPointer& request) {
   context_.note_deadline(request->deadline);
   if (request->stage == Stage::forwarded) request->stage = Stage::fresh;
   if (request->cancelled) return results.finish(request, errc::cancelled);
-  if (context_.is_closing() && !asks(*request, port::Question::cluster))
+  if (context_.life.is_closing() && !asks(*request, port::Question::cluster))
     return results.finish(request, errc::closed);
   if (context_.is_clustered()) {
     if (route_to_home(request) || to_.sequencer.intercept(request)) return;
@@ -21,9 +21,9 @@ void Router::route(const RequestPointer& request) {
   }
   switch (request->scope) {
     case Scope::queue: return to_.admission.admit(request);
-    case Scope::catalog: return to_.catalog.admit_queues(request);
-    case Scope::users: return to_.catalog.admit_users(request);
-    case Scope::members: return to_.cluster.admit(pointer_as<CommandRequest>(request));
+    case Scope::catalog: return to_.catalog->host.admit_queues(request);
+    case Scope::users: return to_.catalog->host.admit_users(request);
+    case Scope::members: return to_.catalog->cluster.admit(pointer_as<CommandRequest>(request));
     case Scope::node: return answer_about_node(request);
     case Scope::internal: return results.finish(request, errc::not_supported);
   }
@@ -33,27 +33,28 @@ void Router::route(const RequestPointer& request) {
 /// whether it did. A peer can be asked before it has applied the queue's creation; the request is held until
 /// then.
 bool Router::route_to_home(const RequestPointer& request) {
+  const Placement placement(context_, view_);
   if (holds<engine::CreateQueue>(*request))
-    to_.placement.choose_home(std::get<engine::CreateQueue>(request->get<CommandRequest>().body));
-  ShardRunner& shard = shards_[request->shard];
-  if (shard.replica.group != nullptr || request->kind == Kind::session) return false;
-  if (shard.replica.queues->config(request->queue) != nullptr) {
-    const bool can_check = request->origin.principal == PrincipalId() || shards_.catalog().knows_access();
+    placement.choose_home(std::get<engine::CreateQueue>(request->get<CommandRequest>().body));
+  if (shard_.replica.group != nullptr || request->kind == Kind::session) return false;
+  if (shard_.replica.queues->config(request->queue) != nullptr) {
+    const bool can_check = request->origin.principal == PrincipalId() || view_.knows_access();
     if (can_check && to_.sessions.open_at_home(*request)) return false;
     to_.sequencer.hold(request);
     return true;
   }
-  const auto config = context_.catalog().find(request->queue);
-  const bool can_tell = !shards_[catalog_shard].has_stopped();  // otherwise it waits for the rebuild
-  if (context_.has_failed()) {
-    context_.results.finish(request, context_.failure);
-  } else if (can_tell &&
-             (config ? &shards_.of(*config) != &shard : to_.placement.has_heard_of(request->queue))) {
+  const QueuePlace* const place = view_.catalog().queues.find(request->queue);
+  const bool can_tell = !view_.is_stopped(catalog_shard);  // otherwise it waits for the rebuild
+  const bool is_known = can_tell && place != nullptr;
+  if (context_.life.has_failed()) {
+    context_.results.finish(request, context_.life.failure);
+  } else if (is_known ? place->shard != shard_.replica.id
+                      : can_tell && placement.has_heard_of(request->queue)) {
     context_.results.finish(request, errc::queue_deleted);
-  } else if (can_tell && config && to_.placement.is_remote(*config)) {
-    forward_to_home(request, PeerId(config->options.home));
-  } else if (can_tell && config && shard.has_stopped()) {
-    context_.results.finish(request, shard.replica.stopped);
+  } else if (is_known && placement.is_remote(place->home)) {
+    forward_to_home(request, place->home);
+  } else if (is_known && shard_.stop_if_damaged()) {
+    context_.results.finish(request, shard_.replica.stopped);
   } else {
     to_.sequencer.hold(request);
   }
@@ -62,16 +63,16 @@ bool Router::route_to_home(const RequestPointer& request) {
 
 /// A home never changes, so a request that another peer forwarded here has reached the wrong one.
 void Router::forward_to_home(const RequestPointer& request, PeerId home) {
-  if (!to_.placement.is_member(home)) {
+  if (!Placement(context_, view_).is_member(home)) {
     return context_.results.finish(
         request, Error(errc::no_quorum, "the queue is stored on " + home_text(home.value) +
                                             ", which has left the cluster; delete the queue"));
   }
-  if (request->is_forwarded || !forward_queue_.has_forwarder())
+  if (request->is_forwarded || !to_.forwards.has_forwarder())
     return context_.results.finish(request, errc::no_quorum);
   request->renew();
   request->home = home;
-  forward_queue_.forward(request);
+  forward(request);
 }
 
 /// A user's rights are in the catalog. A peer that leads only the data shard may have an old copy of it, and
@@ -80,7 +81,7 @@ bool Router::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
   const bool needs_rights = request.origin.principal != PrincipalId() && request.shard == data_shard;
-  return needs_rights || is_for_node(request) ? shards_.serves_both() : shards_[request.shard].replica.serves;
+  return needs_rights || is_for_node(request) ? view_.serves_both() : shard_.replica.serves;
 }
 
 void Router::forward_to_leader(const RequestPointer& request) {
@@ -89,22 +90,27 @@ void Router::forward_to_leader(const RequestPointer& request) {
   if (request->kind == Kind::backup)
     return results.finish(
         request, Error(errc::not_supported, "this peer is not the leader; make the backup on the leader"));
-  if (!forward_queue_.has_forwarder() || request->is_forwarded || request->scope == Scope::internal ||
+  if (!to_.forwards.has_forwarder() || request->is_forwarded || request->scope == Scope::internal ||
       is_partly_applied(*request))
     return results.finish(request, errc::no_quorum);
   request->renew();
-  to_.sequencer.must_wait(*request) ? to_.sequencer.hold(request) : forward_queue_.forward(request);
+  to_.sequencer.must_wait(*request) ? to_.sequencer.hold(request) : forward(request);
+}
+
+void Router::forward(const RequestPointer& request) {
+  request->stage = Stage::forwarded;
+  context_.forwards.emplace_back(request);
 }
 
 /// Refuses what this peer would answer from tables that may be older than they were before its restart.
 Error Router::check_caught_up(const Request& request) const {
-  const auto is_behind = [](const ShardRunner& shard) {
-    return !shard.replica.is_stopped() &&
-           !shard.replica.raft.horizon.covers_state(shard.replica.machine->applied());
+  const auto is_behind = [this](ShardId shard) {
+    const Role role = view_.role(shard);
+    return !role.is_stopped() && !role.covers_state;
   };
-  const bool reads_stale = request.stale_ok && shards_[request.shard].replica.group != nullptr;
-  const bool lacks_state = reads_stale && std::ranges::any_of(shards_.replicated(), is_behind);
-  const bool lacks_users = request.origin.principal != PrincipalId() && !shards_.catalog().knows_access();
+  const bool reads_stale = request.stale_ok && shard_.replica.group != nullptr;
+  const bool lacks_state = reads_stale && std::ranges::any_of(leader_shards, is_behind);
+  const bool lacks_users = request.origin.principal != PrincipalId() && !view_.knows_access();
   if (!lacks_state && !lacks_users) return {};
   return {errc::no_quorum,
           "this peer has not caught up with a leader since it started, and its copy may lack "
@@ -114,12 +120,12 @@ Error Router::check_caught_up(const Request& request) const {
 void Router::answer_about_node(const RequestPointer& request) {
   const bool wants_usage = asks(*request, port::Question::usage);
   const char* const action = wants_usage ? "read the node's disk usage" : "inspect or change the cluster";
-  if (context_.results.refuse(request, to_.access.check_administrator(*request, action))) return;
+  if (context_.results.refuse(request, shard_.access.check_administrator(*request, action))) return;
   port::Answer& answer = request->get<QueryRequest>().answer;
   if (wants_usage) {
     answer.usage = context_.store->usage();
   } else {
-    answer.cluster = to_.cluster.view();
+    answer.cluster = to_.raft != nullptr ? to_.raft->health.view() : port::ClusterView();
   }
   context_.results.finish(request);
 }
@@ -128,10 +134,10 @@ void Router::cancel(Cancellation cancellation) {
   const RequestPointer target = cancellation.target;
   switch (target->stage) {
     case Stage::forwarded:
-      if (!cancellation.was_forwarded) forward_queue_.forward(std::move(cancellation));
+      if (!cancellation.was_forwarded) context_.forwards.emplace_back(std::move(cancellation));
       return;
     case Stage::pending:
-    case Stage::waiting: return shards_[target->shard].cancel(target);
+    case Stage::waiting: return shard_.cancel(target);
     case Stage::held: return to_.sequencer.cancel(target);
     default:
       // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled
@@ -160,11 +166,11 @@ void Router::applied(const RequestPointer& request) {
   if (request->kind == Kind::session) return to_.sessions.applied(pointer_as<SessionRequest>(request));
   if (request->kind == Kind::query) return route(request);  // the entry was its read barrier
   if (std::exchange(request->guard.skipped, false)) {
-    if (!results.refuse(request, to_.guard.check(*request))) route(request);
+    if (!results.refuse(request, to_.catalog->guard.check(*request))) route(request);
     return;
   }
   if (results.refuse(request, result_of_reply(*request))) return;
-  request->scope == Scope::catalog ? to_.configurator.changed(request) : results.finish(request);
+  request->scope == Scope::catalog ? to_.catalog->configurator.changed(request) : results.finish(request);
 }
 
 }  // namespace peerq::node

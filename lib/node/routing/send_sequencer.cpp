@@ -1,15 +1,21 @@
 #include "node/routing/send_sequencer.hpp"
 
 #include <memory>
+#include <utility>
 
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::node {
 
+SendSequencer::SendSequencer(const ShardRunner& shard, const ForwardQueue& forwards)
+    : context_(shard.services.context), shard_(shard), forwards_(forwards) {
+  for (const ReorderBuffer* buffer : buffers()) shard.services.storage.waiting_bytes.watch(buffer->bytes());
+}
+
 /// No other peer ever leads a shard that only this one has.
 bool SendSequencer::intercept(const RequestPointer& request) {
-  if (shards_[request->shard].replica.group == nullptr || !sends_messages(*request)) return false;
+  if (shard_.replica.group == nullptr || !sends_messages(*request)) return false;
   if (request->forwarded_on != nullptr && request->forwarded_on->is_broken) {
     context_.results.finish(request, errc::no_quorum);
   } else if (must_wait(*request)) {
@@ -44,8 +50,7 @@ void SendSequencer::cancel(const RequestPointer& request) {
 /// A blocked caller always may: there are no more of those than threads.
 Error SendSequencer::check_waiting(const Request& send) const {
   if (send.holds_caller) return {};
-  std::uint64_t bytes = own_.bytes() + forwarded_.bytes() + early_.bytes();
-  for (const ShardRunner& shard : shards_) bytes += shard.intake.pending.bytes() + shard.senders.bytes();
+  const std::uint64_t bytes = shard_.services.storage.waiting_bytes.value();
   if (bytes < context_.max_waiting_bytes) return {};
   return {errc::limit_exceeded,
           "sends of " + engine::size_text(bytes) + " are already pending, and max_waiting_bytes is " +
@@ -53,24 +58,24 @@ Error SendSequencer::check_waiting(const Request& send) const {
 }
 
 ReorderBuffer& SendSequencer::buffer_of(const Request& request) noexcept {
-  if (shards_[request.shard].replica.group == nullptr) return early_;
+  if (shard_.replica.group == nullptr) return early_;
   return request.is_forwarded ? forwarded_ : own_;
 }
 
 /// A closing node refuses everything, so nothing has to wait.
 bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
-  if (context_.is_closing()) return false;
+  if (context_.life.is_closing()) return false;
   if (&buffer == &early_) return !has_progressed_;
-  const Replica& data = shards_.data();
+  const Replica& data = shard_.replica;
   if (!data.serves && data.is_raft_leader()) return true;
   const bool serves_data_only =
-      data.serves && !shards_.catalog().serves && !PEERQ_PLANTED(user_send_overtakes);
+      data.serves && !shard_.view.serves(catalog_shard) && !PEERQ_PLANTED(user_send_overtakes);
   return &buffer == &own_ && (returns_awaited_ > 0 || has_undecided_ || serves_data_only);
 }
 
 bool SendSequencer::find_undecided() const {
   bool found = false;
-  shards_.data().log.visit_open([&found](const RequestPointer& request) {
+  shard_.replica.log.visit_open([&found](const RequestPointer& request) {
     found = found || (!request->is_forwarded && sends_messages(*request));
   });
   return found;
@@ -114,18 +119,21 @@ void SendSequencer::end_all(const Error& error) {
 }
 
 void SendSequencer::announce_leader() {
-  is_active_leader_.store(shards_.serves_both(), std::memory_order_relaxed);
-  const std::pair now(shards_.active_leader(), shards_.data().serves);
-  if (std::exchange(announced_, now) == now || !strand_.forward_queue().has_forwarder()) return;
-  const auto [peer, is_here] = now;
+  const NodeView& view = shard_.view;
+  const Announcement now{view.active_leader(), shard_.replica.serves, view[catalog_shard].role.serves_both,
+                         view[catalog_shard].activations, view.catalog().members_version};
+  if (std::exchange(announced_, now) == now) return;
+  is_active_leader_.store(view.serves_both() && now.is_known_to_catalog, std::memory_order_relaxed);
+  if (!forwards_.has_forwarder()) return;
   Task done = [] {};
-  if (is_here) {
+  if (now.is_here) {
     ++returns_awaited_;
-    done = [this, weak = std::weak_ptr(strand_.keep_alive())] {
-      if (const auto alive = weak.lock()) strand_.post(Task([this] { --returns_awaited_; }));
+    Strand& strand = shard_.services.strand;
+    done = [this, &strand, weak = std::weak_ptr(strand.keep_alive())] {
+      if (const auto alive = weak.lock()) strand.post(Task([this] { --returns_awaited_; }));
     };
   }
-  strand_.forward_queue().forward(LeaderChange{peer, is_here, std::move(done)});
+  context_.forwards.emplace_back(LeaderChange{now.leader, now.is_here, std::move(done)});
 }
 
 }  // namespace peerq::node

@@ -13,20 +13,19 @@
 #include <atomic>
 #include <cstdint>
 #include <optional>
-#include <utility>
 #include <vector>
 
 #include "node/routing/reorder_buffer.hpp"
-#include "shard/shard_set.hpp"
+#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 
+/// One for each shard.
 class SendSequencer {
  public:
-  SendSequencer(const ShardServices& services, const ShardSet& shards) noexcept
-      : context_(services.context), strand_(services.strand), shards_(shards) {}
+  SendSequencer(const ShardRunner& shard, const ForwardQueue& forwards);
 
-  /// **Thread** any; the rest the strand.
+  /// For the data shard. **Thread** any; the rest the shard's strand.
   bool is_active_leader() const noexcept { return is_active_leader_.load(std::memory_order_relaxed); }
 
   /// For an arriving request: holds or refuses it if it is a send that must wait, and returns whether it did.
@@ -46,16 +45,27 @@ class SendSequencer {
   std::size_t expire();
   void end_all(const Error& error);
 
-  /// An entry was applied, so requests that wait for a queue or a session try again.
+  /// An entry of any shard was applied, so requests that wait for a queue or a session try again.
   void note_progress() noexcept { has_progressed_ = true; }
   /// This peer has stopped serving the data shard.
-  void stepped_down() { has_undecided_ = strand_.forward_queue().has_forwarder() && find_undecided(); }
-  /// Tells the forwarder if the leader has changed.
+  void stepped_down() { has_undecided_ = forwards_.has_forwarder() && find_undecided(); }
+  /// For the data shard: tells the forwarder if the leader has changed.
   void announce_leader();
-  /// The peers' addresses have changed, so the forwarder is told again.
-  void forget_announcement() noexcept { announced_.reset(); }
 
  private:
+  /// What a `LeaderChange` depends on.
+  struct Announcement {
+    PeerId leader;
+    bool is_here = false;
+    /// Until the catalog's strand sees that this peer serves, it forwards requests, which must come back.
+    bool is_known_to_catalog = false;
+    std::uint64_t catalog_activations = 0;
+    /// The leader's address may have changed.
+    std::uint64_t members_version = 0;
+
+    friend bool operator==(const Announcement&, const Announcement&) = default;
+  };
+
   ReorderBuffer& buffer_of(const Request& request) noexcept;
   std::array<ReorderBuffer*, 3> buffers() noexcept { return {&own_, &forwarded_, &early_}; }
   bool is_closed(const ReorderBuffer& buffer) const;
@@ -63,8 +73,8 @@ class SendSequencer {
   bool find_undecided() const;
 
   Context& context_;
-  Strand& strand_;
-  const ShardSet& shards_;
+  const ShardRunner& shard_;
+  const ForwardQueue& forwards_;
   /// Sends of this peer's callers; sends that other peers forwarded and will resend themselves; requests for
   /// a home.
   ReorderBuffer own_;
@@ -74,8 +84,7 @@ class SendSequencer {
   bool has_progressed_ = false;
   /// Sends that this peer proposed before it stepped down may have to be resent.
   bool has_undecided_ = false;
-  /// The last `LeaderChange`: its leader, and whether that was here.
-  std::optional<std::pair<PeerId, bool>> announced_;
+  std::optional<Announcement> announced_;
   /// How many changes that return sends to this peer are not done.
   int returns_awaited_ = 0;
   std::atomic<bool> is_active_leader_{false};

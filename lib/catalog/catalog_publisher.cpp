@@ -1,0 +1,80 @@
+#include "catalog/catalog_publisher.hpp"
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "catalog/placement.hpp"
+
+namespace peerq::node {
+namespace {
+
+QueuePlace place_of(const engine::QueueConfig& queue) {
+  return {queue.name, shard_of(queue), home_of(queue)};
+}
+
+void set_permissions(CatalogView& view, port::Permissions permissions, port::Freshness freshness) {
+  permissions.set_freshness(freshness);
+  view.permissions = std::make_shared<const port::Permissions>(std::move(permissions));
+}
+
+}  // namespace
+
+CatalogView& CatalogPublisher::replace() {
+  const auto next = std::make_shared<CatalogView>(view_.catalog());
+  view_.edit().catalog = next;
+  return *next;
+}
+
+void CatalogPublisher::load(port::Freshness freshness) {
+  port::CatalogMachine& catalog = context_.catalog();
+  CatalogView& next = replace();
+  port::Permissions permissions(catalog.users());
+  // A corrupt catalog must not look like one without users.
+  if (catalog.damage() == errc::ok) set_permissions(next, std::move(permissions), freshness);
+  ++next.users_version;
+  next.next_queue = catalog.next_queue();
+  next.queues = {};
+  for (std::string after;;) {
+    const auto page = catalog.list("", after, limits::page_max);
+    if (page.empty()) return;
+    after = page.back().name;
+    for (const auto& queue : page) next.queues.set(queue.id, place_of(queue));
+  }
+}
+
+/// A queue's place never changes, and every new or deleted queue is passed to its shard.
+void CatalogPublisher::note_applied(const engine::Effects& effects) {
+  CatalogView* next = nullptr;
+  const auto edited = [&]() -> CatalogView& { return *(next = next != nullptr ? next : &replace()); };
+  for (const engine::Reply& reply : effects.replies) {
+    for (const auto& [queue, removed] : reply.to_configure) {
+      if (view_.catalog().queues.contains(queue.id) != removed) continue;
+      removed ? edited().queues.erase(queue.id) : edited().queues.set(queue.id, place_of(queue));
+    }
+  }
+  if (const QueueId id = context_.catalog().next_queue(); id > view_.catalog().next_queue)
+    edited().next_queue = id;
+  for (const std::string& name : effects.users) {
+    const port::Permissions& former = *edited().permissions;
+    set_permissions(*next, former.with(name, context_.catalog().user(name)), former.freshness());
+    ++next->users_version;
+  }
+  if (effects.members && context_.is_clustered()) load_members();
+}
+
+void CatalogPublisher::load_members() {
+  CatalogView& next = replace();
+  next.members = context_.catalog().members();
+  ++next.members_version;
+  std::vector<std::string> addresses;
+  for (const auto& member : next.members) addresses.push_back(member.address);
+  context_.network->expect(addresses);
+}
+
+void CatalogPublisher::set_freshness(port::Freshness freshness) {
+  const auto permissions = view_.catalog().permissions;
+  if (freshness != permissions->freshness()) set_permissions(replace(), *permissions, freshness);
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,33 @@
+#pragma once
+// Heartbeats fall on multiples of their interval, so those of all shards are due at the same instant.
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
+#include "peerq/base/time.hpp"
+
+namespace peerq::node {
+
+class HeartbeatTimer {
+ public:
+  /// Six heartbeats per election timeout, but at least two a second: followers learn from them what is
+  /// committed.
+  explicit HeartbeatTimer(Milliseconds election_timeout) noexcept
+      : interval_(std::min(election_timeout / 6, Milliseconds(500))) {}
+
+  std::chrono::nanoseconds interval() const noexcept { return interval_; }
+  SteadyTime next_at() const noexcept { return next_at_; }
+  /// Whether a heartbeat is due. The next one is due after `now`.
+  bool take_due(SteadyTime now) noexcept {
+    if (now < next_at_) return false;
+    next_at_ = SteadyTime{(now.ns / interval_.count() + 1) * interval_.count()};
+    return true;
+  }
+
+ private:
+  std::chrono::nanoseconds interval_;
+  SteadyTime next_at_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,41 @@
+#pragma once
+// Sends the shards' messages to the other peers, in order. It has its own strand, whose turn comes after
+// those of the shards in the same round, so that all their heartbeats for one peer travel in one frame.
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "node/context.hpp"
+#include "node/strand.hpp"
+
+namespace peerq::node {
+
+class PeerOutbox final : Stepper {
+ public:
+  /// `network` may be null if nothing is sent.
+  PeerOutbox(Scheduler& scheduler, port::PeerNetwork* network)
+      : strand_(scheduler, *this), network_(network) {}
+
+  /// Sends the messages after the current step. **Thread** the strand `from`.
+  void send(Strand& from, PeerMessages&& messages) {
+    from.send(strand_, [this, messages = std::move(messages)]() mutable {
+      frames_.merge(messages);
+      for (auto& [peer, more] : messages) std::ranges::move(more, std::back_inserter(frames_[peer]));
+    });
+  }
+
+ private:
+  void step(Round&) override {
+    strand_.mailbox().drain([](const RequestPointer&) {}, [](Task& task) { task(); });
+    for (auto& [peer, frame] : std::exchange(frames_, {})) {
+      if (!frame.empty()) network_->send(peer, std::move(frame));
+    }
+  }
+
+  Strand strand_;
+  port::PeerNetwork* network_;
+  PeerMessages frames_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,201 @@
+#include "cluster/raft_host.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+
+namespace peerq::node {
+namespace {
+
+/// A follower that is far behind gets its records in pieces of this size.
+constexpr std::size_t records_bytes_max = 1024 * 1024;
+
+struct ReadRecords {
+  std::vector<port::LogRecord> records;
+  /// Set if a wanted record is in the log but cannot be read.
+  Error corruption;
+};
+
+/// Blocks on the disk.
+ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted& wanted) {
+  ReadRecords out;
+  std::size_t bytes = 0;
+  const auto read =
+      log.read(shard, wanted.first, wanted.last, [&](const port::LogRecord& record) -> Result<void> {
+        if (bytes > records_bytes_max) return errc::cancelled;
+        bytes += record.body.size();
+        out.records.push_back(record);
+        return {};
+      });
+  if (read.error() != errc::corrupt) return out;
+  // Records that were trimmed meanwhile cannot be read either.
+  if (const auto state = log.state(shard); state && state->first <= wanted.first)
+    out.corruption = read.error();
+  return out;
+}
+
+}  // namespace
+
+RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits,
+                   PeerOutbox& outbox, ReopenShard reopen)
+    : members(shard.services.context, shard.view, contacts),
+      sender(shard, members, snapshot_limits),
+      receiver(shard),
+      health(shard, members),
+      status(shard, contacts, health),
+      shard_(shard),
+      replica_(shard.replica),
+      context_(shard.services.context),
+      outbox_(outbox),
+      repair_(shard, receiver, std::move(reopen)),
+      heartbeat_(context_.election_timeout) {}
+
+void RaftHost::receive(PeerFrame& frame) {
+  // This step may have spent a long time applying entries. An election timer must not count that as silence.
+  const SteadyTime now = context_.clock->steady();
+  if (frame.is_partial && replica_.takes_part()) {
+    auto heartbeat =
+        contact_.on_partial_frame(frame.from, replica_.group->term(), now, heartbeat_.interval());
+    if (heartbeat) receive_raft(std::move(*heartbeat), now);
+  }
+  if (context_.life.abandoned || context_.life.has_left) return;
+  for (unsigned i = 0; i < frame.other_reports; ++i) contact_.on_report(frame.from);
+  for (auto& message : frame.messages) dispatch(frame.from, message, now);
+}
+
+void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
+  const auto* report = std::get_if<port::Standing>(&message.what);
+  if (replica_.is_stopped()) {
+    if (report != nullptr) status.on_report_while_stopped(from, *report);
+    return repair_.on_message(from, message);
+  }
+  if (report != nullptr) {
+    contact_.on_report(from);
+    return status.on_report(from, *report);
+  }
+  if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver.on_chunk(from, *chunk);
+  if (const auto* offer = std::get_if<port::StateOffer>(&message.what))
+    return receiver.on_offer(from, *offer);
+  if (const auto* wanted = std::get_if<port::StateWanted>(&message.what))
+    return sender.on_wanted(from, *wanted);
+
+  auto& raft = std::get<port::PeerMessage>(message.what);
+  if (auto* append = std::get_if<port::AppendEntries>(&raft.body)) {
+    if (is_overloaded()) append->records.clear();
+    if (raft.term >= replica_.group->term()) contact_.on_append(from, raft.term, now);
+  }
+  // The leader did not know that this peer cannot serve.
+  if (std::holds_alternative<port::TakeOver>(raft.body) && !may_campaign()) return;
+  raft.peer = from;
+  receive_raft(std::move(raft), now);
+}
+
+void RaftHost::receive_raft(port::PeerMessage&& message, SteadyTime now) {
+  const PeerId from = message.peer;
+  const auto received =
+      replica_.drive([&](auto& update) { return replica_.group->receive(now, std::move(message), update); });
+  if (received) return;
+  context_.observer->log(LogLevel::error, replica_.name + " shard: rejected a message from peer " +
+                                              std::to_string(from.value) + ": " + received.error().text());
+}
+
+/// A follower whose disk does not keep up drops new entries and takes the message as a heartbeat; the leader
+/// sends them again later. It must accept them if its own entries only wait to be committed.
+bool RaftHost::is_overloaded() const {
+  if (replica_.log.bytes().value() <= limits::unapplied_shard_bytes_max) return false;
+  return shard_.services.writer.has_writes_of(replica_.id) ||
+         replica_.log.entries().front().index <= replica_.committed;
+}
+
+/// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have
+/// the newest entries. It transfers leadership as soon as another peer has them.
+bool RaftHost::may_campaign() {
+  shard_.view.update_raft();
+  return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
+         members.is_leaderless(replica_.id);
+}
+
+/// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so
+/// reads wait for an entry, which commits only if this peer still leads.
+void RaftHost::note_step(SteadyTime previous) {
+  if (context_.now - previous >= context_.election_timeout / 2)
+    replica_.raft.read_barrier = next(replica_.group->last());
+}
+
+bool RaftHost::poll() {
+  const bool is_due = heartbeat_.take_due(context_.now);
+  if (replica_.takes_part()) {
+    port::Consensus& group = *replica_.group;
+    replica_.drive([&](port::ReplicatorUpdate& update) {
+      if (group.wake_at() <= context_.now) group.wake(context_.now, update);
+      if (group.leading() && is_due) group.beat(context_.now, update);
+    });
+    if (group.leading() && is_due) status.send_reports();
+  }
+  // `Shutdown` chooses the next leader from the status.
+  if (context_.life.is_closing()) replica_.raft.has_news = true;
+  sender.poll();
+  const bool is_replaced = repair_.poll();
+  if (is_replaced) sender.reset();
+  replica_.raft.repair.is_receiving = receiver.is_receiving();
+  return is_replaced;
+}
+
+void RaftHost::flush() {
+  for (const auto& wanted : std::exchange(replica_.raft.records_wanted, {})) {
+    if (replica_.takes_part()) read_records(wanted);
+  }
+  if (context_.outgoing.empty()) return;
+  for (auto& [peer, messages] : context_.outgoing) filter_votes(messages);
+  outbox_.send(shard_.services.strand, std::exchange(context_.outgoing, {}));
+}
+
+/// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so
+/// that the winner knows the wall clocks of a majority before it stamps its first entry.
+void RaftHost::filter_votes(std::vector<port::PeerWord>& messages) {
+  for (auto at = messages.begin(); at != messages.end();) {
+    const auto* raft = std::get_if<port::PeerMessage>(&at->what);
+    const auto* vote = raft != nullptr ? std::get_if<port::VoteResult>(&raft->body) : nullptr;
+    if (raft != nullptr && std::holds_alternative<port::RequestVote>(raft->body) && !may_campaign()) {
+      at = messages.erase(at);
+    } else if (vote != nullptr && vote->granted && !vote->is_trial) {
+      at = messages.insert(at + 1, {replica_.id, status.own_report()});
+    } else {
+      ++at;
+    }
+  }
+}
+
+/// A leader that cannot read what a follower needs would keep it behind for ever. It truncates nothing in its
+/// term, so all that was wanted must be there.
+void RaftHost::read_records(const port::RecordsWanted& wanted) {
+  shard_.services.strand.offload(
+      port::Lane::helper,
+      [log = &context_.store->log(), id = replica_.id, wanted] { return read_wanted(*log, id, wanted); },
+      [this, wanted](ReadRecords read) {
+        if (!replica_.takes_part()) return;
+        port::Consensus& group = *replica_.group;
+        const bool still_leads = group.leading() && group.term() == wanted.term;
+        if (still_leads && read.corruption != errc::ok) return shard_.stop(std::move(read.corruption));
+        replica_.drive(
+            [&](auto& update) { group.provide(context_.now, wanted, std::move(read.records), update); });
+      });
+}
+
+SteadyTime RaftHost::next_deadline() const {
+  SteadyTime at = context_.life.is_running() ? sender.next_deadline() : SteadyTime::never();
+  // The other shards learn from the next status that there may be space again.
+  if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
+    at = std::min(at, until);
+  if (!replica_.takes_part()) return at;
+  return std::min({at, replica_.group->wake_at(), replica_.group->leading() ? heartbeat_.next_at() : at});
+}
+
+void RaftHost::shut_down() {
+  sender.reset();
+  receiver.reset();
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,29 @@
+#pragma once
+// The components that only the catalog's strand has. Each refers only to those above it.
+
+#include "catalog/catalog_host.hpp"
+#include "catalog/catalog_publisher.hpp"
+#include "catalog/queue_configurator.hpp"
+#include "cluster/cluster_manager.hpp"
+#include "node/disk/table_collector.hpp"
+
+namespace peerq::node {
+
+struct CatalogServices {
+  CatalogServices(ShardRunner& catalog, ChangeGuard& change_guard, const PeerContacts& contacts)
+      : guard(change_guard),
+        publisher(catalog.services.context, catalog.view),
+        host(catalog),
+        configurator(catalog),
+        cluster(catalog, contacts),
+        collector(catalog.services) {}
+
+  ChangeGuard& guard;
+  CatalogPublisher publisher;
+  CatalogHost host;
+  QueueConfigurator configurator;
+  ClusterManager cluster;
+  TableCollector collector;
+};
+
+}  // namespace peerq::node

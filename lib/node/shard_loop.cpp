@@ -1,0 +1,303 @@
+#include "node/shard_loop.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+#include "peerq/base/plant.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// After a search for late requests that examined more than this many, the next one waits. Otherwise an
+/// overloaded shard would search in every step.
+constexpr std::size_t examined_max = 4'096;
+constexpr auto expiry_pause = std::chrono::milliseconds(10);
+
+}  // namespace
+
+ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& shared, Stepper& stepper,
+                                 const std::vector<ShardRunner*>& runners, PeerOutbox& outbox,
+                                 const ReopenShard& reopen)
+    : context(shared.resources, shared.life),
+      strand(shared.scheduler, stepper, id),
+      guard(id == catalog_shard ? std::make_unique<ChangeGuard>(context) : nullptr),
+      runner(id, std::move(parts),
+             {context, strand, shared.writer, shared.storage, shared.tables, shared.board}, runners,
+             guard.get()),
+      raft(runner.replica.group != nullptr
+               ? std::make_unique<RaftHost>(runner, shared.contacts, shared.snapshot_limits, outbox, reopen)
+               : nullptr),
+      catalog(guard != nullptr ? std::make_unique<CatalogServices>(runner, *guard, shared.contacts)
+                               : nullptr),
+      mover(runner),
+      checkpointer(runner, raft != nullptr ? &raft->sender : nullptr),
+      sequencer(runner, shared.forwards),
+      sessions(runner),
+      admission(runner, sessions, sequencer),
+      router(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get()}) {}
+
+void ShardLoop::open() {
+  load_state(context_.is_clustered() ? port::Freshness::unknown : port::Freshness::current);
+  if (parts.raft != nullptr) replica_.start_group();
+  if (parts.raft != nullptr && parts.catalog != nullptr)
+    parts.catalog->publisher.set_freshness(parts.raft->status.freshness());
+  runner_.stop_if_damaged();
+  runner_.view.publish();
+}
+
+void ShardLoop::load_state(port::Freshness freshness) {
+  if (parts.catalog == nullptr) return runner_.view.load_queues();
+  parts.guard->note_gap();
+  parts.catalog->publisher.load(freshness);
+  if (!context_.is_clustered()) return;
+  parts.catalog->cluster.connect();
+  parts.catalog->publisher.load_members();
+}
+
+void ShardLoop::start() {
+  runner_.view.refresh();
+  resume();
+  if (parts.catalog != nullptr && context_.is_clustered()) parts.catalog->configurator.drop_deleted();
+  parts.router.drain();
+}
+
+/// Continues the work of an earlier run or an earlier leader, as far as this peer serves it.
+void ShardLoop::resume() {
+  runner_.resolver.resume();
+  parts.mover.resume();
+  if (parts.catalog == nullptr) return;
+  parts.catalog->configurator.resume();
+  if (runner_.view.serves_both()) parts.catalog->configurator.resume_reply_queues();
+}
+
+void ShardLoop::step(Round& round) {
+  Mail* const mail = parts.strand.mailbox().take();
+  if (context_.store == nullptr) {
+    Mailbox::handle(
+        mail, [this](const RequestPointer& request) { context_.results.finish(request, errc::closed); },
+        [](Task&) {});
+    return context_.results.take_finished(round.done);
+  }
+  const SteadyTime previous = std::exchange(context_.now, context_.clock->steady());
+  RaftHost* const raft = parts.raft.get();
+  if (raft != nullptr) raft->note_step(previous);
+  see_others();
+  take_written();
+  take_mail(mail);
+  expire();
+  if (raft != nullptr && raft->poll()) snapshot_installed();
+  if (raft != nullptr && parts.catalog != nullptr) parts.catalog->cluster.poll();
+  poll_clock();
+  make_progress();
+  parts.checkpointer.poll();
+  if (parts.catalog != nullptr) parts.catalog->collector.poll();
+  if (raft != nullptr) {
+    parts.catalog != nullptr ? parts.catalog->publisher.set_freshness(raft->status.freshness())
+                             : raft->health.poll();
+  }
+  if (context_.life.is_closing()) end_waiting();
+  if (parts.router.drain() || parts.sequencer.can_release()) parts.strand.run_again();
+  if (raft != nullptr) raft->flush();
+  arm_timer();
+  if (replica_.queues != nullptr) replica_.queues->trim();
+  runner_.services.tables.end_step(replica_.id);
+  // In this order: a status may cause a change of leader, which must follow the forwarded requests.
+  forwards_.publish(context_.forwards);
+  runner_.view.publish();
+  context_.results.take_finished(round.done);
+}
+
+/// Reacts to what the other strands have done since the last step.
+void ShardLoop::see_others() {
+  if (context_.life.has_failed()) runner_.stop(context_.life.failure);
+  parts.checkpointer.refresh_tables();
+  if (!runner_.view.refresh()) return;
+  parts.sequencer.note_progress();
+  const std::uint64_t users_version = runner_.view.catalog().users_version;
+  if (std::exchange(users_version_, users_version) != users_version && replica_.queues != nullptr &&
+      !PEERQ_PLANTED(removed_right_still_waits))
+    runner_.receivers.check_rights();
+  if (parts.raft != nullptr) update_role();
+}
+
+void ShardLoop::take_written() {
+  LogWriter& writer = runner_.services.writer;
+  if (!writer.has_written(replica_.id)) return;
+  writer.take_written(replica_.id, [this](const std::vector<port::LogWrite>& writes) {
+    for (const port::LogWrite& write : writes) replica_.persisted(write);
+    apply();  // first, so that the size of the new state is known when the free space is measured
+    runner_.services.storage.refresh();
+  });
+}
+
+void ShardLoop::take_mail(Mail* mail) {
+  Router& router = parts.router;
+  const auto on_request = [&](const RequestPointer& request) {
+    if (const auto* timer = request->as<TimerRequest>(); timer != nullptr && !timer->cancelled) {
+      timers_.emplace(timer->at, request);
+      return;
+    }
+    router.route(request);
+    router.drain();
+  };
+  router.drain();
+  for (const auto& request : parts.sequencer.take_released()) on_request(request);
+  Mailbox::handle(mail, on_request, [&router](Task& task) {
+    task();
+    router.drain();
+  });
+}
+
+void ShardLoop::expire() {
+  runner_.expire_waiting();
+  if (context_.now >= context_.next_deadline) {
+    context_.next_deadline = SteadyTime::never();
+    std::size_t examined = runner_.expire_admitted();
+    if (parts.catalog != nullptr) parts.catalog->configurator.expire();
+    examined += parts.sequencer.expire();
+    if (examined > examined_max)
+      context_.next_deadline = std::max(context_.next_deadline, context_.now + expiry_pause);
+  }
+  while (!timers_.empty() && timers_.begin()->first <= context_.now)
+    context_.results.finish(timers_.extract(timers_.begin()).mapped());
+}
+
+void ShardLoop::snapshot_installed() {
+  load_state(runner_.access.current().freshness());
+  if (parts.catalog != nullptr) {
+    parts.catalog->configurator.resume();
+    parts.catalog->configurator.drop_deleted();
+  }
+  context_.observer->event(NodeEvent::state_received, replica_.name, 1);
+  runner_.services.storage.refresh();
+}
+
+/// The change of a shard's status makes the others read their clocks too.
+void ShardLoop::poll_clock() {
+  const bool is_suspect = replica_.stamper->suspect();
+  if (std::exchange(context_.clock_suspect, is_suspect) != is_suspect) {
+    if (replica_.id == data_shard)
+      context_.observer->event(is_suspect ? NodeEvent::clock_suspect : NodeEvent::clock_confirmed, "", 1);
+    runner_.ticker.invalidate();
+    runner_.ticker.wants_tick = true;  // the engine learns of it from the next entry
+  }
+  runner_.ticker.poll();
+}
+
+/// Proposes and applies until nothing more is possible in this step.
+void ShardLoop::make_progress() {
+  for (bool again = true; again;) {
+    runner_.resolver.poll();
+    parts.mover.poll();
+    parts.router.drain();
+    runner_.senders.poll();
+    for (again = false; runner_.batcher.may_propose() && runner_.batcher.propose(); again = true) {
+      if (replica_.persistence == Persistence::memory) apply();
+    }
+    again = apply() || again;
+    if (parts.raft != nullptr) update_role();
+  }
+  runner_.stop_if_damaged();
+  if (std::exchange(runner_.intake.yields, false)) parts.strand.run_again();
+}
+
+/// Returns whether anything was applied.
+bool ShardLoop::apply() {
+  if (parts.raft != nullptr && runner_.view[interval_shard].role.keeps_close_mark) return false;
+  bool has_applied = false;
+  for (; replica_.can_apply(); has_applied = true) {
+    const port::EntryType type = runner_.apply_next();
+    if (!replica_.is_stopped()) entry_applied(type);
+    parts.router.drain();
+  }
+  return has_applied;
+}
+
+/// Carries the effects of an entry to the components outside the runner.
+void ShardLoop::entry_applied(port::EntryType type) {
+  CatalogServices* const catalog = parts.catalog.get();
+  if (type == port::EntryType::change && catalog != nullptr && context_.is_clustered()) {
+    catalog->cluster.connect();
+    catalog->publisher.load_members();
+  }
+  if (type != port::EntryType::command) return;
+  const engine::Effects& effects = replica_.effects;
+  if (catalog != nullptr) {
+    catalog->publisher.note_applied(effects);
+    if (context_.is_clustered()) catalog->configurator.configure_local(effects);
+  }
+  parts.sequencer.note_progress();
+  if (replica_.serves) parts.mover.note(effects.moving);
+  if (replica_.id != data_shard) return;
+  for (const SessionId session : effects.sessions) {
+    if (context_.is_clustered()) parts.sessions.close_at_home(session);
+    if (replica_.serves)
+      runner_.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
+  }
+}
+
+/// The leader of a shard serves it as soon as it has applied the whole log.
+void ShardLoop::update_role() {
+  const port::Consensus& group = *replica_.group;
+  const NodeView& view = runner_.view;
+  if (group.stopped() != errc::ok) runner_.stop(group.stopped());
+  const bool leads = view.can_lead() && group.leading();
+  if (replica_.serves && !leads) {
+    runner_.stop_serving();
+    parts.sequencer.stepped_down();
+    parts.router.drain();
+    parts.mover.reset();
+    resumed_in_ = {};
+  } else if (!replica_.serves && leads && replica_.log.empty() &&
+             replica_.machine->applied() == group.last()) {
+    runner_.begin_serving();
+    parts.raft->status.compare_clocks();
+    parts.strand.run_again();  // for its first entry
+  }
+  const auto term_of = [&](ShardId id) { return id == replica_.id ? group.term() : view[id].role.term; };
+  const std::pair terms(term_of(catalog_shard), term_of(data_shard));
+  if (view.serves_both() && std::exchange(resumed_in_, terms) != terms) {
+    resume();
+    if (parts.catalog != nullptr) parts.catalog->publisher.load_members();
+  }
+  parts.router.drain();
+  if (replica_.id == data_shard) parts.sequencer.announce_leader();
+}
+
+void ShardLoop::end_waiting() {
+  const Lifecycle& life = context_.life;
+  life.abandoned ? runner_.end_all(errc::closed) : runner_.end_waiting(errc::closed);
+  if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
+  // Timers go last: the links to the other peers need theirs for the leadership transfer.
+  if (life.has_left || life.abandoned || life.has_failed()) timers_.clear();
+}
+
+void ShardLoop::arm_timer() {
+  SteadyTime at = std::min({context_.next_deadline, parts.checkpointer.next_deadline(),
+                            parts.mover.next_deadline(), runner_.next_deadline()});
+  if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
+  if (parts.raft != nullptr) at = std::min(at, parts.raft->next_deadline());
+  if (parts.catalog != nullptr && parts.raft != nullptr)
+    at = std::min(at, parts.catalog->cluster.next_deadline());
+  if (parts.catalog != nullptr && context_.life.is_running())
+    at = std::min(at, parts.catalog->collector.next_deadline());
+  parts.strand.arm(at);
+}
+
+void ShardLoop::shut_down() {
+  runner_.end_all(errc::closed);
+  replica_.effects.clear();  // a grant keeps a read snapshot of the tables
+  parts.sequencer.end_all(errc::closed);
+  if (parts.raft != nullptr) parts.raft->shut_down();
+  if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
+  parts.router.drain();
+  if (parts.catalog != nullptr) parts.catalog->configurator.end_all(errc::closed);
+  forwards_.publish(context_.forwards);
+  timers_.clear();
+  // These can own parts of the store.
+  parts.mover.reset();
+  parts.strand.drop_unsent();
+  context_.store.reset();
+}
+
+}  // namespace peerq::node

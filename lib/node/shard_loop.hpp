@@ -1,0 +1,86 @@
+#pragma once
+// One shard with its strand and all components that run on it. A step takes what has arrived, polls the
+// components in a fixed order, publishes the shard's status and arms the timer. This is the only place that
+// carries an effect from one component to another that does not know it.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "node/disk/checkpointer.hpp"
+#include "node/routing/router.hpp"
+#include "node/shared_parts.hpp"
+#include "shard/message_mover.hpp"
+
+namespace peerq::node {
+
+/// The components of a shard. Each refers only to those above it. **Thread** `strand`.
+struct ShardComponents {
+  ShardComponents(ShardId id, ShardParts&& parts, SharedParts& shared, Stepper& stepper,
+                  const std::vector<ShardRunner*>& runners, PeerOutbox& outbox, const ReopenShard& reopen);
+
+  Context context;
+  Strand strand;
+  /// This and `catalog` are null for a shard of queues.
+  const std::unique_ptr<ChangeGuard> guard;
+  ShardRunner runner;
+  /// Null if no other peer has the shard.
+  const std::unique_ptr<RaftHost> raft;
+  const std::unique_ptr<CatalogServices> catalog;
+  MessageMover mover;
+  Checkpointer checkpointer;
+  SendSequencer sequencer;
+  SessionKeeper sessions;
+  Admission admission;
+  Router router;
+};
+
+/// **Thread** the shard's strand.
+class ShardLoop final : Stepper {
+ public:
+  /// See `ShardRunner` for `runners`.
+  ShardLoop(ShardId id, ShardParts&& shard_parts, SharedParts& shared,
+            const std::vector<ShardRunner*>& runners, PeerOutbox& outbox, const ReopenShard& reopen)
+      : parts(id, std::move(shard_parts), shared, *this, runners, outbox, reopen),
+        forwards_(shared.forwards) {}
+
+  /// After recovery: publishes the shard's first status.
+  void open();
+  /// After all shards were opened: continues what was begun before this run.
+  void start();
+  /// Ends every request and releases the store. The executor has stopped, so no task is running.
+  void shut_down();
+
+  ShardComponents parts;
+
+ private:
+  void step(Round& round) override;
+  void see_others();
+  void take_written();
+  void take_mail(Mail* mail);
+  void expire();
+  void load_state(port::Freshness freshness);
+  void snapshot_installed();
+  void poll_clock();
+  void make_progress();
+  bool apply();
+  void entry_applied(port::EntryType type);
+  void update_role();
+  void resume();
+  void end_waiting();
+  void arm_timer();
+
+  Context& context_ = parts.context;
+  ShardRunner& runner_ = parts.runner;
+  Replica& replica_ = parts.runner.replica;
+  ForwardQueue& forwards_;
+  std::multimap<SteadyTime, RequestPointer> timers_;
+  /// The `CatalogView::users_version` against which the waiting receives were checked.
+  std::uint64_t users_version_ = 0;
+  /// The terms of the catalog and the data shard in which this peer last became the active leader.
+  std::pair<Term, Term> resumed_in_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,35 @@
+#pragma once
+// Everything that the shards of a node share. Each part is thread-safe, knows no shard's state, and refers
+// only to those above it.
+
+#include <utility>
+
+#include "cluster/peer_contacts.hpp"
+#include "cluster/snapshot_limits.hpp"
+#include "node/scheduler.hpp"
+#include "shard/shard_status.hpp"
+
+namespace peerq::node {
+
+struct SharedParts {
+  SharedParts(NodeResources node_resources, std::size_t shards)
+      : resources(std::move(node_resources)),
+        writer(resources, life, resources.store->log(), shards),
+        tables(life, shards),
+        storage(resources, life, writer, tables),
+        board(shards),
+        scheduler(resources, life, writer, storage, forwards) {}
+
+  NodeResources resources;
+  Lifecycle life;
+  LogWriter writer;
+  TableLock tables;
+  StorageMonitor storage;
+  StatusBoard board;
+  PeerContacts contacts;
+  SnapshotLimits snapshot_limits;
+  ForwardQueue forwards;
+  Scheduler scheduler;
+};
+
+}  // namespace peerq::node

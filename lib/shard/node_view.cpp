@@ -1,0 +1,111 @@
+#include "shard/node_view.hpp"
+
+#include <utility>
+
+namespace peerq::node {
+
+bool NodeView::refresh() {
+  const std::uint64_t version = board_.version();
+  if (std::exchange(version_, version) == version) return false;
+  others_ = board_.all();
+  return true;
+}
+
+void NodeView::publish() {
+  if (const Role role = own_role(); role != own_.role) {
+    if (role.serves_both && !own_.role.serves_both) ++own_.activations;
+    edit().role = role;
+    own_.stopped = replica_.stopped;
+  }
+  if (replica_.group != nullptr && (is_edited_ || replica_.raft.has_news)) update_raft();
+  if (!is_edited_ && !has_new_raft_) return;
+  board_.publish(replica_.id, own_);
+  has_new_raft_ = false;
+  if (std::exchange(is_edited_, false)) context_.life.wake_all();
+}
+
+Role NodeView::own_role() const {
+  Role role{.serves = replica_.serves,
+            .stopped = replica_.stopped.code,
+            .clock_suspect = context_.clock_suspect,
+            .keeps_close_mark = replica_.opening.follows_close_mark && replica_.is_opening()};
+  const port::Consensus* const group = replica_.group;
+  if (group == nullptr) return role;
+  const RaftState& raft = replica_.raft;
+  const LogIndex applied = replica_.machine->applied();
+  role.serves_both = serves_both();
+  role.covers_state = raft.horizon.covers_state(applied);
+  role.covers_access = raft.horizon.covers_access(applied);
+  role.leader = group->leader();
+  role.term = group->term();
+  role.is_raft_leader = replica_.is_raft_leader();
+  role.is_old_copy = raft.repair.lost_through.has_value();
+  role.is_receiving = raft.repair.is_receiving;
+  role.lacks_space = context_.now < raft.repair.lacks_space_until;
+  role.needs_quarantine = replica_.repair_phase() == RepairPhase::quarantine;
+  return role;
+}
+
+void NodeView::update_raft() {
+  const port::Consensus& group = *replica_.group;
+  RaftStatus status{.members = group.members(),
+                    .committed_members = group.settled_members().servers,
+                    .match = {},
+                    .peers = replica_.raft.peers,
+                    .takes_entries = replica_.takes_part() && group.takes_entries(),
+                    .last = group.last(),
+                    .compared_at = replica_.raft.digest_check.index,
+                    .led_at = replica_.raft.led_at};
+  for (const port::Server& server : status.members) status.match[server.id] = group.match(server.id);
+  own_.raft = std::make_shared<const RaftStatus>(std::move(status));
+  replica_.raft.has_news = false;
+  has_new_raft_ = true;
+}
+
+/// A stopped shard hears of no leader, so the other one is asked.
+PeerId NodeView::active_leader() const {
+  if (serves_both()) return context_.self;
+  const Role informed = role(is_stopped(data_shard) ? catalog_shard : data_shard);
+  return informed.is_stopped() || informed.leader == context_.self ? PeerId() : informed.leader;
+}
+
+void NodeView::load_queues() {
+  port::QueueMachine& machine = *replica_.queues;
+  edit().queues = {};
+  own_.sessions = {};
+  own_.schedules = machine.schedule_count();
+  for (const auto& [queue, version] : machine.queues()) {
+    update_queue(queue);
+    machine.trim();
+  }
+  if (replica_.id != data_shard) return;
+  for (const SessionId session : machine.sessions()) update_session(session);
+}
+
+void NodeView::note_applied(std::span<const engine::Command> commands) {
+  bool has_schedules = own_.schedules != 0;
+  for (const engine::Command& command : commands) {
+    if (const auto* configure = std::get_if<engine::Configure>(&command.body))
+      update_queue(configure->config.id);
+    if (const auto* open = std::get_if<engine::OpenSession>(&command.body)) update_session(open->session);
+    has_schedules = has_schedules || std::holds_alternative<engine::PutSchedule>(command.body);
+  }
+  for (const SessionId session : replica_.effects.sessions) update_session(session);
+  const std::uint64_t schedules = has_schedules ? replica_.queues->schedule_count() : 0;
+  if (schedules != own_.schedules) edit().schedules = schedules;
+}
+
+void NodeView::update_queue(QueueId queue) {
+  const bool is_known = replica_.queues->config(queue) != nullptr;
+  if (is_known != own_.queues.contains(queue))
+    is_known ? edit().queues.set(queue, {}) : edit().queues.erase(queue);
+}
+
+void NodeView::update_session(SessionId session) {
+  if (replica_.id != data_shard) return;
+  const auto row = replica_.queues->session(session);
+  row ? edit().sessions.set(session, {row->principal, Milliseconds(row->idle_ms)})
+      : edit().sessions.erase(session);
+}
+
+}  // namespace peerq::node

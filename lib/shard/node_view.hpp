@@ -1,0 +1,80 @@
+#pragma once
+// The node as one shard sees it: its own status, which it edits, and those that the others have published.
+//
+// A shard publishes at the end of a step, before its messages are delivered and its requests are completed.
+// It reads the others' after it has emptied its mailbox. So a request or a message never meets a status that
+// is older than what caused it.
+
+#include <array>
+#include <cstdint>
+#include <span>
+
+#include "shard/replica.hpp"
+
+namespace peerq::node {
+
+/// One peer leads these shards, because creating a queue takes both. In a cluster they are replicated.
+inline constexpr std::array leader_shards{catalog_shard, data_shard};
+
+/// **Thread** the shard's strand.
+class NodeView {
+ public:
+  NodeView(const Context& context, StatusBoard& board, Replica& replica) noexcept
+      : context_(context), board_(board), replica_(replica) {}
+
+  /// Reads the others' newest statuses. Returns whether anything was published since the last call.
+  bool refresh();
+  /// Publishes this shard's status if it has changed.
+  void publish();
+
+  /// For a change of this shard's status. `publish` then wakes all shards.
+  ShardStatus& edit() noexcept {
+    is_edited_ = true;
+    return own_;
+  }
+  /// Brings this shard's `RaftStatus` up to date. Earlier results of `raft` become invalid.
+  void update_raft();
+  /// For a shard of queues: reads all its queues and sessions.
+  void load_queues();
+  /// The same for those that the last entry has changed.
+  void note_applied(std::span<const engine::Command> commands);
+
+  std::size_t shards() const noexcept { return others_.size(); }
+  /// `role` and `stopped` of this shard's own status are those of its last step.
+  const ShardStatus& operator[](ShardId shard) const noexcept {
+    return shard == replica_.id ? own_ : *others_[shard.value];
+  }
+  Role role(ShardId shard) const { return shard == replica_.id ? own_role() : (*this)[shard].role; }
+  const RaftStatus& raft(ShardId shard) const noexcept { return *(*this)[shard].raft; }
+  const CatalogView& catalog() const noexcept { return *(*this)[catalog_shard].catalog; }
+
+  bool serves(ShardId shard) const noexcept {
+    return shard == replica_.id ? replica_.serves : (*this)[shard].role.serves;
+  }
+  bool is_stopped(ShardId shard) const noexcept {
+    return shard == replica_.id ? replica_.is_stopped() : (*this)[shard].role.is_stopped();
+  }
+  bool serves_both() const noexcept { return serves(catalog_shard) && serves(data_shard); }
+  bool can_lead() const noexcept { return !is_stopped(catalog_shard) && !is_stopped(data_shard); }
+  /// Whether logins and rights can be checked here.
+  bool knows_access() const { return role(catalog_shard).covers_access; }
+  /// In a cluster: the peer that serves requests as far as is known here; 0 = none.
+  PeerId active_leader() const;
+
+ private:
+  Role own_role() const;
+  void update_queue(QueueId queue);
+  void update_session(SessionId session);
+
+  const Context& context_;
+  StatusBoard& board_;
+  Replica& replica_;
+  ShardStatus own_;
+  /// By shard id, and the version of the board that they have at least.
+  StatusBoard::Statuses others_ = board_.all();
+  std::uint64_t version_ = 0;
+  bool is_edited_ = true;
+  bool has_new_raft_ = false;
+};
+
+}  // namespace peerq::node

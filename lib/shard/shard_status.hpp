@@ -1,0 +1,167 @@
+#pragma once
+// What a shard publishes about itself. It is all that the other shards can read of it, and it is immutable
+// once published.
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "peerq/port/peer_network.hpp"
+#include "peerq/port/permissions.hpp"
+#include "shard/shared_map.hpp"
+
+namespace peerq::node {
+
+/// The part of a status that changes rarely. Every change wakes all shards.
+struct Role {
+  /// See `Replica::serves`.
+  bool serves = false;
+  errc stopped = errc::ok;
+  bool clock_suspect = false;
+  /// Of the interval shard: the mark of a clean close says how far this peer has applied, and is not
+  /// superseded on disk yet. The replicated shards must not apply anything.
+  bool keeps_close_mark = false;
+
+  // The rest is only for a replicated shard.
+
+  /// It has seen that this peer serves both the catalog and the data shard.
+  bool serves_both = false;
+  /// See `RestartHorizon`.
+  bool covers_state = true;
+  bool covers_access = true;
+  PeerId leader = {};
+  Term term = {};
+  bool is_raft_leader = false;
+  /// See `RaftState`.
+  bool is_old_copy = false;
+  bool is_receiving = false;
+  bool lacks_space = false;
+  bool needs_quarantine = false;
+
+  bool is_stopped() const noexcept { return stopped != errc::ok; }
+  friend bool operator==(const Role&, const Role&) = default;
+};
+
+/// The last status report of a peer about one shard.
+struct PeerReport {
+  port::Standing status;
+  SteadyTime at;
+};
+
+/// What a shard knows of the other peers.
+struct PeerTable {
+  /// The last report of any age, or null.
+  const PeerReport* report_of(PeerId peer) const {
+    const auto found = reports.find(peer);
+    return found == reports.end() ? nullptr : &found->second;
+  }
+
+  std::map<PeerId, PeerReport> reports;
+  /// On the leader: the followers that are receiving a snapshot and have not installed it yet, with an
+  /// estimate of the bytes that each lacks.
+  std::map<PeerId, std::uint64_t> receiving;
+};
+
+/// A shard's Raft group, as of its last heartbeat, status report, or change of role or members.
+struct RaftStatus {
+  /// On the leader: the last entry that the peer is known to have.
+  LogIndex match_of(PeerId peer) const {
+    const auto found = match.find(peer);
+    return found == match.end() ? LogIndex() : found->second;
+  }
+
+  /// By the newest configuration, and by the newest committed one.
+  std::vector<port::Server> members;
+  std::vector<port::Server> committed_members;
+  std::map<PeerId, LogIndex> match;
+  PeerTable peers;
+  /// This peer is the leader and is not transferring leadership.
+  bool takes_entries = false;
+  LogIndex last;
+  /// The entry of the `DigestCheck`, which the leader had applied a moment ago.
+  LogIndex compared_at;
+  SteadyTime led_at;
+};
+
+/// Where a queue is stored.
+struct QueuePlace {
+  std::string name;
+  ShardId shard;
+  /// 0 = all peers.
+  PeerId home;
+};
+
+/// The queues, users and desired members, as of one entry of the catalog.
+struct CatalogView {
+  SharedMap<QueueId, QueuePlace> queues;
+  /// No queue has this id or a greater one yet.
+  QueueId next_queue;
+  std::shared_ptr<const port::Permissions> permissions = std::make_shared<port::Permissions>();
+  /// Rises whenever a user may have lost a right.
+  std::uint64_t users_version = 0;
+  /// Empty if the membership was never changed.
+  std::vector<engine::MemberInfo> members;
+  /// Rises whenever the desired or the actual members may have changed.
+  std::uint64_t members_version = 0;
+};
+
+/// An open session (S18).
+struct SessionInfo {
+  PrincipalId principal;
+  Milliseconds idle;
+};
+
+struct ShardStatus {
+  Role role;
+  /// The error of `Role::stopped`.
+  Error stopped;
+  /// How often `Role::serves_both` has become true, for a reader that has missed its being false.
+  std::uint64_t activations = 0;
+  /// Null if no other peer has the shard.
+  std::shared_ptr<const RaftStatus> raft;
+  /// Of the catalog.
+  std::shared_ptr<const CatalogView> catalog = std::make_shared<const CatalogView>();
+  /// Of a shard of queues: those that it knows, and the number of their schedules.
+  SharedMap<QueueId, std::monostate> queues;
+  std::uint64_t schedules = 0;
+  /// Of the data shard, which decides how long a session lives.
+  SharedMap<SessionId, SessionInfo> sessions;
+};
+
+/// The newest status of every shard. **Thread** any.
+class StatusBoard {
+ public:
+  using Statuses = std::vector<std::shared_ptr<const ShardStatus>>;
+
+  explicit StatusBoard(std::size_t shards) : statuses_(shards, std::make_shared<const ShardStatus>()) {}
+
+  void publish(ShardId shard, const ShardStatus& status) {
+    auto published = std::make_shared<const ShardStatus>(status);
+    const std::lock_guard lock(mutex_);
+    statuses_[shard.value].swap(published);
+    version_.fetch_add(1, std::memory_order_release);
+  }
+  std::shared_ptr<const ShardStatus> get(ShardId shard) const {
+    const std::lock_guard lock(mutex_);
+    return statuses_[shard.value];
+  }
+  /// Rises with every `publish`. It starts at 1.
+  std::uint64_t version() const noexcept { return version_.load(std::memory_order_acquire); }
+  /// By shard id.
+  Statuses all() const {
+    const std::lock_guard lock(mutex_);
+    return statuses_;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  Statuses statuses_;
+  std::atomic<std::uint64_t> version_{1};
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,67 @@
+#pragma once
+// A map whose copies share their memory and never affect each other. A copy takes constant time and a change
+// copies one small bucket, so a shard can publish a large map after every change.
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace peerq::node {
+
+/// `Key` is an id. **Thread** different copies may be used concurrently.
+template <class Key, class Value>
+class SharedMap {
+ public:
+  /// Null if there is none. Valid until this copy changes.
+  const Value* find(Key key) const noexcept {
+    const Node* node = root_.get();
+    for (int level = 0; node != nullptr && level < levels; ++level)
+      node = node->children[slot(key, level)].get();
+    if (node == nullptr) return nullptr;
+    const auto found = std::ranges::find(node->items, key, &Item::first);
+    return found == node->items.end() ? nullptr : &found->second;
+  }
+  bool contains(Key key) const noexcept { return find(key) != nullptr; }
+
+  void set(Key key, Value value) { bucket_without(key).emplace_back(key, std::move(value)); }
+  void erase(Key key) {
+    if (contains(key)) bucket_without(key);
+  }
+
+ private:
+  using Item = std::pair<Key, Value>;
+  /// The nodes of the last level have items, and all others have children.
+  struct Node {
+    std::vector<std::shared_ptr<const Node>> children;
+    std::vector<Item> items;
+  };
+  /// 4,096 buckets.
+  static constexpr int levels = 3;
+  static constexpr int bits = 4;
+
+  static std::size_t slot(Key key, int level) noexcept {
+    const std::uint64_t hash = key.value * 0x9e37'79b9'7f4a'7c15;
+    return (hash << (level * bits)) >> (64 - bits);
+  }
+
+  /// Replaces the path to the key's bucket by a copy, and removes the key from it.
+  std::vector<Item>& bucket_without(Key key) {
+    std::shared_ptr<const Node>* link = &root_;
+    for (int level = 0;; ++level) {
+      const auto node = *link != nullptr ? std::make_shared<Node>(**link) : std::make_shared<Node>();
+      *link = node;
+      if (level == levels) {
+        std::erase_if(node->items, [key](const Item& item) { return item.first == key; });
+        return node->items;
+      }
+      node->children.resize(std::size_t{1} << bits);
+      link = &node->children[slot(key, level)];
+    }
+  }
+
+  std::shared_ptr<const Node> root_;
+};
+
+}  // namespace peerq::node
