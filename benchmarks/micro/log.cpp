@@ -4,9 +4,12 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "node/disk/log_writer.hpp"
+#include "runtime/system_clock.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/log/lmdb_log.hpp"
 
@@ -34,7 +37,11 @@ void log_commit(benchmark::State& state) {
         storage::LmdbLog::open(
             {.folder = folder.string(), .map_size = std::uint64_t{1} << 36, .tables_max = 16}, space)
             .value();
-    node::LogWriter writer(*log);
+    node::Environment environment;
+    environment.clock = runtime::make_system_clock();
+    environment.observer = std::make_shared<Observer>();
+    node::Lifecycle life;
+    node::LogWriter writer(environment, life, *log, data_shard.value + 1);
     const SharedBytes body =
         SharedBytes::copy(as_bytes(std::string(static_cast<std::size_t>(state.range(0)), 'b')));
     LogIndex index{0};
@@ -45,10 +52,10 @@ void log_commit(benchmark::State& state) {
       write.records.push_back({index, Term(1), port::EntryType::command, body});
       std::vector<port::LogWrite> writes;
       writes.push_back(std::move(write));
-      writer.enqueue(std::move(writes), true);
+      writer.enqueue(std::move(writes), node::LogWriter::at_once);
       writer.start({});
-      writer.commit();
-      if (!writer.take_outcome()->result) state.SkipWithError("the commit failed");
+      if (writer.commit() != errc::ok) state.SkipWithError("the commit failed");
+      writer.take_written(data_shard, [](const std::vector<port::LogWrite>&) {});
     }
     state.SetBytesProcessed(state.iterations() * state.range(0));
   }

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "peerq/testkit/simulation.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -34,8 +36,19 @@ class NarrowLog final : public port::Log {
 };
 
 struct Writer {
+  testkit::Simulation simulation;
+  Lifecycle life;
   NarrowLog log;
-  LogWriter writer{log};
+  LogWriter writer{environment(), life, log, 4};
+
+  Environment environment() const {
+    Environment out;
+    out.clock = simulation.clock();
+    out.observer = simulation.observer();
+    return out;
+  }
+  bool has_work() const { return writer.has_writes_of(catalog_shard); }
+  bool is_due() const { return writer.due_at() != SteadyTime::never(); }
 
   void enqueue(std::uint64_t index, bool urgent = true) {
     port::LogWrite write;
@@ -43,7 +56,7 @@ struct Writer {
         {LogIndex(index), Term(1), port::EntryType::command, SharedBytes::copy(as_bytes("body"))});
     Writes writes;
     writes.push_back(std::move(write));
-    writer.enqueue(std::move(writes), urgent);
+    writer.enqueue(std::move(writes), urgent ? LogWriter::at_once : SteadyTime::never());
   }
   void trim(std::uint64_t index) {
     port::LogWrite write;
@@ -53,14 +66,11 @@ struct Writer {
   }
   /// Whether it found room. `meanwhile` comes while it is under way.
   bool commit(const std::function<void()>& meanwhile = [] {}) {
-    REQUIRE(writer.urgent());
-    writer.start(SteadyTime());
-    writer.commit();
+    REQUIRE(is_due());
+    REQUIRE(writer.start(writer.due_at()));
     meanwhile();
-    auto outcome = writer.take_outcome();
-    REQUIRE(outcome);
-    const bool is_written = outcome->result.has_value();
-    if (!is_written) writer.requeue(std::move(*outcome), SteadyTime());
+    const bool is_written = writer.commit() == errc::ok;
+    if (is_written) writer.take_written(catalog_shard, [](const Writes&) {});
     return is_written;
   }
 };
@@ -71,7 +81,7 @@ TEST_CASE("what fits into the log is not held up by what does not (S54)") {
   for (std::uint64_t index = 1; index <= 9; ++index) test.enqueue(index);
   CHECK(test.writer.room_needed() == 9 * LogWriter::room_of(4));
   int commits = 0;
-  for (; test.writer.has_work() && commits < 50; ++commits) test.commit();
+  for (; test.has_work() && commits < 50; ++commits) test.commit();
   CHECK(test.log.written == std::vector<std::int64_t>{1, 2, 3, 4, 5, 6, 7, 8, 9});
   CHECK(commits < 20);
   CHECK(test.writer.room_needed() == 0);
@@ -88,7 +98,7 @@ TEST_CASE("a full log forgets what it need not keep before it takes more (S54)")
   test.enqueue(7);
   test.enqueue(8);
   CHECK_FALSE(test.commit([&] { test.trim(2); }));
-  for (int commits = 0; test.writer.has_work() && commits < 50; ++commits) test.commit();
+  for (int commits = 0; test.has_work() && commits < 50; ++commits) test.commit();
   CHECK(test.log.written == std::vector<std::int64_t>{-1, -2, 7, 8});
 }
 
@@ -98,7 +108,7 @@ TEST_CASE("what was due is written to its end, also when a full log had made the
   for (std::uint64_t index = 1; index <= 9; ++index) test.enqueue(index);
   while (test.log.written.empty()) test.commit();
   for (std::uint64_t index = 10; index <= 90; ++index) test.enqueue(index, false);
-  while (test.writer.urgent()) test.commit();
+  while (test.is_due()) test.commit();
   CHECK(test.log.written.size() == 90);
 }
 

@@ -13,7 +13,7 @@ TEST_CASE("what waits for an entry keeps its order, whoever gives up, and its by
     requests.push_back(make_command(engine::Purge{}));
     pending.push(requests.back(), i + 1);
   }
-  CHECK(pending.bytes() == 21);
+  CHECK(pending.bytes().value() == 21);
   pending.remove(*requests[2]);
   pending.remove(*requests[0]);
   CHECK(&pending.first() == requests[1].get());
@@ -22,10 +22,10 @@ TEST_CASE("what waits for an entry keeps its order, whoever gives up, and its by
   pending.push(requests[0], 10);
   pending.remove(*requests[5]);
   CHECK(pending.take_first() == requests[4]);
-  CHECK(pending.bytes() == 10);
+  CHECK(pending.bytes().value() == 10);
   CHECK(pending.take_first() == requests[0]);
   CHECK(pending.empty());
-  CHECK(pending.bytes() == 0);
+  CHECK(pending.bytes().value() == 0);
 }
 
 TEST_CASE("after all that waited for an entry was refused others may wait and give up") {
@@ -33,7 +33,7 @@ TEST_CASE("after all that waited for an entry was refused others may wait and gi
   for (int i = 0; i < 3; ++i) pending.push(make_command(engine::Purge{}), 5);
   pending.clear();
   CHECK(pending.empty());
-  CHECK(pending.bytes() == 0);
+  CHECK(pending.bytes().value() == 0);
   const auto next = make_command(engine::Purge{});
   pending.push(next, 7);
   pending.remove(*next);

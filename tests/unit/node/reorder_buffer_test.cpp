@@ -25,13 +25,13 @@ TEST_CASE("sends leave the reorder buffer in the order in which they first reach
   ReorderBuffer buffer;
   const auto third = send_of(3, 30);
   for (const auto& send : {send_of(5, 50), third, send_of(1, 10), send_of(4, 40)}) buffer.add(send);
-  CHECK(buffer.bytes() == 130);
+  CHECK(buffer.bytes().value() == 130);
   CHECK(third->stage == Stage::held);
   CHECK(buffer.remove(*third) == third);
-  CHECK(buffer.bytes() == 100);
+  CHECK(buffer.bytes().value() == 100);
   CHECK(arrivals(buffer.take_all()) == std::vector<std::uint64_t>{1, 4, 5});
   CHECK(buffer.empty());
-  CHECK(buffer.bytes() == 0);
+  CHECK(buffer.bytes().value() == 0);
 }
 
 TEST_CASE("the reorder buffer releases expired requests and reports the next deadline") {

@@ -81,34 +81,36 @@ TEST_CASE("the forward queue keeps its order, and ends requests once the forward
   ForwardQueue queue;
   queue.connect(forwarder);
   const auto request = make_command(engine::Purge{QueueId(1)});
-  queue.forward(LeaderChange{PeerId(2)});
-  queue.forward(request);
-  queue.forward(Cancellation{request});
+  Forwards items;
+  items.emplace_back(LeaderChange{PeerId(2)});
+  items.emplace_back(RequestPointer(request));
+  items.emplace_back(Cancellation{request});
   CHECK_FALSE(queue.has_published());
-  queue.publish();
+  queue.publish(items);
   queue.flush(*simulation.executor(), nullptr);
   CHECK(forwarder->calls == "lrc");
 
   forwarder.reset();
   request->may_have_happened = true;
-  queue.forward(request);
-  queue.publish();
+  items.emplace_back(RequestPointer(request));
+  queue.publish(items);
   queue.flush(*simulation.executor(), nullptr);
   CHECK(request->finished());
   CHECK(request->error == errc::outcome_unknown);
 }
 
 TEST_CASE("a truncated entry gets its requests back if a later leader has it, and loses them otherwise") {
-  std::size_t node_bytes = 0;
-  InFlightLog log(node_bytes);
+  InFlightLog log;
+  GaugeSum node_bytes;
+  node_bytes.watch(log.bytes());
   const SharedBytes body = SharedBytes::copy(as_bytes("body"));
   const RequestPointer first = make_command(engine::Purge{QueueId(1)});
   const RequestPointer second = make_command(engine::Purge{QueueId(2)});
   log.push({.index = LogIndex(5), .term = Term(1), .bytes = body, .requests = {first}});
   log.push({.index = LogIndex(6), .term = Term(1), .bytes = body, .requests = {second}});
-  CHECK(node_bytes == 2 * body.size());
+  CHECK(node_bytes.value() == 2 * body.size());
   log.truncate(LogIndex(5));
-  CHECK(node_bytes == 0);
+  CHECK(node_bytes.value() == 0);
 
   log.append({LogIndex(5), Term(1), port::EntryType::command, body});
   log.append({LogIndex(6), Term(3), port::EntryType::command, body});
@@ -118,7 +120,7 @@ TEST_CASE("a truncated entry gets its requests back if a later leader has it, an
   log.drop_truncated([](const InFlightEntry& entry) { return entry.term < Term(3); },
                      [&dropped](const RequestPointer& request) { dropped.push_back(request); });
   CHECK(dropped == Done{second});
-  CHECK(node_bytes == 0);
+  CHECK(node_bytes.value() == 0);
 }
 
 }  // namespace

@@ -4,8 +4,10 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>
+#include <vector>
 
-#include "cluster/peer_reports.hpp"
+#include "cluster/cluster_members.hpp"
+#include "node/shared_parts.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "replication/configuration.hpp"
 #include "replication/single_replicator.hpp"
@@ -34,7 +36,7 @@ class LoneRunner final : public Stepper {
     REQUIRE(runner.replica.queues->config(queue) != nullptr);
   }
 
-  void step(bool) override {}
+  void step(Round&) override {}
 
   /// Returns the number of entries.
   int run() {
@@ -65,16 +67,15 @@ class LoneRunner final : public Stepper {
   }
 
   testkit::Simulation simulation;
-  Context context{resources()};
-  LogWriter writer{context.store->log()};
-  Strand strand{*this, context, writer};
-  StorageMonitor storage{context, writer};
-  AccessControl access{context};
+  SharedParts shared{resources(), 4};
+  Context context{shared.resources, shared.life};
+  Strand strand{shared.scheduler, *this, memory_shard};
+  std::vector<ShardRunner*> runners;
   ShardRunner runner{
       memory_shard,
       {"memory", Persistence::memory, replication::make_single_replicator({}, {memory_shard, false, true})},
-      {context, strand, writer, storage},
-      access,
+      {context, strand, shared.writer, shared.storage, shared.tables, shared.board},
+      runners,
       nullptr};
 
  private:
@@ -140,28 +141,35 @@ TEST_CASE("a runner that stops serving hands its requests back in order, and one
 TEST_CASE("the storage monitor refuses data while the disk is full, and asks once for a checkpoint (S54)") {
   LoneRunner lone;
   lone.simulation.disk().set_full(true);
-  lone.storage.refresh();
-  CHECK(lone.storage.check_room(100) == errc::storage_full);
+  lone.shared.storage.refresh();
+  CHECK(lone.shared.storage.check_room(100) == errc::storage_full);
   CHECK(lone.runner.replica.check_room(100) == errc::ok);
-  CHECK(lone.storage.take_pressure());
-  CHECK_FALSE(lone.storage.take_pressure());
+  CHECK(lone.shared.storage.shortages() == 1);
   lone.simulation.disk().set_full(false);
-  CHECK(lone.storage.check_room(100) == errc::ok);
+  CHECK(lone.shared.storage.check_room(100) == errc::ok);
 }
 
 TEST_CASE("a peer's report stops being recent after three election timeouts") {
   LoneRunner lone;
-  PeerReports reports(lone.context);
-  reports.update(data_shard, PeerId(2)).may_lead = true;
-  reports.note_heard(PeerId(2), lone.context.now);
-  CHECK(reports.recent(catalog_shard, PeerId(2)) == nullptr);
+  const ClusterMembers members(lone.context, lone.runner.view, lone.shared.contacts);
+  RaftStatus raft;
+  ShardStatus status;
+  status.raft = std::make_shared<const RaftStatus>(raft);
+  lone.shared.board.publish(catalog_shard, status);
+  raft.peers.reports[PeerId(2)].status.may_lead = true;
+  raft.peers.reports[PeerId(2)].at = lone.context.now;
+  status.raft = std::make_shared<const RaftStatus>(raft);
+  lone.shared.board.publish(data_shard, status);
+  lone.runner.view.refresh();
+  lone.shared.contacts.note_heard(PeerId(2), lone.context.now);
+  CHECK(members.recent_report(catalog_shard, PeerId(2)) == nullptr);
   lone.context.now = lone.context.now + (3 * lone.context.election_timeout - 1ms);
-  CHECK(reports.is_heard(PeerId(2)));
-  CHECK(reports.recent(data_shard, PeerId(2)) != nullptr);
+  CHECK(members.is_heard(PeerId(2)));
+  CHECK(members.recent_report(data_shard, PeerId(2)) != nullptr);
   lone.context.now = lone.context.now + 1ms;
-  CHECK_FALSE(reports.is_heard(PeerId(2)));
-  CHECK(reports.recent(data_shard, PeerId(2)) == nullptr);
-  CHECK(reports.last(data_shard, PeerId(2))->status.may_lead);
+  CHECK_FALSE(members.is_heard(PeerId(2)));
+  CHECK(members.recent_report(data_shard, PeerId(2)) == nullptr);
+  CHECK(lone.runner.view.raft(data_shard).peers.report_of(PeerId(2))->status.may_lead);
 }
 
 }  // namespace
