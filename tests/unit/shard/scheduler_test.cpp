@@ -318,6 +318,30 @@ TEST_CASE("once the node closes, all steps run inside those of the closing stran
   CHECK(test.now() == start + 20ms);
 }
 
+/// Runs `interruption` once when the scheduler asks whether a caller may run, which is just before a step.
+struct InterruptingExecutor final : port::Executor {
+  void post(port::Lane, Task) override {}
+  void arm(SteadyTime, Task) override {}
+  void wait(std::atomic<std::uint32_t>&, std::uint32_t, SteadyTime) override {}
+  void wake(std::atomic<std::uint32_t>&) override {}
+  void stop() override {}
+  bool callers_may_run() const noexcept override {
+    if (interruption) std::exchange(interruption, {})();
+    return true;
+  }
+
+  mutable std::function<void()> interruption;
+};
+
+TEST_CASE("a strand is surrendered if the node begins to close just before its step") {
+  const auto executor = std::make_shared<InterruptingExecutor>();
+  Strands test(std::make_shared<testkit::SimClock>(), executor);
+  executor->interruption = [&test] { test.scheduler.begin_closing(); };
+  test.scheduler.poke(test.first.strand);
+  CHECK(test.life.is_closing());
+  CHECK(test.scheduler.holds_all());
+}
+
 TEST_CASE("a step that a stopped executor drops closes the node, and the closing strand runs it") {
   const testkit::Simulation simulation;
   Strands test(simulation);
