@@ -77,7 +77,8 @@ TEST_CASE(
     "a message that one of several queues' receivers was promised and left is another's at once (S22)") {
   std::size_t left = 0;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
-    Simulation sim({.seed = seed});
+    // With commits this slow, "x" arrives during the commit of the nack for about half of the seeds.
+    Simulation sim({.seed = seed, .executor = {.delays = {.writer = {1ms, 1ms}}}});
     std::size_t several = 0;
     std::size_t plain = 0;
     SeveralQueues queues(sim);
@@ -92,7 +93,6 @@ TEST_CASE(
     sim.run_for(1s);
     queues.durable.nack_async(held[0], {.delay = 0ms}, [](const Result<Returned>&) {});
     sim.run_for(20us);
-    // Keeps the writer busy while the message is known to be back, so that both ride in one entry.
     queues.third.send_async("y", {}, ignore_sent);
     sim.run_for(std::chrono::microseconds(seed * 20));
     queues.other.send_async("x", {}, ignore_sent);
@@ -101,7 +101,7 @@ TEST_CASE(
     CHECK(queues.durable.statistics().value().ready == 0);
     left += plain;
   }
-  CHECK(left > 0);
+  CHECK(left > 25);
 }
 
 }  // namespace

@@ -31,7 +31,7 @@ TEST_CASE("a life in which nothing was acknowledged does not count") {
   SimulatedLife life(1);
   CHECK_FALSE(life.worked());
   life.simulation().disk().set_full(true);
-  life.run(2s);
+  for (int runs = 0; runs < 10 && life.sent() == 0; ++runs) life.run(2s);  // a run may only wait
   CHECK(life.sent() > 0);
   CHECK_FALSE(life.worked());
   life.simulation().kill();  // a node that waits for room does not end in peace
