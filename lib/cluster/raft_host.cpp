@@ -169,7 +169,7 @@ void RaftHost::filter_votes(std::vector<port::PeerWord>& messages) {
 }
 
 /// A leader that cannot read what a follower needs would keep it behind for ever. It truncates nothing in its
-/// term, so all that was wanted must be there.
+/// term, so every requested record must be there.
 void RaftHost::read_records(const port::RecordsWanted& wanted) {
   shard_.services.strand.offload(
       port::Lane::helper,

@@ -12,7 +12,7 @@ namespace peerq::node {
 using Done = std::vector<RequestPointer>;
 
 /// Completes requests whose result is set, and empties `done`. Handlers that may block run on the callback
-/// lane, exactly once, even if the lane was stopped. Must not be called under a lock or on the strand.
+/// lane, exactly once, even if the lane was stopped. Must not be called under a lock or on a strand.
 void complete(port::Executor& executor, Done& done);
 
 /// Whether the calling thread is inside a completion handler of this executor's requests.

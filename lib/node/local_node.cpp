@@ -50,7 +50,7 @@ Result<void> LocalNode::recover() {
   scheduler.set_owner(weak_from_this());
   if (auto recovered = recover_shards(parts_->runners); !recovered) return recovered;
   parts_->shared.storage.refresh();
-  // The links to other peers ask for timers as soon as they are told whom to reach.
+  // The links to other peers request timers as soon as they have the members' addresses.
   scheduler.hold_all();
   for (const auto& loop : parts_->loops) loop->open();
   for (const auto& loop : parts_->loops) loop->start();

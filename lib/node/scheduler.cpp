@@ -101,7 +101,8 @@ void Scheduler::run(Runner runner, Round::Turn first, const Request* own) {
   }
 }
 
-/// Takes the remaining turns and ends the round. Returns whether the calling thread must see to a commit.
+/// Takes the remaining turns and ends the round. Returns whether the calling thread must run or post a
+/// commit.
 bool Scheduler::finish(Runner runner, Round& round) {
   for (;;) {
     if (life_.wants_steps.load(std::memory_order_relaxed) && life_.wants_steps.exchange(false)) {
@@ -110,7 +111,7 @@ bool Scheduler::finish(Runner runner, Round& round) {
     if (round.empty()) break;
     take_turn(runner, round, round.take());
   }
-  if (round.steps == 0 && runner != Runner::lane) return false;  // whoever has the strands does the rest
+  if (round.steps == 0 && runner != Runner::lane) return false;  // the strands' holders do the rest
   const bool must_commit = start_commit();
   complete(executor_, round.done);
   if (forwards_.has_published()) forwards_.flush(executor_, keep_alive());

@@ -1,10 +1,10 @@
 #pragma once
 // Runs the steps of a node's strands, without a thread of its own.
 //
-// Whoever raises a strand's arrivals from 0 holds it, and runs its steps and those of the free strands that
-// they wake. That is a round. Other threads run other strands meanwhile, and none ever waits for a strand. At
-// the end of a round the thread starts the group commit if it is due, and completes and forwards requests. A
-// blocked caller may also run the commit, so that a lone send needs no thread switch.
+// The thread that raises a strand's arrival count from 0 holds it, and runs its steps and those of the free
+// strands that they wake. That is a round. Other threads run other strands meanwhile, and none ever waits for
+// a strand. At the end of a round the thread starts the group commit if it is due, and completes and forwards
+// requests. A blocked caller may also run the commit, so that a lone send needs no thread switch.
 //
 // When the node closes, each strand is surrendered to the closing strand, which then runs all their steps.
 

@@ -48,7 +48,7 @@ void Shutdown::advance(bool is_quiet) {
   shared_.scheduler.note_progress();
 }
 
-/// Lets the open entries end and transfers leadership, so that nobody waits for an election. Returns whether
+/// Waits for the entries in flight, then transfers leadership to avoid an election. Returns whether
 /// that was over before this step.
 bool Shutdown::resign() {
   if (life_.has_left) return true;

@@ -62,7 +62,7 @@ void NodeView::update_raft() {
   has_new_raft_ = true;
 }
 
-/// A stopped shard hears of no leader, so the other one is asked.
+/// A stopped shard does not learn of new leaders, so the other shard's is used.
 PeerId NodeView::active_leader() const {
   if (serves_both()) return context_.self;
   const Role informed = role(is_stopped(data_shard) ? catalog_shard : data_shard);

@@ -59,8 +59,8 @@ void Checkpointer::start() {
   // A checkpoint never holds more than the durable log.
   const bool is_durable = replica_.durable >= replica_.machine->applied();
   if (!is_durable) services_.writer.hurry();
-  // An interval shard pauses until its log has caught up, and keeps its turn. But on a full disk another
-  // shard's checkpoint may free the space that the log waits for.
+  // An interval shard pauses until its log has caught up, and keeps its position at the lock. But on a full
+  // disk another shard's checkpoint may free the space that the log waits for.
   if (!is_durable && replica_.persistence == Persistence::interval && !services_.writer.is_retrying())
     tables.wait(replica_.id);
   unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);
@@ -94,7 +94,7 @@ void Checkpointer::write() {
   replica_.unsaved.retry_at = SteadyTime::never();
   services_.tables.checkpoint = CheckpointState::writing;
   is_writing_ = true;
-  services_.context.life.wake_all();  // an interval shard that holds its entries for its turn goes on
+  services_.context.life.wake_all();  // resumes an interval shard that has paused for the lock
   services_.strand.offload(
       port::Lane::checkpoint,
       [machine = replica_.machine] { return machine->write_checkpoint(); },  // durable:

@@ -9,7 +9,7 @@ namespace peerq::node {
 namespace {
 
 constexpr auto commit_retry = std::chrono::milliseconds(100);
-/// Each retry halves the batch, so a few of them may still find room for a write that frees more.
+/// Each retry halves the batch, so a few of them may still find space for a write that frees more.
 constexpr int closing_failures_max = 10;
 
 template <class Measure>
@@ -57,7 +57,7 @@ void LogWriter::hurry() {
   update_due();
 }
 
-/// A commit that ends meanwhile either sees the mark, or is seen by the second look at `idle`.
+/// A commit that ends meanwhile either sees the mark, or is seen by the second check of `idle`.
 bool LogWriter::takes_entry(ShardId shard) {
   if (idle()) return true;
   std::atomic<Turn>& turn = slots_[shard.value].turn;

@@ -104,7 +104,7 @@ class LogWriter {
   Observer& observer_;
   Lifecycle& life_;
   port::Log& log_;
-  /// Guards what is not atomic, and all changes of what is, except in a `Slot`.
+  /// Guards the non-atomic fields, and the changes of `due_at_`, `busy_since_` and `is_retrying_`.
   mutable std::mutex mutex_;
   std::vector<Slot> slots_;
   Batch queued_;

@@ -15,7 +15,7 @@ struct LeaderChange {
   Task done = {};
 };
 
-/// **Thread** any, one call at a time, in the order in which the node decided. Never called on the strand, so
+/// **Thread** any, one call at a time, in the order in which the node decided. Never called on a strand, so
 /// it may submit requests again at once.
 class Forwarder {
  public:

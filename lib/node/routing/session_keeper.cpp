@@ -37,7 +37,7 @@ void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& 
 /// The session was used on another shard. This one gets an entry ten times within the idle time.
 void refresh_session(ShardRunner& shard, SessionId session, const SessionInfo& info) {
   const Context& context = shard.services.context;
-  // A session that a home has taken over lives on the data shard, where another peer may have opened it.
+  // A session that is used at a home belongs to the data shard, where another peer may have opened it.
   if (shard.replica.group != nullptr && !shard.sessions.contains(session) &&
       shard.view[data_shard].sessions.contains(session))
     remember_session(shard, session, info, context.now + (-info.idle / 10));
@@ -95,7 +95,7 @@ void SessionKeeper::note_open(SessionId session, PrincipalId principal) {
   remember_session(shard_, session, info, context_.now);
 }
 
-/// The other shards hear of it a hundred times within the idle time.
+/// Notifies the other shards at most 100 times within the idle time.
 void SessionKeeper::touch(const Request& request) {
   const auto found = shard_.sessions.find(request.origin.session);
   if (found == shard_.sessions.end() || found->second.info.principal != request.origin.principal) return;

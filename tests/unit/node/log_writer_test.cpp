@@ -1,5 +1,5 @@
 // The group commit: when it is due, what each shard gets back, and whose turn it is. When storage is full,
-// nothing is lost, the order stays, and what makes room goes first (S54).
+// nothing is lost, the order stays, and writes that free space go first (S54).
 
 #include "node/disk/log_writer.hpp"
 
