@@ -418,7 +418,7 @@ TEST_CASE("a peer that has had a log cannot join again, and no peer is added at 
   CHECK(test.admit(MemberVerb::replace, 2, "other://5") == Error(errc::invalid_argument, "unknown scheme"));
 }
 
-TEST_CASE("a leaving peer is removed from the data shard first, and the reconciler then rests") {
+TEST_CASE("a leaving peer is removed from the data shard first, and the reconciler is then idle") {
   HealthyLeader test;
   const ServerList two{server_of(1), server_of(2)};
   const auto& of_catalog = test.catalog.group().pursued;
