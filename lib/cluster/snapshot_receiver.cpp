@@ -58,8 +58,6 @@ void SnapshotReceiver::on_offer(PeerId from, const port::StateOffer& offer) {
   if (!is_useful(replica_, from, offer) || replica_.raft.installing || context.life.is_closing()) return;
   auto& incoming = current();
   if (incoming && incoming->from == from && incoming->stream == offer.stream) {
-    if (context.now - incoming->progress_at < snapshot_silence_max / 2) return;
-    incoming->progress_at = context.now;
     incoming->requested = incoming->arrived;
     return request_chunks(*incoming);
   }
@@ -69,7 +67,7 @@ void SnapshotReceiver::on_offer(PeerId from, const port::StateOffer& offer) {
   if (!tables) return failed(tables.error());
   // The `TableCollector` must first remove earlier staging tables. The offer comes again.
   if (*tables == nullptr) return context.life.wake_all();
-  incoming = Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables), context.now};
+  incoming = Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables)};
   context.observer->log(LogLevel::info, replica_.name + " shard: receiving a snapshot up to entry " +
                                             std::to_string(offer.meta.index.value) + " from peer " +
                                             std::to_string(from.value));
@@ -87,7 +85,6 @@ void SnapshotReceiver::request_chunks(Incoming& incoming) const {
 void SnapshotReceiver::on_chunk(PeerId from, port::StateChunk& chunk) {
   auto& incoming = current();
   if (!incoming || incoming->from != from || incoming->stream != chunk.stream || incoming->has_all) return;
-  incoming->progress_at = services_.context.now;
   if (chunk.chunk == snapshot_abandoned) return incoming.reset();
   if (chunk.chunk != incoming->arrived) return;
   incoming->has_all = chunk.bytes.empty();

@@ -34,7 +34,6 @@ class SnapshotReceiver {
     bool is_rebuild = false;
     /// Shared with the task that stores chunks.
     std::shared_ptr<port::StateReceiver> tables;
-    SteadyTime progress_at;
     bool is_storing = false;
     /// Arrived and not yet passed to `tables`.
     std::vector<SharedBytes> chunks = {};

@@ -350,9 +350,6 @@ TEST_CASE("a follower stores chunks in order, and asks again from the first one 
   test.finish_write();
   CHECK(test.disk->writes == TextList{"put 1", "put 2"});
   CHECK(test.take_sent() == ReceivingFollower::wants(8, 9));
-  test.advance(499ms);
-  CHECK(test.offer().empty());
-  test.advance(1ms);
   CHECK(test.offer() == ReceivingFollower::wants(2, 9));
 }
 
