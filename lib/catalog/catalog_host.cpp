@@ -21,7 +21,7 @@ void CatalogHost::admit_queues(const RequestPointer& request) {
     return;
   if (auto* query = request->as<QueryRequest>()) {
     if (!catalog_.replica.may_read_for(*query)) return catalog_.intake.push(request);
-    if (asks(*query, port::Question::find_queue)) return catalog_.finish_read(request, find_queue(*query));
+    if (asks(*query, port::Question::find_queue)) return find_queue(request);
     list_queues(*query);
     return catalog_.finish_read(request, {});
   }
@@ -43,14 +43,20 @@ std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQ
   return found;
 }
 
-Error CatalogHost::find_queue(QueryRequest& query) {
+/// A queue is listed as soon as the catalog has it, so the leader must not say that it does not exist. But a
+/// handle is of no use before the queue's shard has it too.
+void CatalogHost::find_queue(const RequestPointer& request) {
+  auto& query = request->get<QueryRequest>();
   auto found = context_.catalog().find(query.ask.name);
-  if (!found) return engine::no_such_queue(query.ask.name);
+  if (!found) return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
   const Error& stopped = catalog_.view[shard_of(*found)].stopped;
-  if (!placement_.is_remote(home_of(*found)) && stopped != errc::ok) return stopped;
-  if (!placement_.is_configured(*found)) return engine::no_such_queue(query.ask.name);
-  query.answer.configs.push_back(std::move(*found));
-  return {};
+  if (!placement_.is_remote(home_of(*found)) && stopped != errc::ok)
+    return catalog_.finish_read(request, stopped);
+  const bool is_configured = placement_.is_configured(*found);
+  if (!is_configured && !catalog_.view.serves_both())
+    return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
+  const engine::QueueConfig& queue = query.answer.configs.emplace_back(std::move(*found));
+  is_configured ? catalog_.finish_read(request, {}) : configurator_.finish_when_configured(request, queue);
 }
 
 /// The node's own queues are listed only for an administrator who asks for their prefix. Other users see the

@@ -4,16 +4,17 @@
 #include <optional>
 
 #include "catalog/placement.hpp"
-#include "shard/shard_runner.hpp"
+#include "catalog/queue_configurator.hpp"
 
 namespace peerq::node {
 
 /// **Thread** the catalog's strand.
 class CatalogHost {
  public:
-  explicit CatalogHost(ShardRunner& catalog) noexcept
+  CatalogHost(ShardRunner& catalog, QueueConfigurator& configurator) noexcept
       : context_(catalog.services.context),
         catalog_(catalog),
+        configurator_(configurator),
         access_(catalog.access),
         placement_(context_, catalog.view) {}
 
@@ -23,13 +24,14 @@ class CatalogHost {
   void admit_users(const RequestPointer& request);
 
  private:
-  Error find_queue(QueryRequest& query);
+  void find_queue(const RequestPointer& request);
   void list_queues(QueryRequest& query) const;
   void list_users(QueryRequest& query) const;
   std::optional<engine::QueueConfig> find_equal(const engine::CreateQueue& command) const;
 
   Context& context_;
   ShardRunner& catalog_;
+  QueueConfigurator& configurator_;
   const AccessControl& access_;
   const Placement placement_;
 };

@@ -75,6 +75,12 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   for (const auto& target : targets) configure(target, last_change_);
 }
 
+void QueueConfigurator::finish_when_configured(const RequestPointer& lookup,
+                                               const engine::QueueConfig& queue) {
+  changes_[++last_change_] = {lookup, 1};
+  configure({queue, false}, last_change_);
+}
+
 /// A remote home learns of the change from its own catalog, even if it is down now.
 void QueueConfigurator::configure(const engine::Configure& command, std::uint64_t change) {
   if (placement_.is_remote(home_of(command.config))) {
@@ -98,6 +104,8 @@ void QueueConfigurator::confirm(std::uint64_t change) {
 void QueueConfigurator::fail(std::uint64_t change, const Error& error) {
   const auto found = changes_.extract(change);
   if (found.empty()) return;
+  if (const RequestPointer& request = found.mapped().request; request->kind == Kind::query)
+    return context_.results.finish(request, error.happened() == Happened::unknown ? errc::no_quorum : error);
   const Error unknown(errc::outcome_unknown,
                       "the change is stored, but has not reached the queue yet: " + error.text());
   context_.results.finish(found.mapped().request, error.happened() == Happened::unknown ? error : unknown);
@@ -107,7 +115,8 @@ void QueueConfigurator::expire() {
   std::erase_if(changes_, [this](const auto& change) {
     const RequestPointer& request = change.second.request;
     const bool is_late = request->deadline <= context_.now;
-    is_late ? context_.results.finish(request, errc::outcome_unknown)
+    is_late ? context_.results.finish(request,
+                                      request->kind == Kind::query ? errc::timeout : errc::outcome_unknown)
             : context_.note_deadline(request->deadline);
     return is_late;
   });

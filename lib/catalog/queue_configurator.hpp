@@ -21,6 +21,8 @@ class QueueConfigurator {
 
   /// The catalog has applied this change of a queue. It is finished once the shards have it too.
   void changed(const RequestPointer& request);
+  /// Finishes a lookup of the queue once its shard knows it.
+  void finish_when_configured(const RequestPointer& lookup, const engine::QueueConfig& queue);
   /// On every peer, after an entry of the catalog: configures the queues whose home is here.
   void configure_local(const engine::Effects& effects);
   /// Configures what the catalog has decided and a shard does not know. The memory shard starts empty.
@@ -36,7 +38,7 @@ class QueueConfigurator {
   void end_all(const Error& error);
 
  private:
-  /// A change that waits for shards.
+  /// A change or a lookup that waits for shards.
   struct Change {
     RequestPointer request;
     std::size_t unconfirmed = 0;

@@ -13,15 +13,15 @@ struct CatalogServices {
   CatalogServices(ShardRunner& catalog, ChangeGuard& change_guard, const PeerContacts& contacts)
       : guard(change_guard),
         publisher(catalog.services.context, catalog.view),
-        host(catalog),
         configurator(catalog),
+        host(catalog, configurator),
         cluster(catalog, contacts),
         collector(catalog.services) {}
 
   ChangeGuard& guard;
   CatalogPublisher publisher;
-  CatalogHost host;
   QueueConfigurator configurator;
+  CatalogHost host;
   ClusterManager cluster;
   TableCollector collector;
 };

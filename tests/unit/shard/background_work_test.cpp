@@ -372,9 +372,10 @@ TEST_CASE("a close mark survives encoding, and an empty barrier is none") {
   CHECK_FALSE(CloseMark::decode({}).has_value());
 }
 
-TEST_CASE("the catalog host finds a queue only once its shard has it, also on a full disk (S6)") {
+TEST_CASE("the catalog host answers a lookup once the queue's shard has it, also on a full disk (S6)") {
   WorkingShards test;
-  CatalogHost host(test.catalog.runner);
+  QueueConfigurator configurator(test.catalog.runner);
+  CatalogHost host(test.catalog.runner, configurator);
   const auto admit = [&host](const RequestPointer& request) {
     host.admit_queues(request);
     REQUIRE(request->stage == Stage::finished);
@@ -383,11 +384,16 @@ TEST_CASE("the catalog host finds a queue only once its shard has it, also on a 
   const port::Ask find{.question = port::Question::find_queue, .name = "jobs"};
   const auto queue = test.create("jobs");
   test.fill_disk(true);
-  CHECK(admit(make_query(find))->error == errc::queue_not_found);
+  const auto early = make_query(find);
+  host.admit_queues(early);
+  test.settle();
+  CHECK(early->stage != Stage::finished);
   CHECK(admit(make_command(engine::CreateQueue{"jobs", {}}))->error == Error(errc::storage_full));
 
-  test.data.apply(make_command(engine::Configure{queue}));
-  test.settle();
+  test.apply_pending(test.data);
+  CHECK(early->stage == Stage::finished);
+  CHECK(early->error == errc::ok);
+  CHECK(early->answer.configs == std::vector{queue});
   CHECK(admit(make_query(find))->get<QueryRequest>().answer.configs == std::vector{queue});
   const auto equal = admit(make_command(engine::CreateQueue{"jobs", {}}));
   CHECK(equal->error == errc::ok);
@@ -404,7 +410,8 @@ TEST_CASE("the catalog host lists queues in pages, and the node's own only under
   const auto list = [&test](std::string_view prefix, std::string_view after, std::uint32_t max) {
     const auto query =
         make_query({.question = port::Question::list_queues, .name = prefix, .after = after, .max = max});
-    CatalogHost(test.catalog.runner).admit_queues(query);
+    QueueConfigurator configurator(test.catalog.runner);
+    CatalogHost(test.catalog.runner, configurator).admit_queues(query);
     Names names;
     for (const auto& config : query->answer.configs) names.push_back(config.name);
     return names;
