@@ -99,8 +99,9 @@ static void report_messages(RaftEngine* engine, const struct raft_update* from, 
   if ((from->flags & changed_messages) == 0) return;
   if (from->messages.n > engine->messages_max) {
     engine->messages_max = from->messages.n;
-    engine->messages = realloc(engine->messages, engine->messages_max * sizeof(*engine->messages));
-    if (engine->messages == NULL) abort(); /* without memory this peer cannot keep its promises */
+    void* grown = realloc(engine->messages, engine->messages_max * sizeof(*engine->messages));
+    if (grown == NULL) abort(); /* a peer without memory cannot take part in Raft */
+    engine->messages = grown;
   }
   for (unsigned i = 0; i < from->messages.n; ++i) engine->messages[i] = message_of(&from->messages.batch[i]);
   to->messages = engine->messages;
