@@ -37,8 +37,10 @@ if(PEERQ_SANITIZE)
   add_compile_definitions(_GLIBCXX_ASSERTIONS)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     # Instrumented code is large, so quicker code generation pays. The checks are the same.
-    add_compile_options("SHELL:-mllvm -fast-isel" "SHELL:-mllvm -experimental-debug-variable-locations=false"
-      "SHELL:-mllvm -optimize-regalloc=false")
+    # They go through -Xclang, because ccache 4.7 caches no command that has a bare -mllvm.
+    foreach(option -fast-isel -experimental-debug-variable-locations=false -optimize-regalloc=false)
+      add_compile_options("SHELL:-Xclang -mllvm -Xclang ${option}")
+    endforeach()
   endif()
   if(PEERQ_SANITIZE MATCHES "thread")
     # Asio's reference counts use a fence, which the sanitizer cannot see. Boost's own counts use none.
