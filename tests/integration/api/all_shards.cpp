@@ -145,8 +145,12 @@ void load_and_close(Node& node, NumberedFlows& flows, const CheckpointCounter& c
     if (flows[i].count != 0) CHECK(eventually([&] { return has_no_messages(queues[i]); }));
   }
   CHECK(node.close(30s).error() == Error());
-  for (std::size_t i = 0; i < flows.size(); ++i)
-    CHECK(name_of(senders[i].get()) == name_of(flows[i].count == 0 ? errc::closed : errc::ok));
+  for (std::size_t i = 0; i < flows.size(); ++i) {
+    // The part of a batch that finds its queue full does not begin to wait while the node closes.
+    const errc code = senders[i].get();
+    const errc at_close = code == errc::queue_full ? errc::queue_full : errc::closed;
+    CHECK(name_of(code) == name_of(flows[i].count == 0 ? at_close : errc::ok));
+  }
   for (auto& other : others) CHECK(name_of(other.get()) == name_of(errc::closed));
 }
 
