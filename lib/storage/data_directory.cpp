@@ -81,10 +81,10 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) co
   out.free_bytes = facts->free_bytes;
   out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
-  if (out.format > directory_format_newest) {
+  if (out.format > directory_format) {
     return unsupported(
         path_, fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq", out.format,
-                           directory_format_newest));
+                           directory_format));
   }
   if (!out.complete() && out.free_bytes < new_directory_bytes_min) {
     return Error(
@@ -131,10 +131,6 @@ Result<void> DataDirectory::complete(std::uint32_t format) const {
   }
   if (auto synced = sync_path(path_); !synced) return synced;
   if (auto synced = sync_name(path_); !synced) return synced;
-  return write_format(format);
-}
-
-Result<void> DataDirectory::write_format(std::uint32_t format) const {
   const std::string text = fmt::format("{}{}\n", format_prefix, format);
   if (auto written = write_short_file(path_ + "/FORMAT", text); !written) return written;
   return sync_path(path_);

@@ -1,7 +1,7 @@
 #pragma once
 // The layout of a data directory, and the checks that decide whether it can be used.
 //
-//   <directory>/FORMAT         "peerq 3\n"; written last, it marks the directory as complete
+//   <directory>/FORMAT         "peerq 5\n"; written last, it marks the directory as complete
 //   <directory>/LOCK           locked while the directory is open; contains the holder's process id
 //   <directory>/BACKUP         in place of FORMAT in a backup, which must be restored (backup_directory.hpp)
 //   <directory>/COPYING        a backup or restore is in progress or was interrupted
@@ -61,11 +61,6 @@ class DataDirectory {
   /// the format of its backup and is upgraded at its next open.
   /// **Durable** on return.
   Result<void> complete(std::uint32_t format = directory_format) const;
-
-  /// Writes only FORMAT; the directory must be complete.
-  /// **Errors** storage_full, data_dir_unsupported.
-  /// **Durable** on return.
-  Result<void> write_format(std::uint32_t format) const;
 
   /// Creates LMDB's lock files and allocates their blocks. LMDB writes them through a memory map, which would
   /// kill the process on a full disk. Never call this while they are in use: closing a file releases the

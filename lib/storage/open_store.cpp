@@ -115,9 +115,7 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
                                 .tables_max = StateTables::tables_max,
                                 .keep_alive = std::move(lock),
                                 .guard_map_size = maps_.is_limited() ? maps_.state.map_size : 0},
-                               format, *space_, {.in_use = *sets, .before_second_set = [this] {
-                                                   return directory_.write_format(directory_format_newest);
-                                                 }});
+                               format, *space_, *sets);
   if (!state) return std::move(state).error();
   state_ = std::move(*state);
   log_->environment()->depend_on(state_->environment());
@@ -204,14 +202,14 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
   if (!found) return std::move(found).error();
   if (!*found && format != 0) return Error(errc::corrupt, "log: the directory's identity is missing");
   if (!*found) return create(options, entropy);
-  if ((*found)->format > directory_format_newest) {
+  if ((*found)->format > directory_format) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("{}: the data has format {}, but this peerq reads up to {}; upgrade peerq",
-                             directory_.path(), (*found)->format, directory_format_newest));
+                             directory_.path(), (*found)->format, directory_format));
   }
   identity_ = (*found)->identity;
   if (format >= directory_format) return {};
-  return directory_.complete(state_->has_second_set() ? directory_format_newest : directory_format);
+  return directory_.complete();
 }
 
 Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Entropy& entropy) {

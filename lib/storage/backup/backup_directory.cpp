@@ -64,10 +64,10 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   in >> word >> manifest.state.bytes >> std::hex >> manifest.state.checksum;
   // Comparing the regenerated text validates the syntax and the checksum in one step.
   if (!in || manifest.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
-  if (manifest.format <= directory_format_newest) return manifest;
+  if (manifest.format <= directory_format) return manifest;
   return not_a_backup(directory,
                       fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq",
-                                  manifest.format, directory_format_newest));
+                                  manifest.format, directory_format));
 }
 
 Result<CopyTarget> CopyTarget::make(const std::string& path) {

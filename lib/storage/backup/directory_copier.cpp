@@ -59,13 +59,13 @@ class DirectoryCopier final : public port::StoreCopier {
   Result<std::uint64_t> copy(const std::string& directory, port::CopyOptions options) override {
     auto target = CopyTarget::make(directory);
     if (!target) return std::move(target).error();
-    BackupManifest manifest{.format = directory_format, .made_ms = wall_clock_ms(), .log = {}, .state = {}};
+    BackupManifest manifest{.format = 0, .made_ms = wall_clock_ms(), .log = {}, .state = {}};
     auto frozen = freeze_both(options.as_it_is);
     if (!frozen) return std::move(frozen).error();
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
     if (!format) return format.error();
-    manifest.format = std::max(manifest.format, *format);
+    manifest.format = *format != 0 ? *format : directory_format;
     auto& [log, state] = *frozen;
     const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes();
     RateLimiter limiter(options.bytes_per_second, with_space_check(state.meta.transaction, options.look),

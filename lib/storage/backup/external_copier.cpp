@@ -21,6 +21,7 @@ namespace {
 constexpr auto start_time_max = std::chrono::seconds(5);
 constexpr auto start_poll = std::chrono::milliseconds(10);
 constexpr std::uint64_t joined_map_size = std::uint64_t{1} << 40;
+constexpr std::uint32_t oldest_copied_format = 3;
 
 /// Whether some process holds LMDB's lock on the environment. Joining before that would reinitialize the lock
 /// file while the node is starting to use it.
@@ -65,10 +66,10 @@ Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::strin
   if (!found) return found.error();
   const std::uint32_t format = *found;
   if (format == 0) return wrong_directory_error(path, "not a data directory: it has no valid FORMAT file");
-  if (format < directory_format || format > directory_format_newest) {
+  if (format < oldest_copied_format || format > directory_format) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("{}: the data has format {}, but this peerq backs up formats {} to {}", path,
-                             format, directory_format, directory_format_newest));
+                             format, oldest_copied_format, directory_format));
   }
   auto lock = DirectoryLock::take(path);
   if (!lock) {

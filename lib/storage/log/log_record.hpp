@@ -22,10 +22,9 @@
 namespace peerq::storage {
 
 inline constexpr std::size_t record_header_size = 24;
-/// The format of a new directory.
-inline constexpr std::uint32_t directory_format = 3;
-/// The format of a directory in which a shard has received a snapshot; the newest that this version reads.
-inline constexpr std::uint32_t directory_format_newest = 4;
+/// The format of a new directory, to which older ones are upgraded at open; the newest that this version
+/// reads.
+inline constexpr std::uint32_t directory_format = 5;
 
 /// Encodes the record into `out`, whose size must be `record_header_size` plus that of the body.
 void write_record(ShardId shard, const port::LogRecord& record, std::span<std::byte> out) noexcept;

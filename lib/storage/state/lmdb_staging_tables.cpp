@@ -43,9 +43,6 @@ Result<void> LmdbState::write_staging(ShardId shard, const RowSource& rows) {
   if (space_->send_capacity(size) == 0) return no_space_error(environment_->folder());
   const TableSet set = other_set(set_in_use(shard));
   if (!tables_->exists(shard, set)) {
-    if (before_second_set_) {
-      if (auto prepared = before_second_set_(); !prepared) return prepared;
-    }
     if (auto made = tables_->make(*environment_, shard, set, root_checksum_); !made) return made;
   }
   space_->prepare(DataFile::state, size);
@@ -80,13 +77,6 @@ bool LmdbState::has_staging_rows(ShardId shard) const noexcept {
 void LmdbState::swap_sets(ShardId shard) noexcept {
   in_use_[shard.value].store(other_set(set_in_use(shard)), std::memory_order_release);
   has_staging_rows_[shard.value].store(true, std::memory_order_release);
-}
-
-bool LmdbState::has_second_set() const noexcept {
-  for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
-    if (tables_->exists(ShardId(shard), 1)) return true;
-  }
-  return false;
 }
 
 }  // namespace peerq::storage

@@ -13,10 +13,10 @@
 namespace peerq::storage {
 
 Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Options& options,
-                                                   std::uint32_t format, DiskSpace& space, StateSets sets) {
+                                                   std::uint32_t format, DiskSpace& space, SetsInUse sets) {
   auto environment = LmdbEnvironment::open(options);
   if (!environment) return std::move(environment).error();
-  std::unique_ptr<LmdbState> state(new LmdbState(std::move(*environment), space, std::move(sets)));
+  std::unique_ptr<LmdbState> state(new LmdbState(std::move(*environment), space, sets));
   auto opened = state->tables_->open(*state->environment_, format);
   if (!opened) return std::move(opened).error();
   state->root_checksum_ = *opened;
@@ -26,12 +26,10 @@ Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Option
   return state;
 }
 
-LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets)
-    : environment_(std::move(environment)),
-      space_(&space),
-      before_second_set_(std::move(sets.before_second_set)) {
+LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, SetsInUse sets)
+    : environment_(std::move(environment)), space_(&space) {
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
-    in_use_[shard] = sets.in_use[shard];
+    in_use_[shard] = sets[shard];
     known_[shard] = std::make_shared<VerifiedBuckets>();
   }
 }

@@ -18,20 +18,13 @@ namespace peerq::storage {
 class VerifiedBuckets;
 class LmdbStateWriter;
 
-/// The table sets with which a state is opened.
-struct StateSets {
-  SetsInUse in_use{};
-  /// If set, called before a shard's second set is created, so that the directory's format is raised first.
-  std::function<Result<void>()> before_second_set = {};
-};
-
 /// The tables of all durable shards in LMDB. **Thread** see StagingStateStore.
 class LmdbState final : public StagingStateStore {
  public:
   /// `format` is the directory's format, or 0 for a new directory. `space` must outlive the state.
   /// **Errors** corrupt, version_mismatch, storage_full, node_failed.
   static Result<std::unique_ptr<LmdbState>> open(const LmdbEnvironment::Options& options,
-                                                 std::uint32_t format, DiskSpace& space, StateSets sets = {});
+                                                 std::uint32_t format, DiskSpace& space, SetsInUse sets = {});
 
   Result<void> write(ShardId shard, const RowSource& rows) override;
   const std::shared_ptr<Snapshot>& snapshot(ShardId shard) const noexcept override {
@@ -45,13 +38,10 @@ class LmdbState final : public StagingStateStore {
   bool has_staging_rows(ShardId shard) const noexcept override;
   void swap_sets(ShardId shard) noexcept override;
 
-  /// Whether any shard has a second table set.
-  bool has_second_set() const noexcept;
-
   const std::shared_ptr<LmdbEnvironment>& environment() const noexcept { return environment_; }
 
  private:
-  LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, StateSets sets);
+  LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& space, SetsInUse sets);
   Result<std::shared_ptr<Snapshot>> open_snapshot(std::shared_ptr<VerifiedBuckets> known) const;
   Result<void> scan_staging_sets();
   /// Runs `fill` in one transaction on one table set. **Durable** on return.
@@ -72,7 +62,6 @@ class LmdbState final : public StagingStateStore {
   /// By shard: the set in use, and whether the other set may contain rows.
   std::array<std::atomic<TableSet>, durable_shards> in_use_;
   std::array<std::atomic<bool>, durable_shards> has_staging_rows_{};
-  std::function<Result<void>()> before_second_set_;
   /// The sum over all bucket checksums as of the last commit (bucket_checksum.hpp).
   std::uint64_t root_checksum_ = 0;
   /// Set when the outcome of a commit is unknown. All later writes fail.

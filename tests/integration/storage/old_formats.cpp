@@ -52,7 +52,7 @@ TEST_CASE("api node: a directory of the first format opens, and goes on in the n
     look_at_first_format(node);
     CHECK_FALSE(node.open_queue("orders").value().erase(first_receipt).value().already_gone);
   }
-  CHECK(first_line(directory + "/FORMAT") == "peerq 3");
+  CHECK(first_line(directory + "/FORMAT") == "peerq 5");
   auto node = Node::open({.data_dir = directory}).value();
   CHECK(node.open_queue("orders").value().erase(first_receipt).value().already_gone);
   auto steps = node.create_queue("steps", {.type = QueueType::fifo}).value();
@@ -69,7 +69,7 @@ TEST_CASE("api node: an upgrade that was cut short by a crash is done again") {
   std::ofstream(half + "/FORMAT") << "peerq 1\n";
   auto node = Node::open({.data_dir = half}).value();
   look_at_first_format(node);
-  CHECK(first_line(half + "/FORMAT") == "peerq 3");
+  CHECK(first_line(half + "/FORMAT") == "peerq 5");
 }
 
 TEST_CASE("api node: a table that the first format had and is gone is damage, not an older directory") {
@@ -114,7 +114,7 @@ TEST_CASE("api node: a directory of the second format opens, with its sessions, 
     CHECK(node.open_queue("interval").value().statistics().value().ready == 1);
     node.add_user("ann").value();
   }
-  CHECK(first_line(directory + "/FORMAT") == "peerq 3");
+  CHECK(first_line(directory + "/FORMAT") == "peerq 5");
   auto node = Node::open({.data_dir = directory}).value();
   CHECK(node.list_users().value().size() == 1);
 }

@@ -306,18 +306,18 @@ TEST_CASE("a trim of the log does not bring the old tables back") {
   CHECK(text_of(driver.machine()) == text);
 }
 
-TEST_CASE("a directory says that it has a second set of tables, and an older library refuses it") {
+TEST_CASE("receiving a snapshot leaves the format of the directory unchanged") {
   OtherPeer other;
   ScratchDirectory scratch;
   StoreDriver driver(scratch / "data");
   fill(driver);
   auto receiver = driver.store().receive(data_shard).value();
-  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 3\n");
+  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 5\n");
   for (const auto& chunk : other.chunks(data_shard)) must(receiver->put(chunk.bytes()));
-  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 4\n");
+  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 5\n");
   receiver.reset();
   driver.close();
   fs::remove(scratch / "data/FORMAT");  // a crash while it was written
   must(driver.open());
-  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 4\n");
+  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 5\n");
 }
