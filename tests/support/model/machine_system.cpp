@@ -54,7 +54,7 @@ class LmdbHome final : public StateHome {
     environment.folder = scratch_.path();
     environment.map_size = std::uint64_t{1} << 28;
     environment.tables_max = storage::StateTables::tables_max;
-    state_ = need(storage::LmdbState::open(environment, 0, *space_, {.in_use = in_use_}), "open");
+    state_ = need(storage::LmdbState::open(environment, 0, *space_, in_use_), "open");
     space_->attach(storage::DataFile::log, ::fileno(log_.get()), [] {});
   }
 
