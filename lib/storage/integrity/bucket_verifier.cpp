@@ -9,8 +9,10 @@ namespace peerq::storage {
 
 namespace {
 
-bool begins_with(const MDB_val& key, Bytes prefix) noexcept {
-  return as_text(bytes_of(key)).starts_with(as_text(prefix));
+/// Whether the key is in the bucket with this prefix. A key that is shorter than the table's prefixes is a
+/// bucket of its own, which does not include the longer keys that begin with it.
+bool is_in_bucket(const MDB_val& key, Bytes prefix, std::size_t prefix_size) noexcept {
+  return as_text(bytes_of(key)).substr(0, prefix_size) == as_text(prefix);
 }
 
 /// The lowest possible key in a bucket. LMDB has no empty keys.
@@ -84,12 +86,13 @@ void BucketVerifier::verify_bucket(ShardId shard, const std::string& bucket) {
 }
 
 BucketChecksum BucketVerifier::compute_checksum(ShardId shard, engine::TableId table, Bytes prefix) {
+  const std::size_t size = bucket_size(table).value_or(0);
   BucketChecksum sum;
   Position place;
   MDB_val key = lmdb_value(least_key(prefix));
   MDB_val value{};
-  for (bool more = move(shard, table, place, key, value, MDB_SET_RANGE); more && begins_with(key, prefix);
-       more = move(shard, table, place, key, value, MDB_NEXT)) {
+  for (bool more = move(shard, table, place, key, value, MDB_SET_RANGE);
+       more && is_in_bucket(key, prefix, size); more = move(shard, table, place, key, value, MDB_NEXT)) {
     sum.add(bytes_of(value));
   }
   return sum;
