@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/commands/command.hpp"
@@ -33,18 +34,16 @@ class Deduplication {
   /// the group.
   static std::string stored_id(const QueueContext& queue, const SendItem& item) {
     std::string out;
-    if (queue.config.options.deduplication_scope == DeduplicationScope::group) {
-      out.push_back(static_cast<char>(item.group_id.size()));
-      out.append(as_text(item.group_id));
-    }
-    return out.append(as_text(item.deduplication_id));
+    write_stored_id(queue, item, out);
+    return out;
   }
 
   /// The message that was accepted under the item's id, if its window is still open.
   std::optional<MessageId> duplicate_of(const QueueContext& queue, const SendItem& item) const {
     if (!applies_to(queue, item)) return std::nullopt;
-    const std::string id = stored_id(queue, item);
-    const auto known = tables_.template find<DeduplicationRow>({queue.id, id});
+    key_.queue = queue.id;
+    write_stored_id(queue, item, key_.id);
+    const auto known = tables_.template find<DeduplicationRow>(key_);
     found_expired_ = known && known->until <= entry_.wall();
     if (!known || found_expired_) return std::nullopt;
     return known->message;
@@ -62,14 +61,17 @@ class Deduplication {
   /// Stores the item's id and starts its window. Must directly follow `duplicate_of` for the same item.
   void remember(QueueContext& queue, const SendItem& item, const MessageKey& key, MessageRow& row) {
     if (!applies_to(queue, item)) return;
-    const std::string id = stored_id(queue, item);
-    if (found_expired_) forget(queue, id);
+    if (found_expired_) forget(queue, key_.id);
     const WallTime until = entry_.wall() + queue.config.options.deduplication_window;
-    tables_.template insert<DeduplicationRow>({queue.id, id}, {{queue.id, key.sequence}, until});
+    tables_.template insert<DeduplicationRow>(key_, {{queue.id, key.sequence}, until});
     const DeduplicationEndRow::Key end{queue.id, until, key.sequence};
-    tables_.template insert<DeduplicationEndRow>(end, {id});
+    // Each row borrows the id's buffer in turn, which saves copying it.
+    DeduplicationEndRow end_row{std::move(key_.id)};
+    tables_.template insert<DeduplicationEndRow>(end, end_row);
     queue.deduplication_ends.note(end);
-    tables_.template insert<MessageDeduplicationRow>(key, {id});
+    MessageDeduplicationRow message_row{std::move(end_row.id)};
+    tables_.template insert<MessageDeduplicationRow>(key, message_row);
+    key_.id = std::move(message_row.id);
     row.has_deduplication = true;
   }
 
@@ -87,11 +89,11 @@ class Deduplication {
     const DeduplicationEndRow::Key now{queue.id, entry_.wall() + Milliseconds(1), Sequence{0}};
     const DeduplicationEndRow::Key never{queue.id, WallTime::never(), Sequence{0}};
     while (queue.removed || !queue.deduplication_ends.nothing_before(now)) {
-      const auto found = queue.deduplication_ends.first(tables_, {queue.id, WallTime{}, Sequence{0}}, never);
+      auto found = queue.deduplication_ends.first(tables_, {queue.id, WallTime{}, Sequence{0}}, never);
       if (!found || !(queue.removed || found->key < now)) return true;
       if (budget == 0) return false;
       --budget;
-      tables_.template erase<DeduplicationRow>({queue.id, found->row.id});
+      tables_.template erase<DeduplicationRow>({queue.id, std::move(found->row.id)});
       tables_.template erase<DeduplicationEndRow>(found->key);
     }
     return true;
@@ -106,6 +108,15 @@ class Deduplication {
   }
 
  private:
+  static void write_stored_id(const QueueContext& queue, const SendItem& item, std::string& out) {
+    out.clear();
+    if (queue.config.options.deduplication_scope == DeduplicationScope::group) {
+      out.push_back(static_cast<char>(item.group_id.size()));
+      out.append(as_text(item.group_id));
+    }
+    out.append(as_text(item.deduplication_id));
+  }
+
   void forget(QueueContext& queue, const std::string& id) {
     const auto known = tables_.template find<DeduplicationRow>({queue.id, id});
     if (!known) return;
@@ -117,8 +128,9 @@ class Deduplication {
   EntryContext& entry_;
   QueueCache<T>& queues_;
 
-  /// The id last passed to `duplicate_of` is still stored although its window has ended. Saves `remember` a
-  /// second lookup.
+  /// The key that `duplicate_of` looked up last, and whether it is still stored although its window has
+  /// ended. `remember` continues with both.
+  mutable DeduplicationRow::Key key_;
   mutable bool found_expired_ = false;
 };
 

@@ -6,7 +6,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
+#include <cstring>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -29,95 +30,155 @@ struct GroupContext {
   bool touched = false;
 };
 
+/// A hash table with two sets of chains, by number and by name. Nothing is ever visited in their order.
 /// **Thread** one at a time.
 class GroupCache {
  public:
-  GroupCache() = default;
-  GroupCache(GroupCache&&) = default;
-  GroupCache& operator=(GroupCache&&) = default;
-  GroupCache(const GroupCache&) = delete;
-  GroupCache& operator=(const GroupCache&) = delete;
-  ~GroupCache() = default;
-
   /// Returns the cached group and marks it as touched, or returns null.
   GroupContext* find(std::uint64_t number) {
-    const auto at = groups_.find(number);
-    if (at == groups_.end()) return nullptr;
-    touch(number, at->second);
-    return &at->second;
+    Node* node = node_of(number);
+    if (node == nullptr) return nullptr;
+    touch(*node);
+    return &node->group;
   }
   /// Like `find`, without touching the group.
   const GroupContext* peek(std::uint64_t number) const {
-    const auto at = groups_.find(number);
-    return at == groups_.end() ? nullptr : &at->second;
+    const Node* node = node_of(number);
+    return node == nullptr ? nullptr : &node->group;
   }
-  /// The lowest cached group number at or above `number`.
-  std::optional<std::uint64_t> first_from(std::uint64_t number) const {
-    const auto at = groups_.lower_bound(number);
-    return at == groups_.end() ? std::nullopt : std::optional(at->first);
+  /// The lowest number at or above `number` among the groups that are not in the tables yet.
+  std::optional<std::uint64_t> first_created_from(std::uint64_t number) const {
+    const auto at = std::find_if(std::lower_bound(created_.begin(), created_.end(), number), created_.end(),
+                                 [&](std::uint64_t created) { return node_of(created) != nullptr; });
+    return at == created_.end() ? std::nullopt : std::optional(*at);
   }
   /// The number of the group with this name, or 0 if it is not cached.
   std::uint64_t number_of(std::string_view name) const {
-    const auto at = names_.find(name);
-    return at == names_.end() ? 0 : at->second;
+    if (nodes_.empty()) return 0;
+    const std::uint64_t hash = hash_of(name);
+    const Node* node = by_name_[slot(hash)];
+    while (node != nullptr && (node->name_hash != hash || node->group.row.name != name)) {
+      node = node->next_by_name;
+    }
+    return node == nullptr ? 0 : node->number;
   }
+
   /// Adds and touches a group that is not cached. Its name must not change afterwards.
   GroupContext& add(std::uint64_t number, GroupRow row) {
-    GroupContext& group = groups_[number];
-    group.row = std::move(row);
-    names_[group.row.name] = number;
-    touch(number, group);
-    return group;
+    if (nodes_.size() == by_number_.size()) grow();
+    Node& node = *nodes_.emplace_back(std::make_unique<Node>());
+    node.number = number;
+    node.name_hash = hash_of(row.name);
+    node.index = nodes_.size() - 1;
+    node.group.row = std::move(row);
+    link(node);
+    touch(node);
+    return node.group;
+  }
+  /// Like `add`, for a new group. Its number must be greater than all others.
+  void create(std::uint64_t number, GroupRow row) {
+    add(number, std::move(row));
+    created_.push_back(number);
   }
   void drop(std::uint64_t number) {
-    const auto at = groups_.find(number);
-    if (at->second.touched) std::erase(touched_, number);
-    forget(at);
+    Node* node = node_of(number);
+    if (node->group.touched) std::erase(touched_, std::pair(number, node));
+    forget(*node);
   }
 
   bool is_touched() const noexcept { return !touched_.empty(); }
-  std::size_t size() const noexcept { return groups_.size(); }
+  std::size_t size() const noexcept { return nodes_.size(); }
 
   /// Calls `visit(number, group)` for each touched group in order of number, and clears the marks. A group is
   /// dropped if `visit` returns false.
   template <class Visit>
   void finish(Visit visit) {
-    std::sort(touched_.begin(), touched_.end());
-    for (const std::uint64_t number : touched_) {
-      const auto at = groups_.find(number);
-      at->second.touched = false;
-      if (!visit(number, at->second)) forget(at);
+    std::sort(touched_.begin(), touched_.end(),
+              [](const auto& a, const auto& b) { return a.first < b.first; });
+    for (const auto& [number, node] : touched_) {
+      node->group.touched = false;
+      if (!visit(number, node->group)) forget(*node);
     }
     touched_.clear();
+    created_.clear();
+    if (nodes_.empty()) clear();
   }
   /// Calls `visit(number, group)` for each touched group, in the order in which they were touched.
   template <class Visit>
   void for_each_touched(Visit visit) {
-    for (const std::uint64_t number : touched_) visit(number, groups_.find(number)->second);
+    for (const auto& [number, node] : touched_) visit(number, node->group);
   }
-  /// No group may be touched.
-  void clear() noexcept {
-    names_.clear();
-    groups_.clear();
-  }
+  /// Drops all groups and releases their memory. No group may be touched.
+  void clear() noexcept { *this = GroupCache(); }
 
  private:
-  using Map = std::map<std::uint64_t, GroupContext>;
+  struct Node {
+    std::uint64_t number = 0;
+    Node* next_by_number = nullptr;
+    std::uint64_t name_hash = 0;
+    Node* next_by_name = nullptr;
+    /// Its position in `nodes_`.
+    std::size_t index = 0;
+    GroupContext group;
+  };
 
-  void touch(std::uint64_t number, GroupContext& group) {
-    if (group.touched) return;
-    group.touched = true;
-    touched_.push_back(number);
+  static constexpr std::size_t slots_min = 16;
+
+  static std::uint64_t mix(std::uint64_t value) noexcept {
+    value *= 0x9e37'79b9'7f4a'7c15;
+    return value ^ value >> 32U;
   }
-  void forget(Map::iterator at) {
-    names_.erase(at->second.row.name);
-    groups_.erase(at);
+  static std::uint64_t hash_of(std::string_view name) noexcept {
+    std::uint64_t hash = name.size();
+    for (std::uint64_t word = 0; name.size() >= sizeof(word); name.remove_prefix(sizeof(word))) {
+      std::memcpy(&word, name.data(), sizeof(word));
+      hash = mix(hash ^ word);
+    }
+    for (const char byte : name) hash = mix(hash ^ static_cast<unsigned char>(byte));
+    return mix(hash);
+  }
+  std::size_t slot(std::uint64_t hash) const noexcept { return hash & (by_number_.size() - 1); }
+
+  Node* node_of(std::uint64_t number) const noexcept {
+    Node* node = nodes_.empty() ? nullptr : by_number_[slot(mix(number))];
+    while (node != nullptr && node->number != number) node = node->next_by_number;
+    return node;
+  }
+  void touch(Node& node) {
+    if (!std::exchange(node.group.touched, true)) touched_.emplace_back(node.number, &node);
+  }
+  void link(Node& node) noexcept {
+    node.next_by_number = std::exchange(by_number_[slot(mix(node.number))], &node);
+    node.next_by_name = std::exchange(by_name_[slot(node.name_hash)], &node);
+  }
+  static void unlink(Node*& first, Node* Node::*next, const Node& node) noexcept {
+    Node** at = &first;
+    while (*at != &node) at = &((*at)->*next);
+    *at = node.*next;
+  }
+  void grow() {
+    by_number_.assign(std::max(2 * by_number_.size(), slots_min), nullptr);
+    by_name_.assign(by_number_.size(), nullptr);
+    for (const auto& node : nodes_) link(*node);
+  }
+  void forget(Node& node) noexcept {
+    unlink(by_number_[slot(mix(node.number))], &Node::next_by_number, node);
+    unlink(by_name_[slot(node.name_hash)], &Node::next_by_name, node);
+    nodes_.back()->index = node.index;
+    std::swap(nodes_[node.index], nodes_.back());
+    nodes_.pop_back();
   }
 
-  Map groups_;
-  /// The keys point into the rows in `groups_`.
-  std::map<std::string_view, std::uint64_t> names_;
-  std::vector<std::uint64_t> touched_;
+  /// All cached groups, in no order.
+  std::vector<std::unique_ptr<Node>> nodes_;
+  /// The first node of each chain. Both have the same size: 0 or a power of two, and at least that of
+  /// `nodes_`.
+  std::vector<Node*> by_number_;
+  std::vector<Node*> by_name_;
+  /// The groups that the current entry has used, with their numbers.
+  std::vector<std::pair<std::uint64_t, Node*>> touched_;
+  /// The ascending numbers of the groups that it has created. Some may have been dropped since.
+  std::vector<std::uint64_t> created_;
 };
 
 }  // namespace detail

@@ -48,7 +48,7 @@ class Groups {
     GroupRow row;
     row.name = std::move(key.name);
     row.purges = queue.row.purges;
-    queue.groups.add(number, std::move(row));
+    queue.groups.create(number, std::move(row));
     return number;
   }
 
@@ -262,7 +262,7 @@ class Groups {
     std::uint64_t& next = queue.row.unplaced_groups;
     while (next != 0) {
       const auto stored = tables_.template first<GroupRow>({queue.id, next}, end);
-      auto number = queue.groups.first_from(next);  // may be new in this entry and not stored yet
+      auto number = queue.groups.first_created_from(next);
       if (stored) number = std::min(number.value_or(stored->key.group), stored->key.group);
       if (!number) break;
       if (budget == 0) return false;
