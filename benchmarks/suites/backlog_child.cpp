@@ -116,6 +116,8 @@ int run_child(const std::vector<std::string>& arguments) {
     reopen(arguments);
   } else if (part == "feature") {
     live_with_feature(arguments);
+  } else if (part == "repeat") {
+    repeat_sends(arguments);
   } else if (part == "neighbour") {
     purge_beside(arguments);
   } else {

@@ -38,6 +38,12 @@ VaryMessage to_groups(std::uint64_t count) {
   };
 }
 
+/// A deduplication id for each message, and a group for every ten.
+void set_id_and_group(std::uint64_t number, SendOptions& options) {
+  write_id(number, options.deduplication_id);
+  write_id(number / 10, options.group_id);
+}
+
 /// The memory of group names is taken here, before memory is looked at. **Errors** throws CannotMeasure.
 Feature feature_of(const std::string& kind, std::uint64_t messages) {
   if (kind == "plain") return {};
@@ -47,6 +53,10 @@ Feature feature_of(const std::string& kind, std::uint64_t messages) {
     return {.vary = [](std::uint64_t number, SendOptions& options) {
       write_id(number, options.deduplication_id);
     }};
+  }
+  if (kind == "ids-and-groups") {
+    return {.options = {.type = QueueType::fifo, .deduplication_window = whole_day},
+            .vary = set_id_and_group};
   }
   if (kind != "delayed") throw CannotMeasure("no feature " + kind);
   return {.vary = [](std::uint64_t number, SendOptions& options) {
@@ -122,6 +132,27 @@ void live_with_feature(const std::vector<std::string>& arguments) {
     fill(std::span(&beside, 1), load);
   }
   say("drain_seconds", drain(beside, load));
+}
+
+void repeat_sends(const std::vector<std::string>& arguments) {
+  const std::uint64_t messages = std::stoull(arguments.at(2));
+  const std::uint64_t before = process_status("RssAnon");
+  const auto begin = Clock::now();
+  Node node = Node::open({.data_dir = arguments.at(1)}).value();
+  const Queue queue = node.open_queue("bench-0").value();
+  std::vector<Message> batch(100, Message{.body = "again"});
+  for (std::uint64_t round = 0; round < 100; ++round) {
+    for (std::uint64_t i = 0; i < batch.size(); ++i) {
+      set_id_and_group(mixed(round * batch.size() + i) % messages, batch[i].options);
+    }
+    const auto results = queue.send(batch).value();
+    for (const auto& sent : results) {
+      if (!sent.value().deduplicated) throw CannotMeasure("a deduplication id was forgotten");
+    }
+    if (round == 0) say("first_ms", seconds_since(begin) * 1000);
+  }
+  const std::uint64_t after = process_status("RssAnon");
+  say("memory_mib", static_cast<double>(after - std::min(after, before)) / 1024);
 }
 
 void purge_beside(const std::vector<std::string>& arguments) {

@@ -106,6 +106,31 @@ void run_open(Session& session, const DeepFeature& feature, std::uint64_t messag
   session.report(of, rounds);
 }
 
+/// A FIFO queue in which every message has a live deduplication id, and every ten have a group.
+void run_live_ids(Session& session, std::uint64_t messages) {
+  constexpr double open_limit_ms = 1'000;
+  const std::string name = fmt::format("ids={}/groups={}", size_text(messages), size_text(messages / 10));
+  if (!session.begins("features/" + name)) return;
+  const ScratchFolder folder(session.settings().data, "backlog-ids");
+  const std::string directory = (folder / "peerq").string();
+  const std::string count = std::to_string(messages);
+  const Figures filled =
+      run_for_figures(self_with({"child", "feature", "ids-and-groups", directory, count, "1"}));
+  Rounds fill_memory(Kind::latency);
+  fill_memory.add(need(filled, "memory_mib"), memory_limit_mib);
+  report_memory(session, name, fill_memory);
+  Rounds opens(Kind::latency);
+  Rounds open_memory(Kind::latency);
+  for (std::size_t round = 0; round < session.settings().rounds(); ++round) {
+    const Figures repeated = run_for_figures(self_with({"child", "repeat", directory, count}));
+    opens.add(need(repeated, "first_ms"), open_limit_ms);
+    open_memory.add(need(repeated, "memory_mib"), memory_limit_mib);
+  }
+  session.report(backlog_case("open-to-duplicates/" + name, "ms", "limit", 1), opens,
+                 {{"fill_messages_per_s", fill_rate(filled, {.messages = messages})}});
+  session.report(backlog_case("memory-after-open/" + name, "MiB", "limit", 1), open_memory);
+}
+
 /// Filled with what is due during a day; then a tenth of that comes due at once beside it and is drained.
 void run_delayed(Session& session, std::uint64_t messages, std::size_t count) {
   const std::string name = fmt::format("delayed-over-a-day/100B/N={}", size_text(messages));
@@ -169,6 +194,7 @@ void run_backlog_features(Session& session) {
   run_life(session, {"deduplication", "deduplication"}, messages, rounds);
   run_open(session, {"groups", "fifo-a-group-each"}, messages);
   run_open(session, {"deduplication", "deduplication"}, messages);
+  run_live_ids(session, session.settings().scaled(1'000'000, 10'000'000));
   run_delayed(session, delayed, rounds);
   if (!session.settings().quick) run_delayed(session, delayed_deepest, 1);
 }
