@@ -24,11 +24,15 @@ class StateHome {
 
 class DeltaSubject {
  public:
-  DeltaSubject(ShardId shard, StateHome& home) : shard_(shard), home_(&home), budget_({}, {}) { start(); }
+  DeltaSubject(ShardId shard, StateHome& home)
+      : shard_(shard), home_(&home), budget_({.scattered_segments = 2}, {}) {
+    start();
+  }
 
   storage::ShardDelta::Tables& tables() { return delta_->tables(); }
 
   bool has(engine::TableId table) const {
+    if (storage::is_in_runs(table)) return shard_ != catalog_shard;
     const bool catalog = static_cast<int>(table) >= static_cast<int>(engine::TableId::catalog_queues);
     return catalog == (shard_ == catalog_shard);
   }

@@ -120,6 +120,9 @@ class TablesCheck {
  private:
   void row_step() {
     if (dice_.chance(40) && step_in<engine::MessageRow>()) return;
+    if (dice_.chance(15) && step_in<engine::DeduplicationRow>()) return;
+    if (dice_.chance(15) && step_in<engine::GroupNameRow>()) return;
+    if (dice_.chance(15) && step_in<engine::GroupRow>()) return;
     bool done = false;
     while (!done) {
       const std::uint64_t pick = dice_.below(20);

@@ -16,6 +16,8 @@
   X(checkpoint_ahead_of_log, "a checkpoint records an applied index that it does not hold")        \
   X(trim_before_checkpoint, "the log is trimmed before the checkpoint is durable")                 \
   X(lost_tombstone, "an erase of a row that exists below the delta is forgotten")                  \
+  X(merge_drops_tombstones, "a merge of sorted runs drops tombstones that an older run needs")     \
+  X(erased_mark_lost, "a new mark for an erased row is not stored beside older ones")              \
   X(release_counts, "a release counts as a receive")                                               \
   X(purge_spares_parked, "purge leaves parked messages")                                           \
   X(delete_after_expiry_lost, "a delete that came in time loses against a later expiry")           \

@@ -8,10 +8,12 @@
 #include "peerq/engine/rows/moving_rows.hpp"
 #include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
+#include "storage/inspect/inspect_runs.hpp"
 #include "storage/inspect/inspected_file.hpp"
 #include "storage/integrity/bucket_checksum.hpp"
 #include "storage/integrity/commit_record.hpp"
 #include "storage/integrity/row_checksum.hpp"
+#include "storage/state/erased_rows.hpp"
 #include "storage/state/payload_parts.hpp"
 #include "storage/state/state_table_names.hpp"
 
@@ -196,6 +198,27 @@ class PayloadSearch {
   std::string wanted_;
 };
 
+/// The messages and payloads of a shard that are stored, but marked as erased.
+class ErasedRowSet {
+ public:
+  /// Takes a row of `erased_table` whose checksum has been verified. Returns false if it is malformed.
+  bool add(const PageRow& row) {
+    ErasedSpan& span = spans_[std::string(as_text(row.key))];
+    return engine::decode_row(row.value.first(row.value.size() - row_checksum_size), span) && !span.empty();
+  }
+
+  bool contains(engine::TableId table, MessageId id) {
+    if (spans_.empty()) return false;
+    payload_key(id, key_);
+    const auto span = spans_.find(ErasedSpan::key_of(table, as_bytes(key_)));
+    return span != spans_.end() && span->second.has(static_cast<std::uint8_t>(key_.back()));
+  }
+
+ private:
+  std::map<std::string, ErasedSpan> spans_;
+  std::string key_;
+};
+
 class StateInspection {
  public:
   StateInspection(InspectedFile& file, InspectedStore& out) : file_(&file), out_(&out) {}
@@ -292,6 +315,7 @@ class StateInspection {
     }
     if (auto counted = add_staging_checksums(shard); !counted) return counted;
     if (shard == catalog_shard || out_->damages.count() != damages) return {};
+    if (auto checked = inspect_runs(*file_, shard, tables.name(runs_table)); !checked) return checked;
     return check_messages(shard);
   }
 
@@ -320,15 +344,21 @@ class StateInspection {
   /// Checks that every message has its payload. Bucket checksums do not cover payloads.
   Result<void> check_messages(ShardId shard) {
     const std::string name = in_use(shard).name(engine::TableId::payloads);
+    ErasedRowSet erased;
+    auto read = file_->each(in_use(shard).name(erased_table), [&](const PageRow& row) {
+      if (!erased.add(row)) file_->damaged(row.page, corrupt_row(shard, erased_table).detail);
+    });
+    if (!read) return read;
     PayloadSearch payloads(file_->silent_reader(name));
     const auto need = [&](MessageId id) {
-      if (payloads.has(id)) return;
+      if (payloads.has(id) && !erased.contains(engine::TableId::payloads, id)) return;
       file_->damaged(file_->tree(name).root,
                      fmt::format("shard {}: the payload of message {:016x}{:016x} is missing", shard.value,
                                  id.incarnation.value, id.sequence.value));
     };
-    auto read = each<engine::MessageRow>(
-        shard, [&](const engine::MessageKey& key, const engine::MessageRow& row) { need(row.id(key)); });
+    read = each<engine::MessageRow>(shard, [&](const engine::MessageKey& key, const engine::MessageRow& row) {
+      if (!erased.contains(engine::TableId::messages, {key.queue, key.sequence})) need(row.id(key));
+    });
     if (!read) return read;
     return each<engine::MovingRow>(shard, [&](auto&, const engine::MovingRow& row) { need(row.id); });
   }

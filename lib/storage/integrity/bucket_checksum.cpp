@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "storage/integrity/row_checksum.hpp"
+#include "storage/runs/run_format.hpp"
+#include "storage/state/erased_rows.hpp"
 
 namespace peerq::storage {
 
@@ -37,6 +39,8 @@ void BucketChecksum::add(const BucketChecksum& change) noexcept {
 std::optional<std::size_t> bucket_size(engine::TableId table) noexcept {
   using engine::TableId;
   if (table == bucket_table) return std::nullopt;
+  if (table == runs_table) return RunPartKey::prefix_size;  // one segment's filter, or its blocks
+  if (table == erased_table) return 15;
   switch (table) {
     case TableId::payloads: return std::nullopt;
     case TableId::messages:

@@ -2,7 +2,9 @@
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
+#include "storage/runs/run_merge.hpp"
 #include "storage/snapshot/snapshot_stream.hpp"
+#include "storage/state/write_checkpoint.hpp"
 #include "storage/tables/level_rows.hpp"
 
 namespace peerq::storage {
@@ -108,9 +110,11 @@ bool ShardDelta::freeze(LogIndex durable) {
 Result<void> ShardDelta::write() {
   PEERQ_ASSERT(phase_ == Phase::frozen);
   const LevelRows rows(shard_, *tables_.frozen(), write_size_);
-  auto written = store_->write(shard_, rows);
-  if (written) phase_ = Phase::written;
-  return written;
+  const bool defers_erases = tables_.frozen()->has_scattered_erases(budget_->limits().scattered_segments);
+  const auto run_bytes = write_checkpoint(*store_, shard_, rows, defers_erases);
+  if (!run_bytes) return run_bytes.error();
+  phase_ = Phase::written;
+  return merge_runs(*store_, shard_, budget_->merge_limits(*run_bytes));
 }
 
 Result<engine::Checkpoint> ShardDelta::finish() {

@@ -50,6 +50,8 @@ Result<void> SnapshotDecoder::put_row(ChunkRow row, ReceivedRows& out) {
   if (format == formats.end()) return bad_snapshot("a row belongs to an unknown table");
   if (!format->check(as_bytes(row.key), as_bytes(row.row), awaited_payload_))
     return bad_snapshot("a row is malformed");
+  if (is_in_runs(row.table) && RunEntry{row.key, row.row}.size() > RunEntry::size_max)
+    return bad_snapshot("a row is too large");
   const bool is_new_table = seen_.insert(row.table).second;
   if (!is_new_table && (row.table != table_ || row.key <= key_)) return bad_snapshot("rows are out of order");
   table_ = row.table;

@@ -24,6 +24,7 @@ Result<void> SnapshotReceiver::take(Bytes chunk) {
   if (auto put = decoder_.put(chunk, rows_); !put) return put;
   // The shard row is in the last commit, so tables without it are known to be incomplete.
   if (!decoder_.complete() && rows_.memory() < options_.write_bytes) return {};
+  rows_.append_to(runs_);
   return store_->write_staging(options_.shard,
                                std::exchange(rows_, ReceivedRows(options_.shard, options_.page_size)));
 }

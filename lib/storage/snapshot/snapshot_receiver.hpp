@@ -40,6 +40,7 @@ class SnapshotReceiver final : public port::StateReceiver {
   Options options_;
   StagingStateStore* store_;
   ReceivedRows rows_;
+  ReceivedRuns runs_;
   SnapshotDecoder decoder_;
   /// The first error. Once it is set, every call returns it.
   Error failed_;

@@ -6,8 +6,10 @@
 
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
+#include "storage/runs/run_reader.hpp"
 #include "storage/snapshot/snapshot_chunk.hpp"
 #include "storage/snapshot/table_formats.hpp"
+#include "storage/state/erased_rows.hpp"
 
 namespace peerq::storage {
 
@@ -57,14 +59,13 @@ class SnapshotStream final : public port::StateStream {
 
   /// Returns false if the chunk became full before the table ended.
   bool add_rows(const TableFormat& format, ChunkWriter& chunk) {
-    if (snapshot_->empty(header_.shard, format.table)) return true;
+    if (is_in_runs(format.table) && !runs_) runs_.emplace(header_.shard, format.table).attach(*snapshot_);
     if (format.has_single_row) {
       if (const auto row = find(format.table, single_row_key)) add(format, {}, *row, chunk);
       return true;
     }
     const std::string lowest = format.lowest_key();
-    while (const auto next = snapshot_->next(header_.shard, format.table,
-                                             as_bytes(last_key_.value_or(lowest)), last_key_.has_value())) {
+    while (const auto next = next_key(format.table, lowest)) {
       if (chunk.full()) return false;
       last_key_ = as_text(*next);
       const auto row = find(format.table, *last_key_);
@@ -72,7 +73,15 @@ class SnapshotStream final : public port::StateStream {
       add(format, *last_key_, *row, chunk);
     }
     last_key_.reset();
+    runs_.reset();
     return true;
+  }
+
+  /// The key after `last_key_`, or the table's first key.
+  std::optional<Bytes> next_key(engine::TableId table, const std::string& lowest) {
+    const Bytes from = as_bytes(last_key_ ? *last_key_ : lowest);
+    if (runs_) return runs_->next(from, last_key_.has_value());
+    return next_live_key(*snapshot_, header_.shard, table, from, last_key_.has_value());
   }
 
   void add(const TableFormat& format, std::string_view key, Bytes row, ChunkWriter& chunk) {
@@ -89,12 +98,8 @@ class SnapshotStream final : public port::StateStream {
 
   /// The row without its checksum. The view is valid until the next read of the snapshot.
   std::optional<Bytes> find(engine::TableId table, std::string_view key) {
-    if (snapshot_->empty(header_.shard, table)) return std::nullopt;
-    const auto value = snapshot_->get(header_.shard, table, as_bytes(key));
-    if (!value) return std::nullopt;
-    const auto row = verify_row(header_.shard, table, as_bytes(key), *value);
-    if (!row) fail(table);
-    return row;
+    if (runs_) return runs_->get(as_bytes(key));
+    return read_live_row(*snapshot_, header_.shard, table, as_bytes(key));
   }
 
   [[noreturn]] void fail(engine::TableId table) const {
@@ -109,6 +114,8 @@ class SnapshotStream final : public port::StateStream {
   /// The tables not yet sent in full, and the last key sent from the first of them.
   std::span<const TableFormat> tables_ = streamed_tables();
   std::optional<std::string> last_key_;
+  /// Reads that table if it is stored in runs. The stream has only its rows, like those of any other table.
+  std::optional<RunReader> runs_;
 };
 
 }  // namespace

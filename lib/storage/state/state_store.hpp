@@ -24,9 +24,10 @@ class Snapshot {
 
   /// Whether the table has no rows, so that a search can be skipped.
   virtual bool empty(ShardId shard, engine::TableId table) const noexcept = 0;
-  /// The stored row for `key`, including its checksum. The view is valid until the next call.
+  /// The stored row for `key`, including its checksum. The view is valid as long as the snapshot.
   virtual std::optional<Bytes> get(ShardId shard, engine::TableId table, Bytes key) = 0;
-  /// The first key that is at least `from` (greater, if `after`). The view is valid until the next call.
+  /// The first key that is at least `from` (greater, if `after`). The view is valid as long as the
+  /// snapshot.
   virtual std::optional<Bytes> next(ShardId shard, engine::TableId table, Bytes from, bool after) = 0;
   /// Returns a verified copy of a payload. **Errors** corrupt, node_failed.
   virtual Result<SharedBytes> payload(ShardId shard, MessageId id) = 0;
@@ -36,7 +37,7 @@ class Snapshot {
   virtual std::uint64_t pages_per_row(ShardId shard, engine::TableId table) const noexcept = 0;
 };
 
-/// Receives the rows of a checkpoint, table by table in the order of their numbers, with ascending keys.
+/// Receives the rows of a checkpoint, table by table. Keys ascend until another table begins.
 class RowSink {
  public:
   virtual ~RowSink() = default;

@@ -6,6 +6,8 @@
 
 #include "peerq/engine/rows/rows.hpp"
 #include "storage/integrity/bucket_checksum.hpp"
+#include "storage/runs/run_tables.hpp"
+#include "storage/state/erased_rows.hpp"
 #include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
@@ -84,6 +86,8 @@ inline constexpr StateTableName state_table_names[] = {
     {engine::TableId::user_rights, "user_rights", true, 3},
     {engine::TableId::schedule_bodies, "schedule_bodies", false, 3},
     {engine::TableId::members, "members", true, 3},
+    {runs_table, "runs", false, 5},
+    {erased_table, "erased", false, 5},
 };
 
 /// For example `1.messages`, or `1b.messages` in the second set.

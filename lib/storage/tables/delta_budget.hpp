@@ -9,6 +9,7 @@
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/unique_function.hpp"
+#include "storage/runs/run_merge.hpp"
 #include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
@@ -28,6 +29,8 @@ struct DeltaLimits {
   std::uint64_t log_bytes = std::uint64_t{64} << 20;
   /// The page size of the state file.
   std::size_t page_size = 4096;
+  /// Scattered deletes are deferred (erased_rows.hpp) if a checkpoint has them in this many segments.
+  std::size_t scattered_segments = 256;
 
   /// The limits for a memory budget and a disk of `capacity` bytes (0 = unlimited).
   static DeltaLimits of(std::size_t memory_budget, std::uint64_t capacity,
@@ -56,6 +59,8 @@ class DeltaBudget {
   bool small_freeze_due(ShardId shard, std::size_t dirty_pages) const noexcept;
   /// Whether entries must wait: a delta is frozen, and either `total_bytes` or `dirty_pages_max` is reached.
   bool exceeded() const noexcept;
+  /// How much merging follows a checkpoint that added `run_bytes` to the sorted runs. Queries the disk space.
+  MergeLimits merge_limits(std::uint64_t run_bytes);
   /// Active and frozen bytes of all shards.
   std::size_t total() const noexcept;
 

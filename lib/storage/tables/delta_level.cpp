@@ -55,7 +55,7 @@ bool DeltaLevel::write_table(Output& output) const {
 void DeltaLevel::write_messages(Output& output) const {
   messages_.for_each([&](DenseKey key, const auto& segment, unsigned at) {
     const std::uint64_t bit = std::uint64_t{1} << at;
-    const engine::MessageRow* row = (segment.erased & bit) != 0 ? nullptr : &segment.values[at];
+    const engine::MessageRow* row = (segment.erased & bit) != 0 ? nullptr : &(*segment.values)[at];
     return output.write(message_key(key), row, (segment.below & bit) != 0);
   });
 }
@@ -68,7 +68,7 @@ Result<void> DeltaLevel::write_payloads(RowSink& sink) const {
     if ((segment.erased & bit) != 0) {
       status = sink.erase_payload(id);
     } else {
-      status = sink.put_payload(id, segment.values[at].bytes(), (segment.below & bit) != 0);
+      status = sink.put_payload(id, (*segment.values)[at].bytes(), (segment.below & bit) != 0);
     }
     return status.has_value();
   });

@@ -15,7 +15,9 @@
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/bucket_checksum.hpp"
 #include "storage/integrity/row_checksum.hpp"
+#include "storage/runs/run_tables.hpp"
 #include "storage/state/state_store.hpp"
+#include "storage/tables/hashed_table.hpp"
 #include "storage/tables/ordered_table.hpp"
 #include "storage/tables/row_list.hpp"
 #include "storage/tables/segment_table.hpp"
@@ -105,6 +107,7 @@ class DeltaLevel {
       table<Row>().written.note(key);
       PEERQ_ASSERT(!cell->erased);
       if (made) cell->below = true;
+      table<Row>().replaced += made ? 1 : 0;
       if constexpr (!std::is_trivially_copyable_v<Row>) {
         if (!made) heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row));
       }
@@ -122,9 +125,13 @@ class DeltaLevel {
       const auto [cell, made] = rows.find_or_insert(key);
       rows.removed.note(key);
       PEERQ_ASSERT(!cell->erased);
-      if (made) cell->below = true;
-      if constexpr (!std::is_trivially_copyable_v<Row>)
-        heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row));
+      if (made) {
+        cell->below = true;
+        ++rows.replaced;
+        heap_bytes_ += heap_bytes(key);
+      } else {
+        heap_bytes_ -= std::min(heap_bytes_, heap_bytes(cell->row) + (cell->below ? 0 : heap_bytes(key)));
+      }
       if (!cell->below || PEERQ_PLANTED(lost_tombstone)) return rows.erase(key);
       cell->erased = true;
       cell->row = Row{};
@@ -173,20 +180,31 @@ class DeltaLevel {
   std::size_t dirty_pages(std::uint64_t payload_pages_per_row, const PagesOf& pages_of,
                           std::size_t page_size = 4096) const {
     const std::size_t rows_per_page = page_size / usual_row_size;
-    std::size_t sum = messages_.segment_count() + payloads_.segment_count() + payload_bytes_ / page_size +
-                      payloads_erased_ * payload_pages_per_row / 1024;
+    // Beyond a few hundred segments, tombstones either share pages or are deferred.
+    const std::size_t erased =
+        std::min(messages_.valueless_count() + payloads_.valueless_count(), 512 + payloads_erased_ / 32);
+    std::size_t sum = messages_.valued_count() + payloads_.valued_count() + erased +
+                      payload_bytes_ / page_size + payloads_erased_ * payload_pages_per_row / 1024;
     std::size_t all_scattered = 0;
     OrderedRows::for_each([&]<class Row>() {
       const auto& rows = table<Row>();
       if (rows.empty()) return true;
       const std::size_t in_order = rows.size() / rows_per_page;
-      const std::size_t scattered =
-          std::min<std::size_t>({rows.scattered(), rows.size(), pages_of(Row::table) + in_order + 1});
+      // Of a table that is stored in runs, only the rows left in its B-tree are changed in place.
+      const std::size_t in_place = is_in_runs(Row::table) ? rows.replaced : rows.size();
+      const std::size_t pages = pages_of(Row::table) + (is_in_runs(Row::table) ? 0 : in_order) + 1;
+      const std::size_t scattered = std::min<std::size_t>({rows.scattered(), in_place, pages});
       sum += in_order + scattered;
       all_scattered += scattered;
       return true;
     });
     return sum + std::min<std::size_t>(all_scattered, pages_of(bucket_table));
+  }
+
+  /// Whether at least `segments` segments have only tombstones, and these fill less than half of them.
+  bool has_scattered_erases(std::size_t segments) const noexcept {
+    const std::size_t erased = std::max(messages_.valueless_count(), payloads_.valueless_count());
+    return erased >= segments && payloads_erased_ < 32 * erased;
   }
 
   /// Passes every entry to `sink`, with row checksums computed for `shard`. Stops at the first error.
@@ -218,12 +236,17 @@ class DeltaLevel {
     void note(const auto&) noexcept {}
   };
 
+  template <class Key, class Value>
+  using TableOf = std::conditional_t<HashedKey<Key>, HashedTable<Key, Value>, OrderedTable<Key, Value>>;
+
   template <class Row>
-  struct Holder : OrderedTable<typename Row::Key, Cell<Row>> {
+  struct Holder : TableOf<typename Row::Key, Cell<Row>> {
     static constexpr bool tracks_order = std::is_trivially_copyable_v<typename Row::Key>;
     std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> written;
     /// Tracked apart from the writes, because a queue grows at one end and shrinks at the other.
     std::conditional_t<tracks_order, OrderTracker<typename Row::Key>, NoOrderTracker> removed;
+    /// The entries that update or erase a row of a lower level.
+    std::size_t replaced = 0;
 
     /// Estimates how many changes arrived out of key order.
     std::size_t scattered() const noexcept {
@@ -268,12 +291,16 @@ class DeltaLevel {
     mark_updated(place);
     auto& segment = *place.segment;
     if ((segment.below & place.bit) == 0 || PEERQ_PLANTED(lost_tombstone)) {
+      const bool leaves_only_tombstones =
+          segment.erased != 0 && (segment.present & ~place.bit) == segment.erased;
       table.remove(place);
+      if (leaves_only_tombstones) table.release_values(segment);
       return false;
     }
     segment.erased |= place.bit;
     if constexpr (!std::is_trivially_copyable_v<std::remove_cvref_t<decltype(place.value())>>)
       place.value() = {};
+    if (segment.present == segment.erased) table.release_values(segment);
     return true;
   }
 

@@ -1,5 +1,7 @@
 #include "storage/tables/disk_base.hpp"
 
+#include "storage/state/erased_rows.hpp"
+
 namespace peerq::storage {
 
 namespace {
@@ -20,12 +22,27 @@ class DiskPayload final : public engine::PayloadSource {
 
 }  // namespace
 
+DiskBase::DiskBase(ShardId shard, const StateStore& store) : shard_(shard), store_(&store) {
+  for (const engine::TableId table : tables_in_runs) run_readers_.emplace_back(shard, table);
+}
+
+std::optional<Bytes> DiskBase::read_row(Snapshot& snapshot, engine::TableId table) const {
+  if (is_in_runs(table)) return run_readers_[run_table_index(table)].get(as_bytes(key_));
+  return read_live_row(snapshot, shard_, table, as_bytes(key_));
+}
+
+std::optional<Bytes> DiskBase::next_key(Snapshot& snapshot, engine::TableId table, bool after) const {
+  if (is_in_runs(table)) return run_readers_[run_table_index(table)].next(as_bytes(key_), after);
+  return next_live_key(snapshot, shard_, table, as_bytes(key_), after);
+}
+
 std::shared_ptr<engine::PayloadSource> DiskBase::payload(MessageId id) const {
   return std::make_shared<DiskPayload>(store_->snapshot(shard_), shard_, id);
 }
 
 void DiskBase::reset_cache(const std::shared_ptr<Snapshot>& now) const {
   seen_ = now;
+  for (RunReader& reader : run_readers_) reader.attach(*now);
   last_message_.known = false;
   OrderedRows::for_each([&]<class Row>() {
     last_of<Row>().known = false;

@@ -2,16 +2,17 @@
 // The lowest level of the delta tables: reads typed, verified rows from a StateStore's read snapshot. It
 // caches the last search of each table, because the engine searches the same key range repeatedly.
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/row_checksum.hpp"
+#include "storage/runs/run_reader.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/tables/row_list.hpp"
 
@@ -22,18 +23,17 @@ namespace peerq::storage {
 /// **Errors** throws engine::TablesFailure: corrupt, node_failed.
 class DiskBase {
  public:
-  DiskBase(ShardId shard, const StateStore& store) : shard_(shard), store_(&store) {}
+  DiskBase(ShardId shard, const StateStore& store);
 
   template <class Row>
   std::optional<Row> find(const typename Row::Key& key) const {
     Snapshot& snapshot = current();
-    if (snapshot.empty(shard_, Row::table)) return std::nullopt;
+    if (!is_in_runs(Row::table) && snapshot.empty(shard_, Row::table)) return std::nullopt;
     disk_key<Row>(key, key_);
-    const auto value = snapshot.get(shard_, Row::table, as_bytes(key_));
-    if (!value) return std::nullopt;
-    const auto bytes = verify_row(shard_, Row::table, as_bytes(key_), *value);
+    const auto bytes = read_row(snapshot, Row::table);
+    if (!bytes) return std::nullopt;
     Row row;
-    if (!bytes || !engine::decode_row<Row>(*bytes, row)) damaged(Row::table);
+    if (!engine::decode_row<Row>(*bytes, row)) damaged(Row::table);
     return row;
   }
 
@@ -42,11 +42,11 @@ class DiskBase {
   template <class Row>
   const typename Row::Key* next(const typename Row::Key& from, bool after) const {
     Snapshot& snapshot = current();
-    if (snapshot.empty(shard_, Row::table)) return nullptr;
+    if (!is_in_runs(Row::table) && snapshot.empty(shard_, Row::table)) return nullptr;
     auto& last = last_of<Row>();
     if (last.answers(from, after)) return last.key();
     disk_key<Row>(from, key_);
-    const auto found = snapshot.next(shard_, Row::table, as_bytes(key_), after);
+    const auto found = next_key(snapshot, Row::table, after);
     last.known = false;
     last.exists = found.has_value();
     if (found && !read_disk_key<Row>(*found, last.found)) damaged(Row::table);
@@ -104,6 +104,9 @@ class DiskBase {
     return *now;
   }
   void reset_cache(const std::shared_ptr<Snapshot>& now) const;
+  /// The verified row for `key_`, and the first key at or after it (only after it, if `after`).
+  std::optional<Bytes> read_row(Snapshot& snapshot, engine::TableId table) const;
+  std::optional<Bytes> next_key(Snapshot& snapshot, engine::TableId table, bool after) const;
   [[noreturn]] void damaged(engine::TableId table) const;
 
   ShardId shard_;
@@ -114,6 +117,8 @@ class DiskBase {
   mutable std::string key_;
   mutable OrderedRows::Each<Search> last_;
   mutable Search<engine::MessageRow> last_message_;
+  /// One for each of `tables_in_runs`.
+  mutable std::vector<RunReader> run_readers_;
 };
 
 }  // namespace peerq::storage

@@ -34,6 +34,8 @@ class SegmentTable {
  public:
   static constexpr std::uint64_t segment_size = 64;
 
+  using Values = std::array<Value, segment_size>;
+
   struct Segment {
     /// (queue, number / 64)
     DenseKey key;
@@ -43,7 +45,8 @@ class SegmentTable {
     std::uint64_t erased = 0;
     /// Delta tables only: a lower level has a row with this key.
     std::uint64_t below = 0;
-    std::array<Value, segment_size> values{};
+    /// Null after `release_values`, until the next `find_or_insert`.
+    std::unique_ptr<Values> values;
   };
 
   /// The position of an entry; none if `segment` is null. `bit` is `1 << at`.
@@ -53,7 +56,7 @@ class SegmentTable {
     unsigned at = 0;
 
     explicit operator bool() const noexcept { return segment != nullptr; }
-    Value& value() const noexcept { return segment->values[at]; }
+    Value& value() const noexcept { return (*segment->values)[at]; }
     DenseKey key() const noexcept { return {segment->key.queue, segment->key.number * segment_size + at}; }
   };
 
@@ -72,7 +75,17 @@ class SegmentTable {
   Position find_or_insert(DenseKey key) {
     const DenseKey of{key.queue, key.number / segment_size};
     Segment* segment = look_up(of);
-    return position_in(segment != nullptr ? segment : make(of), key.number);
+    if (segment == nullptr) segment = make(of);
+    if (segment->values == nullptr) add_values(*segment);
+    return position_in(segment, key.number);
+  }
+
+  /// Frees the values of a segment whose entries are all tombstones, so that scattered ones take little
+  /// memory.
+  void release_values(Segment& segment) {
+    if (spare_values_.size() < spare_count) spare_values_.push_back(std::move(segment.values));
+    segment.values.reset();
+    --valued_;
   }
 
   /// Removes the entry and releases the memory that its value owns.
@@ -107,9 +120,13 @@ class SegmentTable {
     return true;
   }
 
-  std::size_t segment_count() const noexcept { return index_.size(); }
+  /// The segments with values, and those without.
+  std::size_t valued_count() const noexcept { return valued_; }
+  std::size_t valueless_count() const noexcept { return index_.size() - valued_; }
   bool empty() const noexcept { return index_.empty(); }
-  std::size_t memory() const noexcept { return index_.size() * (sizeof(Segment) + 96); }
+  std::size_t memory() const noexcept {
+    return index_.size() * (sizeof(Segment) + 96) + valued_ * sizeof(Values);
+  }
 
  private:
   static constexpr std::size_t recent_count = 16;
@@ -140,13 +157,7 @@ class SegmentTable {
   }
 
   Segment* make(DenseKey of) {
-    std::unique_ptr<Segment> segment;
-    if (spare_.empty()) {
-      segment = std::make_unique<Segment>();
-    } else {
-      segment = std::move(spare_.back());
-      spare_.pop_back();
-    }
+    auto segment = std::make_unique<Segment>();
     segment->key = of;
     Segment* made = segment.get();
     const bool last = index_.empty() || std::prev(index_.end())->first < of;
@@ -158,17 +169,29 @@ class SegmentTable {
     return recent(of) = made;
   }
 
+  void add_values(Segment& segment) {
+    if (spare_values_.empty()) {
+      segment.values = std::make_unique<Values>();
+    } else {
+      segment.values = std::move(spare_values_.back());
+      spare_values_.pop_back();
+    }
+    ++valued_;
+  }
+
   void retire(DenseKey of) {
     auto at = index_.find(of);
     PEERQ_ASSERT(at != index_.end());
     if (recent(of) == at->second.get()) recent(of) = nullptr;
-    if (spare_.size() < spare_count) spare_.push_back(std::move(at->second));
+    release_values(*at->second);
     index_.erase(at);
   }
 
   std::map<DenseKey, std::unique_ptr<Segment>> index_;
-  /// Empty segments kept for reuse.
-  std::vector<std::unique_ptr<Segment>> spare_;
+  /// The number of segments that have values.
+  std::size_t valued_ = 0;
+  /// Unused values, kept for reuse.
+  std::vector<std::unique_ptr<Values>> spare_values_;
   /// A direct-mapped cache of recently used segments. Const lookups update it too.
   mutable std::array<Segment*, recent_count> recent_{};
 };

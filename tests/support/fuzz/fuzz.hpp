@@ -22,6 +22,9 @@ void fuzz_peers(Bytes input);
 void fuzz_handshake(Bytes input);
 /// What another process does to a ring of shared memory.
 void fuzz_ring(Bytes input);
+/// The stored parts of a sorted run: a manifest, a key, a block and a filter. What decodes must encode to the
+/// same bytes.
+void fuzz_runs(Bytes input);
 
 struct FuzzTarget {
   /// Of its folder in tests/fuzz/corpus, too.
@@ -32,10 +35,11 @@ struct FuzzTarget {
 };
 
 /// Those that take longest come first. A ring takes a step for a byte, and each may fill it.
-inline constexpr std::array<FuzzTarget, 5> fuzz_targets = {{{"ring", fuzz_ring, 512},
+inline constexpr std::array<FuzzTarget, 6> fuzz_targets = {{{"ring", fuzz_ring, 512},
                                                             {"handshake", fuzz_handshake},
                                                             {"protocol", fuzz_protocol},
                                                             {"peers", fuzz_peers},
-                                                            {"frames", fuzz_frames}}};
+                                                            {"frames", fuzz_frames},
+                                                            {"runs", fuzz_runs}}};
 
 }  // namespace peerq::test

@@ -71,9 +71,12 @@ class LmdbHome final : public StateHome {
   storage::SetsInUse in_use_{};
 };
 
+/// The disk mostly seems almost full, so that merges of sorted runs stay unfinished over several checkpoints.
+/// Even a few deletes count as scattered, so that their rows are marked as erased.
 std::unique_ptr<storage::DeltaBudget> make_budget() {
-  return std::make_unique<storage::DeltaBudget>(storage::DeltaLimits{},
-                                                storage::DeltaBudget::AvailableBytes());
+  return std::make_unique<storage::DeltaBudget>(
+      storage::DeltaLimits{.scattered_segments = 1},
+      [calls = 0]() mutable { return ++calls % 3 == 0 ? std::uint64_t{1} << 30 : std::uint64_t{400}; });
 }
 
 }  // namespace

@@ -1,0 +1,126 @@
+#include "storage/state/erasing_sink.hpp"
+
+#include <algorithm>
+
+#include "checksum/checksum.hpp"
+#include "peerq/base/plant.hpp"
+#include "storage/integrity/row_checksum.hpp"
+
+namespace peerq::storage {
+
+using engine::TableId;
+
+Result<void> ErasingSink::put(TableId table, Bytes key, Bytes value, bool exists_below) {
+  const bool replaces = exists_below || (table == TableId::messages && unmark(table, key));
+  return target_->put(table, key, value, replaces);
+}
+
+Result<void> ErasingSink::put_payload(MessageId id, Bytes payload, bool exists_below) {
+  if (is_idle()) return target_->put_payload(id, payload, exists_below);
+  payload_key(id, key_);
+  return target_->put_payload(id, payload, exists_below || unmark(TableId::payloads, as_bytes(key_)));
+}
+
+Result<void> ErasingSink::erase(TableId table, Bytes key) {
+  if (table != TableId::messages || is_idle()) return target_->erase(table, key);
+  span_of(table, key).erased.push_back(std::to_integer<std::uint8_t>(key.back()));
+  return {};
+}
+
+Result<void> ErasingSink::erase_payload(MessageId id) {
+  if (is_idle()) return target_->erase_payload(id);
+  payload_key(id, key_);
+  span_of(TableId::payloads, as_bytes(key_)).erased.push_back(static_cast<std::uint8_t>(key_.back()));
+  return {};
+}
+
+ErasingSink::SpanChange& ErasingSink::span_of(TableId table, Bytes key) {
+  if (latest_ != spans_.end() && latest_->first.front() == static_cast<char>(table) &&
+      as_text(key).starts_with(std::string_view(latest_->first).substr(1))) {
+    return latest_->second;
+  }
+  const auto [span, is_new] = spans_.try_emplace(ErasedSpan::key_of(table, key));
+  if (is_new) span->second.now = span->second.stored = read_erased_span(*before_, shard_, span->first);
+  latest_ = span;
+  return span->second;
+}
+
+bool ErasingSink::unmark(TableId table, Bytes key) {
+  if (before_->empty(shard_, erased_table)) return false;
+  ErasedSpan& span = span_of(table, key).now;
+  const auto last_byte = std::to_integer<std::uint8_t>(key.back());
+  if (!span.has(last_byte)) return false;
+  span.toggle(last_byte);
+  return true;
+}
+
+Result<void> ErasingSink::finish() {
+  for (auto& [key, span] : spans_) {
+    if (auto erased = erase_in_span(key, span); !erased) return erased;
+  }
+  for (const auto& [key, span] : spans_) {
+    if (auto stored = store(key, span); !stored) return stored;
+  }
+  return {};
+}
+
+Result<void> ErasingSink::erase_in_span(const std::string& span_key, SpanChange& span) {
+  if (span.erased.empty()) return {};
+  const auto table = static_cast<TableId>(span_key.front());
+  ErasedSpan& marks = span.now;
+  if (span.stored.empty() && defers_) marks.countdown = first_countdown(span_key);
+  marks.countdown -= std::min<std::size_t>(marks.countdown, span.erased.size());
+
+  ErasedSpan removed = marks.countdown == 0 ? std::exchange(marks, {}) : ErasedSpan{};
+  std::string key = span_key.substr(1) + '\0';
+  for (const std::uint8_t last_byte : span.erased) {
+    if (marks.has(last_byte) || removed.has(last_byte)) return corrupt_row(shard_, erased_table);
+    key.back() = static_cast<char>(last_byte);
+    // A large payload is stored under longer keys. It frees whole pages, so it is removed at once.
+    const bool is_deferred = defers_ && marks.countdown != 0 &&
+                             (table == TableId::messages || before_->get(shard_, table, as_bytes(key)));
+    (is_deferred ? marks : removed).toggle(last_byte);
+  }
+  for (unsigned last_byte = 0; last_byte < 256 && !removed.empty(); ++last_byte) {
+    if (!removed.has(static_cast<std::uint8_t>(last_byte))) continue;
+    key.back() = static_cast<char>(last_byte);
+    if (auto done = remove_row(table, key); !done) return done;
+  }
+  return {};
+}
+
+/// It differs between spans, because their rows are often erased at the same pace, and removing the rows of
+/// all spans in one checkpoint would rewrite the whole table.
+std::uint16_t ErasingSink::first_countdown(const std::string& span_key) const {
+  const auto table = static_cast<TableId>(span_key.front());
+  const std::string prefix = span_key.substr(1);
+  unsigned rows = 0;
+  std::string from = prefix;
+  while (const auto key = before_->next(shard_, table, as_bytes(from), false)) {
+    if (!as_text(*key).starts_with(prefix)) break;
+    ++rows;
+    from.assign(as_text(*key).substr(0, ErasedSpan::key_size)).push_back('\xff');  // after a payload's parts
+  }
+  return static_cast<std::uint16_t>(rows - checksum(0, as_bytes(prefix)) % (rows / 2 + 1));
+}
+
+Result<void> ErasingSink::remove_row(TableId table, const std::string& key) {
+  if (table == TableId::messages) return target_->erase(table, as_bytes(key));
+  MessageId id;
+  engine::KeyReader reader(as_bytes(key));
+  reader.field(id.incarnation);
+  reader.field(id.sequence);
+  return target_->erase_payload(id);
+}
+
+Result<void> ErasingSink::store(const std::string& span_key, const SpanChange& span) {
+  const bool is_stored = !span.stored.empty();
+  if (span.now.empty()) return is_stored ? target_->erase(erased_table, as_bytes(span_key)) : Result<void>();
+  if (span.now == span.stored || (is_stored && PEERQ_PLANTED(erased_mark_lost))) return {};
+  std::string value;
+  engine::encode_row(span.now, value);
+  append_row_checksum(shard_, erased_table, as_bytes(span_key), value);
+  return target_->put(erased_table, as_bytes(span_key), as_bytes(value), is_stored);
+}
+
+}  // namespace peerq::storage
