@@ -1,7 +1,5 @@
 #include "api/node_state.hpp"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <future>
 #include <new>
@@ -11,6 +9,7 @@
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 #include "node/completion.hpp"
+#include "os/process_id.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/signals.hpp"
 
@@ -22,14 +21,14 @@ constexpr auto abandon_time = std::chrono::milliseconds(80);
 
 }  // namespace
 
-NodeState::NodeState(NodeStateDependencies parts) : parts_(std::move(parts)), owner_(::getpid()) {}
+NodeState::NodeState(NodeStateDependencies parts) : parts_(std::move(parts)), owner_(os::process_id()) {}
 
 NodeState::~NodeState() {
   // A forked child has neither the threads nor the locks of its parent, so it leaks what it cannot stop.
   if (forked()) new (std::nothrow) NodeStateDependencies(std::move(parts_));
 }
 
-bool NodeState::forked() const noexcept { return ::getpid() != owner_; }
+bool NodeState::forked() const noexcept { return os::process_id() != owner_; }
 
 void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds timeout) {
   request->error = check_request(*request);
