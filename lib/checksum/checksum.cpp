@@ -1,12 +1,51 @@
 #include "checksum/checksum.hpp"
 
+#include "checksum/variants.hpp"
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 namespace peerq {
 
+namespace xxh3 {
+
+std::uint64_t baseline(const void* data, std::size_t size, std::uint64_t seed) noexcept {
+  return XXH3_64bits_withSeed(data, size, seed);
+}
+
+#ifdef PEERQ_X86_VARIANTS
+// `__builtin_cpu_init` is needed because a static object of the application may open a node.
+Function avx2_if_supported() noexcept {
+  __builtin_cpu_init();
+  return __builtin_cpu_supports("avx2") ? avx2 : nullptr;
+}
+Function avx512_if_supported() noexcept {
+  __builtin_cpu_init();
+  return __builtin_cpu_supports("avx512f") ? avx512 : nullptr;
+}
+#else
+Function avx2_if_supported() noexcept { return nullptr; }
+Function avx512_if_supported() noexcept { return nullptr; }
+#endif
+
+namespace {
+
+/// XXH3 uses no vector instructions for inputs up to this size.
+constexpr std::size_t scalar_size_max = 240;
+
+Function fastest() noexcept {
+  if (const Function found = avx512_if_supported()) return found;
+  if (const Function found = avx2_if_supported()) return found;
+  return baseline;
+}
+
+}  // namespace
+}  // namespace xxh3
+
 std::uint64_t checksum(std::uint64_t seed, Bytes bytes) noexcept {
-  return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
+  if (bytes.size() <= xxh3::scalar_size_max) return xxh3::baseline(bytes.data(), bytes.size(), seed);
+  static const xxh3::Function fastest = xxh3::fastest();
+  return fastest(bytes.data(), bytes.size(), seed);
 }
 
 }  // namespace peerq

@@ -1,6 +1,6 @@
 #pragma once
-// The checksum of everything on disk and on the wire: XXH3 with 64 bits. Finds accidents, not attackers.
-// The only place that includes xxHash (docs/internals/architecture.md, layers).
+// The checksum of everything on disk and on the wire: XXH3 with 64 bits. It detects accidents, not attacks.
+// Only this folder includes xxHash (docs/internals/architecture.md, layers).
 
 #include <cstdint>
 
@@ -8,7 +8,7 @@
 
 namespace peerq {
 
-/// XXH3-64 of `bytes` under `seed`; chained by passing one checksum as the seed of the next. **Thread** any.
+/// XXH3-64 of `bytes` under `seed`. To chain checksums, pass one as the seed of the next. **Thread** any.
 std::uint64_t checksum(std::uint64_t seed, Bytes bytes) noexcept;
 
 }  // namespace peerq
