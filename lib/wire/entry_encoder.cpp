@@ -29,10 +29,8 @@ class PayloadPointers {
   void write(schema::Send::Builder send, std::span<const SendItem> items) {
     capnp::word* pointer = first_of(send);
     for (const auto& item : items) {
-      // A list of bytes: where it begins in words from behind its pointer, kind and number of elements.
       const auto offset = static_cast<std::uint64_t>(next_ - pointer - 1);
-      const std::uint64_t bits =
-          1 | offset << 2 | std::uint64_t{2} << 32 | std::uint64_t{item.payload.size()} << 35;
+      const std::uint64_t bits = byte_list_pointer(offset, item.payload.size());
       if (!item.payload.empty()) std::memcpy(static_cast<void*>(pointer), &bits, word_size);
       next_ += words_of(item.payload.size());
       ++pointer;

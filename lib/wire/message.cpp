@@ -3,6 +3,8 @@
 #include <message.capnp.h>
 
 #include <algorithm>
+#include <array>
+#include <optional>
 
 #include "checksum/checksum.hpp"
 #include "peerq/base/limits.hpp"
@@ -64,6 +66,38 @@ bool has_own_root(std::uint64_t pointer) noexcept {
   return static_cast<std::uint32_t>(pointer) == 0 && static_cast<std::uint16_t>(pointer >> 32) > 0;
 }
 
+/// A plain message has a body and no extras. Most messages are plain, and Cap'n Proto's builder and reader
+/// would take longer than copying and hashing the body. Its head is the root pointer, the checksum, the
+/// pointer to the body, and a null pointer.
+using PlainHead = std::array<std::uint64_t, 1 + schema_words<Message>>;
+static_assert(schema_words<Message> == 3);
+
+PlainHead plain_head(std::uint64_t sum, std::uint64_t body_size) noexcept {
+  constexpr std::uint64_t root = std::uint64_t{1} << 32 | std::uint64_t{2} << 48;
+  return {root, sum, byte_list_pointer(1, body_size), 0};
+}
+
+SharedBytes make_plain(Bytes body) {
+  auto [message, room] = SharedBytes::allocate(sizeof(PlainHead) + words_of(body.size()) * word_size);
+  std::memcpy(room.data(), plain_head(0, body.size()).data(), sizeof(PlainHead));
+  copy_padded(body, room.data() + sizeof(PlainHead));
+  const std::uint64_t sum = seal(room);
+  std::memcpy(room.data() + checksum_word * word_size, &sum, word_size);
+  return std::move(message);
+}
+
+/// The body, if the message is laid out exactly as `make_plain` does it.
+std::optional<Bytes> plain_body(Bytes message) noexcept {
+  if (message.size() <= sizeof(PlainHead)) return std::nullopt;
+  const std::uint64_t size = word_at(message, checked_from) >> 35;
+  const Bytes rest = message.subspan(sizeof(PlainHead));
+  const PlainHead head = plain_head(word_at(message, checksum_word), size);
+  if (words_of(size) * word_size != rest.size() ||
+      std::memcmp(message.data(), head.data(), sizeof(head)) != 0)
+    return std::nullopt;
+  return rest.first(size);
+}
+
 bool printable(std::string_view key) noexcept {
   return std::all_of(key.begin(), key.end(), [](char c) { return c >= 0x20 && c <= 0x7e; });
 }
@@ -102,6 +136,7 @@ SharedBytes make_message(const port::MessageParts& parts) {
   // Beyond this a Cap'n Proto list could not count the bytes; the limits are far below.
   PEERQ_ASSERT(parts.body.size() < (std::size_t{1} << 28));
   const bool extras = has_extras(parts);
+  if (!extras && !parts.body.empty()) return make_plain(parts.body);
   const std::size_t head = 1 + schema_words<Message> + (extras ? extras_words(parts) : 0);
 
   Segment segment(head + words_of(parts.body.size()), head);
@@ -122,6 +157,11 @@ Result<port::MessageView> read_message(const SharedBytes& message) {
     return invalid("wrong size or alignment");
   if (!has_own_root(word_at(bytes, 0))) return invalid("wrong root pointer");
   if (word_at(bytes, checksum_word) != seal(bytes)) return invalid("checksum mismatch");
+  if (const auto body = plain_body(bytes)) {
+    port::MessageView view;
+    view.body = *body;
+    return view;
+  }
   return guarded(errc::message_invalid, "invalid message", [&]() -> Result<port::MessageView> {
     SegmentReader reader(bytes);
     return read_parts(reader.root<Message>());

@@ -68,6 +68,11 @@ inline void fill(capnp::Text::Builder room, std::string_view text) noexcept {
   std::memcpy(room.begin(), text.data(), text.size());
 }
 
+/// A pointer to a list of `size` bytes that begins `offset` words after the word that follows the pointer.
+constexpr std::uint64_t byte_list_pointer(std::uint64_t offset, std::uint64_t size) noexcept {
+  return 1 | offset << 2 | std::uint64_t{2} << 32 | size << 35;
+}
+
 /// Writes the two numbers of a message id.
 void write_message_id(auto to, const MessageId& id) {
   to.setIncarnation(id.incarnation.value);
