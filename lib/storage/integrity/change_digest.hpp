@@ -47,7 +47,7 @@ class ChangeHasher {
   }
 
  private:
-  void add(std::uint64_t number) noexcept {
+  [[gnu::always_inline]] void add(std::uint64_t number) noexcept {
     hash_.high = (hash_.high ^ number) * 0x9e37'79b9'7f4a'7c15;
     hash_.high ^= hash_.high >> 32U;
     hash_.low = (hash_.low + number) * 0xd6e8'feb8'6659'fd93;

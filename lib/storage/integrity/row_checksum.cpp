@@ -28,9 +28,10 @@ std::optional<Bytes> verify_row(ShardId shard, engine::TableId table, Bytes key,
 
 void payload_key(MessageId id, std::string& out) {
   out.clear();
-  engine::KeyWriter writer(out);
+  engine::detail::BufferedWriter<true> writer(out);
   writer.field(id.incarnation);
   writer.field(id.sequence);
+  writer.flush();
 }
 
 std::string table_text(ShardId shard, engine::TableId table) {

@@ -7,6 +7,7 @@
 #include <bit>
 #include <concepts>
 #include <cstdint>
+#include <cstring>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -45,6 +46,49 @@ constexpr auto to_unsigned(Number number) noexcept {
   }
 }
 
+/// Converts between the processor's byte order and the stored one.
+template <bool big_endian, std::unsigned_integral U>
+constexpr U in_stored_order(U number) noexcept {
+  if constexpr (big_endian == (std::endian::native == std::endian::big)) return number;
+  return static_cast<U>(__builtin_bswap64(number) >> (64 - 8 * sizeof(U)));
+}
+
+/// Like `Writer`, but collects numbers and appends them together, which is several times faster. The string
+/// is complete after `flush`.
+template <bool big_endian>
+class BufferedWriter {
+ public:
+  static constexpr bool reading = false;
+  explicit BufferedWriter(std::string& out) noexcept : out_(&out) {}
+
+  template <class T>
+  void field(const T& value) {
+    const auto stored = in_stored_order<big_endian>(to_unsigned(number_in(value)));
+    if (used_ + sizeof(stored) > sizeof(buffer_)) flush();
+    std::memcpy(buffer_ + used_, &stored, sizeof(stored));
+    used_ += sizeof(stored);
+  }
+  void text(std::string_view value) {
+    field(static_cast<std::uint32_t>(value.size()));
+    rest(value);
+  }
+  void rest(std::string_view value) {
+    flush();
+    out_->append(value);
+  }
+  bool more(bool needed) const noexcept { return needed; }
+
+  void flush() {
+    if (used_ > 0) out_->append(buffer_, used_);
+    used_ = 0;
+  }
+
+ private:
+  std::string* out_;
+  std::size_t used_ = 0;
+  char buffer_[128];
+};
+
 }  // namespace detail
 
 /// Appends fields to a string. `big_endian` for keys. Signed numbers in keys must not be negative.
@@ -72,12 +116,8 @@ class Writer {
  private:
   template <std::unsigned_integral U>
   void put(U number) {
-    char raw[sizeof(U)];
-    for (std::size_t i = 0; i < sizeof(U); ++i) {
-      const std::size_t shift = 8 * (big_endian ? sizeof(U) - 1 - i : i);
-      raw[i] = static_cast<char>(static_cast<std::uint8_t>(number >> shift));
-    }
-    out_->append(raw, sizeof(U));
+    const U stored = detail::in_stored_order<big_endian>(number);
+    out_->append(reinterpret_cast<const char*>(&stored), sizeof(U));
   }
 
   std::string* out_;
@@ -122,13 +162,10 @@ class Reader {
   template <std::unsigned_integral U>
   bool get(U& number) noexcept {
     if (!ok_ || in_.size() < sizeof(U)) return refuse(), false;
-    U out = 0;
-    for (std::size_t i = 0; i < sizeof(U); ++i) {
-      const std::size_t shift = 8 * (big_endian ? sizeof(U) - 1 - i : i);
-      out = static_cast<U>(out | (static_cast<U>(std::to_integer<std::uint8_t>(in_[i])) << shift));
-    }
+    U stored = 0;
+    std::memcpy(&stored, in_.data(), sizeof(U));
     in_ = in_.subspan(sizeof(U));
-    number = out;
+    number = detail::in_stored_order<big_endian>(stored);
     return true;
   }
 
@@ -144,14 +181,16 @@ using RowReader = Reader<false>;
 /// Appends the key's bytes, which sort like the keys.
 template <class Row>
 void encode_key(const typename Row::Key& key, std::string& out) {
-  KeyWriter writer(out);
+  detail::BufferedWriter<true> writer(out);
   Row::Key::layout(writer, key);
+  writer.flush();
 }
 
 template <class Row>
 void encode_row(const Row& row, std::string& out) {
-  RowWriter writer(out);
+  detail::BufferedWriter<false> writer(out);
   Row::layout(writer, row);
+  writer.flush();
 }
 
 /// False when the bytes are not a key of this table.
