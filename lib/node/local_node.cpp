@@ -62,7 +62,7 @@ Result<void> LocalNode::recover() {
 
 void LocalNode::submit(RequestPointer request) {
   Strand& strand = parts_->shard(strand_of(*request)).strand;
-  strand.post(std::move(request));
+  parts_->shared.scheduler.submit(strand, std::move(request));
 }
 
 void LocalNode::call(const RequestPointer& request) {

@@ -9,7 +9,7 @@
 
 namespace peerq::node {
 
-/// Lock-free. **Thread** `push` any; `drain` one at a time.
+/// Lock-free and sequentially consistent. **Thread** `push` any; `drain` one at a time.
 class Mailbox {
  public:
   Mailbox() = default;
@@ -38,7 +38,7 @@ class Mailbox {
   /// The first half of `drain`. The result must be passed to `handle`.
   [[nodiscard]] Mail* take() noexcept {
     Mail* oldest = nullptr;
-    for (Mail* newest = head_.exchange(nullptr, std::memory_order_acquire); newest != nullptr;) {
+    for (Mail* newest = head_.exchange(nullptr); newest != nullptr;) {
       Mail* const older = std::exchange(newest->next, oldest);
       oldest = std::exchange(newest, older);
     }
@@ -59,8 +59,7 @@ class Mailbox {
  private:
   void link(Mail& mail) noexcept {
     mail.next = head_.load(std::memory_order_relaxed);
-    while (!head_.compare_exchange_weak(mail.next, &mail, std::memory_order_release,
-                                        std::memory_order_relaxed)) {
+    while (!head_.compare_exchange_weak(mail.next, &mail)) {
     }
   }
 

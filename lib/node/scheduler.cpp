@@ -13,6 +13,9 @@ namespace {
 constexpr std::size_t extra_steps_max = 4;
 /// How many commits in a row a blocked caller makes while its own request is not finished.
 constexpr int caller_commits_max = 4;
+/// See `Scheduler::submit`.
+constexpr std::size_t deferred_send_bytes_max = std::size_t{16} << 10;
+constexpr std::uint32_t sends_per_step = 16;
 
 }  // namespace
 
@@ -36,6 +39,21 @@ void Scheduler::poke(std::span<Strand* const> strands) {
   Round round;
   for (Strand* strand : strands) take_turn(Runner::submitter, round, {strand});
   if (finish(Runner::submitter, round)) post_commit();
+}
+
+/// A step costs more than admitting a small send, and cannot propose it before the commit ends, so only every
+/// few sends cause one. No deadline is missed, because the strand's timer causes a step too.
+void Scheduler::submit(Strand& strand, RequestPointer request) {
+  const auto* send = request->as<SendRequest>();
+  const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
+  const ShardId shard = request->shard;
+  const SteadyTime deadline = request->deadline;
+  strand.mailbox_.push(std::move(request));
+  // The request is in the mailbox before these are read, so the step that they announce finds it.
+  const bool may_defer = is_small && executor_.callers_may_run() && writer_.will_wake(shard) &&
+                         strand.due_at_.load() <= deadline && !life_.is_closing();
+  if (!may_defer || strand.deferred_.fetch_add(1, std::memory_order_relaxed) % sends_per_step == 0)
+    poke(strand);
 }
 
 void Scheduler::call(Strand& strand, const RequestPointer& request) {

@@ -48,6 +48,8 @@ class Scheduler {
   void poke(Strand& strand) { run(Runner::submitter, {&strand}, nullptr); }
   /// Causes a step of each strand, in one round.
   void poke(std::span<Strand* const> strands);
+  /// Posts a request and causes a step, now or when the commit in progress has ended.
+  void submit(Strand& strand, RequestPointer request);
   /// Posts a request and blocks until it is finished.
   void call(Strand& strand, const RequestPointer& request);
   /// Blocks until `word` is not 0.

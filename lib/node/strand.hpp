@@ -115,6 +115,8 @@ class Strand {
   Mailbox mailbox_;
   /// How many arrivals the holder has not seen; 0 = the strand is free.
   std::atomic<std::uint32_t> arrivals_{0};
+  /// Counts the sends that could have waited for a later step.
+  std::atomic<std::uint32_t> deferred_{1};
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
   /// The closing strand holds this one for good.
   std::atomic<bool> is_surrendered_{false};

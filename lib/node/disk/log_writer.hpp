@@ -67,6 +67,10 @@ class LogWriter {
 
   /// When the next commit should start; never if there is no work or a commit is in progress.
   SteadyTime due_at() const noexcept { return life_.has_failed() ? SteadyTime::never() : due_at_.load(); }
+  /// Whether the shard waits for the commit in progress, and so has a step when that ends.
+  bool will_wake(ShardId shard) const noexcept {
+    return shard.value < slots_.size() && slots_[shard.value].turn.load() == Turn::awaited && !idle();
+  }
   /// Takes the queued writes if they are due. If it returns true, exactly one thread must call `commit`.
   bool start(SteadyTime now);
   /// Blocks on the disk. Writes that found no space are retried; any other failure stops the node.

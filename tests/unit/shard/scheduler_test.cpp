@@ -238,6 +238,34 @@ TEST_CASE("the writes of one round share a commit, which starts when it is due a
   CHECK(test.second.steps == 4);
 }
 
+TEST_CASE("during a commit, small sends share steps unless a deadline could be missed") {
+  testkit::Simulation simulation(callers_run);
+  Strands test(simulation);
+  const auto submit = [&test](std::size_t bytes, std::chrono::seconds timeout) {
+    auto send = std::make_shared<SendRequest>();
+    send->shard = data_shard;
+    send->payload_bytes = bytes;
+    send->deadline = test.now() + timeout;
+    test.scheduler.submit(test.first.strand, std::move(send));
+    return test.first.requests.size();
+  };
+  test.first.post([&test] { test.first.strand.arm(test.now() + 5s); });
+  CHECK(submit(100, 10s) == 1);
+
+  test.first.post([&test] { test.enqueue(interval_shard, LogWriter::at_once); });
+  CHECK(submit(100, 10s) == 2);  // nothing says that the commit wakes this shard
+  REQUIRE_FALSE(test.writer.takes_entry(data_shard));
+  for (int i = 0; i < 15; ++i) CHECK(submit(100, 10s) == 2);
+  CHECK(submit(100, 10s) == 18);
+  CHECK(submit(100'000, 10s) == 19);
+  CHECK(submit(100, 1s) == 20);
+
+  CHECK(submit(100, 10s) == 20);
+  simulation.run_for(1ms);
+  CHECK(test.log.commits.size() == 1);
+  CHECK(test.first.requests.size() == 21);
+}
+
 TEST_CASE("a blocked caller runs its own commit, without any task of the executor") {
   testkit::Simulation simulation(callers_run);
   Strands test(simulation);
