@@ -29,7 +29,7 @@ class Machine : public Port {
                      engine::Effects& effects) override {
     auto done = guarded([&]() -> Result<void> {
       PEERQ_ASSERT(index == next(state_.applied()));
-      state_.begin_entry(entry.bytes.size());
+      state_.begin_entry(entry.bytes.bytes());
       engine_.apply(index, entry, effects);
       state_.applied(index, term, entry.header.stamps, entry.bytes.size());
       return {};

@@ -24,7 +24,7 @@ class MemoryShard {
   /// Always empty: the shard has no replicas to compare with.
   StateDigest digest() const noexcept { return {}; }
 
-  void begin_entry(std::size_t size) noexcept { tables_->begin_entry(size); }
+  void begin_entry(Bytes entry) noexcept { tables_->begin_entry(entry.size()); }
   void applied(LogIndex index, Term, Stamps stamps, std::size_t) noexcept {
     applied_ = index;
     stamps_ = stamps;

@@ -35,8 +35,8 @@ class ShardDelta {
   Stamps stamps() const noexcept { return now_.stamps; }
   const StateDigest& digest() const noexcept { return now_.digest; }
 
-  /// Call it before applying an entry of `size` bytes.
-  void begin_entry(std::size_t size) noexcept { tables_.begin_entry(size); }
+  /// Call it before applying the entry with these bytes.
+  void begin_entry(Bytes entry) noexcept { tables_.begin_entry(entry); }
   /// Records that the engine has applied an entry of `size` bytes.
   void applied(LogIndex index, Term term, Stamps stamps, std::size_t size);
   /// Records an entry that is not for the engine, such as a configuration change.

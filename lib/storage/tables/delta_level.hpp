@@ -17,6 +17,7 @@
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/tables/ordered_table.hpp"
+#include "storage/tables/retained_entries.hpp"
 #include "storage/tables/row_list.hpp"
 #include "storage/tables/segment_table.hpp"
 
@@ -131,11 +132,12 @@ class DeltaLevel {
     }
   }
 
-  void insert_payload(MessageId id, SharedBytes bytes) {
+  /// `entry` is the buffer of which `bytes` may be a slice.
+  void insert_payload(MessageId id, const SharedBytes& bytes, Bytes entry) {
     const auto place = payloads_.find_or_insert(dense(id));
     mark_inserted(place);
     payload_bytes_ += bytes.size() + payload_overhead;
-    place.value() = std::move(bytes);
+    place.value() = retained_.retain(bytes, entry);
   }
 
   void erase_payload(MessageId id) {
@@ -158,7 +160,7 @@ class DeltaLevel {
 
   /// Estimated bytes of memory.
   std::size_t memory() const {
-    std::size_t sum = messages_.memory() + payloads_.memory() + payload_bytes_ + heap_bytes_;
+    std::size_t sum = messages_.memory() + payloads_.memory() + retained_.bytes() + heap_bytes_;
     OrderedRows::for_each([&]<class Row>() {
       sum += table<Row>().memory();
       return true;
@@ -286,7 +288,8 @@ class DeltaLevel {
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;
   OrderedRows::Each<Holder> ordered_;
-  /// Bytes of payloads, including a fixed overhead for each.
+  RetainedEntries retained_;
+  /// The size of the payloads on disk, including a fixed overhead for each.
   std::size_t payload_bytes_ = 0;
   /// Estimated heap bytes of the strings in rows and keys.
   std::size_t heap_bytes_ = 0;

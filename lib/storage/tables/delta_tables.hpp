@@ -19,7 +19,6 @@
 #include "peerq/engine/rows/tables.hpp"
 #include "storage/integrity/change_digest.hpp"
 #include "storage/tables/delta_level.hpp"
-#include "storage/tables/payload_copy.hpp"
 
 namespace peerq::storage {
 
@@ -70,9 +69,7 @@ class DeltaTables {
     active_->erase<Row>(key);
   }
 
-  void insert_payload(MessageId id, const SharedBytes& bytes) {
-    active_->insert_payload(id, own_payload(bytes, entry_size_));
-  }
+  void insert_payload(MessageId id, const SharedBytes& bytes) { active_->insert_payload(id, bytes, entry_); }
   void erase_payload(MessageId id) { active_->erase_payload(id); }
 
   engine::Payload payload(MessageId id) const {
@@ -81,11 +78,11 @@ class DeltaTables {
     if (!entry.known) return {{}, base_.payload(id)};
     if (entry.row == nullptr)
       throw engine::TablesFailure{Error(errc::corrupt, "a live message has no payload")};
-    return {*entry.row, nullptr};
+    return {.bytes = *entry.row, .cold = nullptr, .shares_entry = true};
   }
 
-  /// Sets the size of the buffer that the payloads inserted from now on share (see `own_payload`).
-  void begin_entry(std::size_t size) noexcept { entry_size_ = size; }
+  /// Sets the entry of which the payloads inserted from now on may be slices.
+  void begin_entry(Bytes entry) noexcept { entry_ = entry; }
 
   /// Freezes the active level and starts a new one. There must be no frozen level.
   void freeze() {
@@ -157,7 +154,7 @@ class DeltaTables {
   Base base_;
   std::unique_ptr<DeltaLevel> active_;
   std::unique_ptr<DeltaLevel> frozen_;
-  std::size_t entry_size_ = 0;
+  Bytes entry_;
   ChangeDigest digest_;
 };
 

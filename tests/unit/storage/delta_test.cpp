@@ -76,7 +76,7 @@ TEST_CASE("a row that came and went between two checkpoints leaves nothing") {
   level.insert<MessageRow>(key_of(1), {});
   level.insert<ReadyRow>(key_of(1), {});
   level.insert<NoteRow>(key_of(1), {});
-  level.insert_payload(id_of(1), SharedBytes::copy(as_bytes("x")));
+  level.insert_payload(id_of(1), SharedBytes::copy(as_bytes("x")), {});
   CHECK_FALSE(level.empty());
   level.update<MessageRow>(key_of(1), {});
   level.erase<MessageRow>(key_of(1));
@@ -338,12 +338,30 @@ TEST_CASE("limits follow the memory budget and the disk") {
 
 std::size_t no_pages(engine::TableId) { return 0; }
 
+TEST_CASE("payloads stay in their entry, which counts once and whole until the last of them is released") {
+  DeltaLevel level;
+  SharedBytes entry = SharedBytes::copy(as_bytes(std::string(100'000, 'e')));
+  const Bytes whole = entry.bytes();
+  for (std::uint64_t number = 0; number < 3; ++number)
+    level.insert_payload(id_of(number), entry.slice(whole.subspan(number * 8, 8)), whole);
+  entry = {};
+  SharedBytes read = *level.payload(id_of(2)).row;
+  CHECK(read.bytes().data() == whole.data() + 16);
+  CHECK(level.memory() / 10'000 == 10);
+
+  for (std::uint64_t number = 0; number < 3; ++number) level.erase_payload(id_of(number));
+  CHECK(level.memory() / 10'000 == 10);
+  CHECK(as_text(read.bytes()) == "eeeeeeee");
+  read = {};
+  CHECK(level.memory() == 0);
+}
+
 TEST_CASE("the delta's memory is counted and given back") {
   DeltaLevel level;
   const std::size_t empty = level.memory();
   for (std::uint64_t number = 0; number < 1000; ++number) {
     level.insert<MessageRow>(key_of(number), {});
-    level.insert_payload(id_of(number), SharedBytes::copy(as_bytes(std::string(1000, 'x'))));
+    level.insert_payload(id_of(number), SharedBytes::copy(as_bytes(std::string(1000, 'x'))), {});
     NoteRow note;
     note.last_error = std::string(500, 'e');
     level.insert<NoteRow>(key_of(number), note);

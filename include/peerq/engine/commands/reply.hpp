@@ -35,6 +35,8 @@ struct Payload {
   SharedBytes bytes;
   /// Set if the payload must first be fetched from disk; `bytes` is then empty.
   std::shared_ptr<PayloadSource> cold;
+  /// `bytes` may keep a whole log entry in memory, so a holder that keeps them for long should copy them.
+  bool shares_entry = false;
 };
 
 /// One delivered message.
