@@ -18,9 +18,17 @@ if(sources)
     "${PROJECT_SOURCE_DIR}/tests/support/net/client_stream.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/drip.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/local_peers.cpp")
-  add_executable(peerq_bench ${sources})
+  file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp)
+  add_executable(peerq_bench ${sources} ${peers_sources})
   peerq_target(peerq_bench)
   peerq_unity(peerq_bench ${sources})
+  # The peers suite is a unit of its own, the only one with the headers of the other systems' C clients.
+  # Building it needs these clients, but none of their servers.
+  set_property(SOURCE ${peers_sources} PROPERTY UNITY_GROUP peers)
+  foreach(client hiredis rabbitmq nats)
+    find_library(PEERQ_${client}_LIBRARY ${client} REQUIRED)
+    target_link_libraries(peerq_bench PRIVATE "${PEERQ_${client}_LIBRARY}")
+  endforeach()
   target_include_directories(peerq_bench PRIVATE
     "${PROJECT_SOURCE_DIR}/lib" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
   target_include_directories(peerq_bench SYSTEM BEFORE PRIVATE ${PEERQ_CAPNP_COMPAT})

@@ -6,6 +6,7 @@
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
+#include "benchmarks/peers/peerq_contender.hpp"
 #include "benchmarks/suites/backlog_child.hpp"
 #include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/machine.hpp"
@@ -22,7 +23,8 @@ struct Suite {
 
 constexpr Suite suites[] = {{"engine", run_engine_suite},   {"local", run_local_suite},
                             {"backlog", run_backlog_suite}, {"transport", run_transport_suite},
-                            {"cluster", run_cluster_suite}, {"embed", run_embed_suite}};
+                            {"cluster", run_cluster_suite}, {"embed", run_embed_suite},
+                            {"peers", run_peers_suite}};
 
 std::filesystem::path data_folder() {
   const char* chosen = std::getenv("PEERQ_BENCH_DIR");  // NOLINT(concurrency-mt-unsafe): one thread yet
@@ -36,7 +38,8 @@ int run_suites(const std::string& chosen, const Settings& settings) {
                settings.data.string());
   }
   for (const Suite& suite : suites) {
-    if (chosen == "all" || chosen == suite.name) suite.run(session);
+    // The peers suite needs other systems' servers, so it runs only when it is named.
+    if (chosen == suite.name || (chosen == "all" && suite.run != run_peers_suite)) suite.run(session);
   }
   return 0;
 }
@@ -44,13 +47,17 @@ int run_suites(const std::string& chosen, const Settings& settings) {
 int run(int count, char** words) {
   if (count > 1 && std::string_view(words[1]) == "child") return run_child({words + 2, words + count});
   if (count > 1 && std::string_view(words[1]) == "peer") return run_peer({words + 2, words + count});
+  if (count > 1 && std::string_view(words[1]) == "serve") {
+    return peers::run_peerq_server({words + 2, words + count});
+  }
   CLI::App app("Measures peerq against floors: what nobody could beat with the same parts.", "peerq_bench");
   std::string chosen;
   Settings settings;
-  app.add_option("SUITE", chosen, "engine, local, backlog, transport, cluster, embed or all")
+  app.add_option("SUITE", chosen,
+                 "engine, local, backlog, transport, cluster, embed, peers or all (all but peers)")
       ->required()
-      ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "all"}));
-  app.add_flag("--quick", settings.quick, "within 60 s a suite, backlog and cluster 240 s");
+      ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "peers", "all"}));
+  app.add_flag("--quick", settings.quick, "within 60 s a suite, backlog, cluster and peers 240 s");
   app.add_option("--json", settings.json_file, "write a JSON line per case to this file");
   app.add_option("--only", settings.only, "only the cases whose names contain this");
   app.add_flag("--markdown", settings.markdown, "print Markdown tables with the machine's facts");
@@ -60,6 +67,7 @@ int run(int count, char** words) {
     return app.exit(error) == 0 ? 0 : 2;
   }
   settings.data = data_folder();
+  settings.servers = std::filesystem::path(PEERQ_BINARY_DIR).parent_path() / "servers" / "bin";
   return run_suites(chosen, settings);
 }
 

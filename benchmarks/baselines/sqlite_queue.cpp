@@ -57,9 +57,14 @@ void SqliteQueue::step(const Statement& statement) {
 }
 
 void SqliteQueue::send(std::string_view body, std::size_t count) {
+  send([body] { return body; }, count);
+}
+
+void SqliteQueue::send(const std::function<std::string_view()>& next_body, std::size_t count) {
   const std::lock_guard lock(file_->writing);
   step(begin_);
   for (std::size_t i = 0; i < count; ++i) {
+    const std::string_view body = next_body();
     sqlite3_bind_int64(insert_.get(), 1, now_ms());
     sqlite3_bind_blob(insert_.get(), 2, body.data(), static_cast<int>(body.size()), SQLITE_STATIC);
     step(insert_);
@@ -68,11 +73,17 @@ void SqliteQueue::send(std::string_view body, std::size_t count) {
 }
 
 std::vector<SqliteQueue::Handed> SqliteQueue::receive(std::size_t max_messages) {
+  return erase_and_receive({}, max_messages);
+}
+
+std::vector<SqliteQueue::Handed> SqliteQueue::erase_and_receive(std::span<const Handed> handed,
+                                                                std::size_t max_messages) {
   const std::lock_guard lock(file_->writing);
   std::vector<Handed> out;
   out.reserve(max_messages);
   const std::int64_t now = now_ms();
   step(begin_);
+  delete_rows(handed);
   sqlite3_bind_int64(lease_.get(), 1, now + lease_ms);
   sqlite3_bind_int64(lease_.get(), 2, now);
   sqlite3_bind_int64(lease_.get(), 3, static_cast<std::int64_t>(max_messages));
@@ -92,12 +103,23 @@ std::vector<SqliteQueue::Handed> SqliteQueue::receive(std::size_t max_messages) 
 void SqliteQueue::erase(std::span<const Handed> handed) {
   const std::lock_guard lock(file_->writing);
   step(begin_);
+  delete_rows(handed);
+  step(commit_);
+}
+
+std::uint64_t SqliteQueue::depth() {
+  const std::lock_guard lock(file_->writing);
+  const Statement count = prepare("SELECT count(*) FROM messages");
+  if (sqlite3_step(count.get()) != SQLITE_ROW) fail();
+  return static_cast<std::uint64_t>(sqlite3_column_int64(count.get(), 0));
+}
+
+void SqliteQueue::delete_rows(std::span<const Handed> handed) {
   for (const Handed& message : handed) {
     sqlite3_bind_int64(delete_.get(), 1, message.id);
     sqlite3_bind_int64(delete_.get(), 2, message.attempt);
     step(delete_);
   }
-  step(commit_);
 }
 
 }  // namespace peerq::bench

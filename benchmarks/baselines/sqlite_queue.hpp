@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <span>
@@ -23,7 +24,7 @@ struct SqliteFile {
   std::mutex writing = {};
 };
 
-/// One thread's connection. **Errors** every member throws CannotMeasure.
+/// A connection. **Errors** every member throws CannotMeasure. **Thread** any, except `run`.
 class SqliteQueue {
  public:
   struct Handed {
@@ -36,9 +37,17 @@ class SqliteQueue {
 
   /// A transaction each.
   void send(std::string_view body, std::size_t count);
+  /// The same, with a call of `next_body` for each message.
+  void send(const std::function<std::string_view()>& next_body, std::size_t count);
   /// Leases up to so many for 30 s, the oldest first.
   std::vector<Handed> receive(std::size_t max_messages);
   void erase(std::span<const Handed> handed);
+  /// `erase` and `receive` in one transaction.
+  std::vector<Handed> erase_and_receive(std::span<const Handed> handed, std::size_t max_messages);
+  /// The number of messages, leased or not.
+  std::uint64_t depth();
+  /// Executes SQL and discards its rows.
+  void run(const char* sql);
 
  private:
   struct CloseConnection {
@@ -49,7 +58,8 @@ class SqliteQueue {
   };
   using Statement = std::unique_ptr<sqlite3_stmt, CloseStatement>;
 
-  void run(const char* sql);
+  /// Deletes the messages within the current transaction.
+  void delete_rows(std::span<const Handed> handed);
   Statement prepare(const char* sql);
   /// Runs a prepared statement that gives no rows, and makes it ready again.
   void step(const Statement& statement);

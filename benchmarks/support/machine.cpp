@@ -69,6 +69,12 @@ std::uint64_t process_status(const std::string& field) {
   return std::stoull(text);
 }
 
+std::uint64_t bytes_written() {
+  const std::string text = field_of("/proc/self/io", "write_bytes");
+  if (text.empty()) throw CannotMeasure("/proc/self/io has no write_bytes");
+  return std::stoull(text);
+}
+
 FolderSize folder_size(const std::filesystem::path& folder) {
   FolderSize sum;
   for (const auto& entry : std::filesystem::recursive_directory_iterator(folder)) {

@@ -14,6 +14,9 @@ std::string machine_facts(const std::filesystem::path& data);
 /// A number of /proc/self/status, e.g. "RssAnon" in KiB or "Threads". **Errors** throws CannotMeasure.
 std::uint64_t process_status(const std::string& field);
 
+/// The bytes that this process has caused to be written to storage. **Errors** throws CannotMeasure.
+std::uint64_t bytes_written();
+
 /// The sum of the sizes of the files below a folder, and of the blocks that they take.
 struct FolderSize {
   std::uint64_t bytes = 0;

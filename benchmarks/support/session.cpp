@@ -44,6 +44,8 @@ std::string beside_of(const Row& row) {
   for (const auto& [name, value] : row.beside) {
     out += fmt::format("{}{} {}", out.empty() ? "" : ", ", name, figure(value));
   }
+  for (const auto& [name, text] : row.of.versions)
+    out += fmt::format("{}{} {}", out.empty() ? "" : ", ", name, text);
   return out;
 }
 
@@ -101,6 +103,8 @@ void Session::finish_suite() {
 void Session::write_json(const Row& row) {
   std::string beside;
   for (const auto& [name, value] : row.beside) beside += fmt::format("{}:{:.6g},", json_text(name), value);
+  for (const auto& [name, text] : row.of.versions)
+    beside += fmt::format("{}:{},", json_text(name), json_text(text));
   fmt::print(json_,
              "{{\"suite\":{},\"case\":{},\"unit\":{},\"value\":{:.6g},{}\"floor\":{},\"floor_value\":{:.6g},"
              "\"ratio\":{:.10g},\"target\":{:.4g},\"rounds\":{},\"met\":{}}}\n",

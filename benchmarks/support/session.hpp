@@ -29,6 +29,8 @@ struct Settings {
   std::string only = {};
   /// Where the durable cases keep their directories: on the disk that is measured.
   std::filesystem::path data = {};
+  /// The directory with the server programs that `./run` unpacked for the peers suite.
+  std::filesystem::path servers = {};
 
   /// Alternating rounds of a case.
   std::size_t rounds() const noexcept { return quick ? 5 : 9; }
@@ -51,6 +53,8 @@ struct Case {
   std::string unit;
   std::string floor;
   double target = 0;
+  /// The versions of the compared systems, each with its JSON key.
+  std::vector<std::pair<std::string, std::string>> versions = {};
 };
 
 /// A measured case.
@@ -101,5 +105,6 @@ void run_backlog_suite(Session& session);
 void run_transport_suite(Session& session);
 void run_cluster_suite(Session& session);
 void run_embed_suite(Session& session);
+void run_peers_suite(Session& session);
 
 }  // namespace peerq::bench

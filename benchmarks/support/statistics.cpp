@@ -18,9 +18,9 @@ void Latencies::add_all(const Latencies& others) {
   nanoseconds_.insert(nanoseconds_.end(), others.nanoseconds_.begin(), others.nanoseconds_.end());
 }
 
-double Latencies::percentile_us(int hundredths) {
+double Latencies::percentile_us(double percent) {
   if (nanoseconds_.empty()) return 0;
-  const std::size_t at = (nanoseconds_.size() - 1) * static_cast<std::size_t>(hundredths) / 100;
+  const auto at = static_cast<std::size_t>(static_cast<double>(nanoseconds_.size() - 1) * percent / 100);
   std::nth_element(nanoseconds_.begin(), nanoseconds_.begin() + static_cast<std::ptrdiff_t>(at),
                    nanoseconds_.end());
   return static_cast<double>(nanoseconds_[at]) / 1000;

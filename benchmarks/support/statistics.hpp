@@ -32,8 +32,8 @@ class Latencies {
   void add_all(const Latencies& others);
   std::size_t count() const noexcept { return nanoseconds_.size(); }
 
-  /// In microseconds; `hundredths` is 0 to 100.
-  double percentile_us(int hundredths);
+  /// In microseconds; `percent` is 0 to 100.
+  double percentile_us(double percent);
 
  private:
   std::vector<std::int64_t> nanoseconds_;

@@ -29,7 +29,7 @@ MISTAKES = {
     "```sh\nid=$(peerq cluster id data \\\n  --nope)\n```": "lists no option --nope",
     "```sh\necho a | peerk send q\n```": "unknown program peerk",
     "`./run tset`": "lists no command tset",
-    "`./run bench local --only fifo`": "has no option --only",
+    "`./run bench local --markdown`": "has no option --markdown",
     "`./run soak --only kil`": "has no name kil",
     "`./run example helo`": "there is no example helo",
     "`./run test S999999`": "no test matches S999999",

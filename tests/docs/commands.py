@@ -189,7 +189,7 @@ class CommandChecker:
             elif command == "test":
                 tests = text_of("tests/**/*.cpp", "tests/**/CMakeLists.txt", "examples/CMakeLists.txt")
                 require(word in tests or re.search(word, tests), f"no test matches {word}")
-            elif previous == "--only" or (command == "bench" and previous != "--json"):
+            elif (previous not in ("--json", "--only")) if command == "bench" else previous == "--only":
                 names = re.search(r"(?:names|suites):([\w\s]*)", known)[1].split()
                 require(word in names, f"`./run {command}` has no name {word}")
 

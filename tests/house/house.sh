@@ -304,6 +304,71 @@ test_bench() {
   expect 1 '^status 0$' status_of $bench engine embed --json lines
   expect 2 measured cat lines
   expect 0 . ls temporary
+
+  # Only the peers suite gets servers, and it runs only when it is named.
+  echo 'unpack_servers() { echo unpacked; }' >>tools/dev/packages.sh
+  program $bin/peerq_bench 'echo "measured $1|$2|$3"'
+  expect 6 '^measured' $bench
+  expect 0 'unpacked|peers' $bench
+  expect 2 '^(unpacked|measured peers\|--only\|a b)$' $bench peers --only 'a b'
+  expect 1 '^status 2$' status_of $bench peers --only
+}
+
+# The servers are unpacked once, with all of Erlang and only the missing libraries, and never installed.
+test_servers() {
+  program bin/apt-get 'echo "$*" >>"$CALLS"
+    case "$*" in
+      "-s "*) for name in libc6 liblzf1 cron erlang-base nats-server; do echo "Inst $name (1)"; done ;;
+      *download*) [ -z "$BROKEN" ] && touch nats-server.deb ;;
+    esac'
+  program bin/dpkg-query 'echo "installed libc6"; echo "installed erlang-base"'
+  program bin/dpkg-deb 'mkdir -p usr/sbin; ln -s /bin/echo usr/sbin/nats-server'
+  program unpack "set -eu; root='$source_dir' builds=build; . '$tools/packages.sh'; unpack_servers"
+  unpack="env PATH=$work/bin:$PATH CALLS=$work/calls"
+  expect 1 '^status 1$' status_of $unpack BROKEN=yes ./unpack
+  expect 0 '^servers$' ls build
+  rm calls
+  expect 1 '^status 0$' status_of $unpack BROKEN= ./unpack
+  expect 1 '^status 0$' status_of $unpack BROKEN= ./unpack
+  expect 1 ' download erlang-base nats-server liblzf1$' cat calls
+  expect 0 install grep -v '^-s ' calls
+  expect 1 '^--port 1$' build/servers/bin/nats-server --port 1
+}
+
+# result CASE UNIT VALUE FLOOR_VALUE RATIO VERSION: a line of the peers suite's JSON.
+result() {
+  printf '{"suite":"peers","case":"%s","unit":"%s","value":%s,"floor_value":%s,"ratio":%s,' "$1" "$2" $3 $4 $5
+  printf '"floor_version":"%s"}\n' "$6"
+}
+
+test_headline() {
+  {
+    result tcp/sends/redis messages/s 123456 30900 3.999 '7<8'
+    result embedded/latency/sqlite 'us (p50)' 400.4 200 0.5 3.40
+    result 100B/fifo/bytes-written bytes/message 1500 3000 2 ''
+  } >run.json
+  put docs/page.md 'before\n<!-- headline: begin -->\nstale\n<!-- headline: end -->\nafter\n'
+  headline="python3 -B $tools/headline.py --readme docs/page.md --chart chart.svg"
+  expect 1 '^status 0$' status_of $headline run.json
+  expect 2 '^(before|stale|after)$' cat docs/page.md
+  expect 4 '^\|' cat docs/page.md
+  expect 1 '^\| Embedded: .* \| 400 µs \| SQLite 3.40 \| 200 µs \| 0.50× \|$' sed -n 5p docs/page.md
+  expect 1 '^\| Over TCP: .* \| 123,000/s \| Redis 7<8 \| 30,900/s \| 3.99× \|$' sed -n 6p docs/page.md
+  expect 1 '^!\[.*\]\(\.\./chart.svg\)$' cat docs/page.md
+  expect 1 '^status 0$' status_of python3 -c 'import xml.dom.minidom as x; x.parse("chart.svg")'
+  expect 2 'width="(310.0" .*"faster"|38.8" .*"slower")' cat chart.svg
+  cp docs/page.md first
+  $headline run.json
+  cmp -s first docs/page.md || fail "a second run changed the page"
+
+  : >empty.json
+  expect 1 'no comparison' $headline empty.json
+  put broken.json '{"suite":'
+  expect 1 'is not JSON' $headline broken.json
+  cmp -s first docs/page.md || fail "a failed run changed the page"
+  put docs/page.md 'no markers\n'
+  expect 1 'needs the line' $headline run.json
+  expect 1 '^status 1$' status_of $headline run.json
 }
 
 "test_$2"

@@ -13,7 +13,7 @@ packages_of() {
     file_systems-*) echo "btrfs-progs xfsprogs mount" ;;
     network-*) echo "iproute2 nftables" ;;
     package-*) echo "dpkg-dev file" ;;
-    bench-*) echo "libbenchmark-dev libsqlite3-dev" ;;
+    bench-*) echo "libbenchmark-dev libsqlite3-dev libhiredis-dev librabbitmq-dev libnats-dev" ;;
     examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
     check-debian-12) echo "clang-format-16 clang-tidy-16" ;;
     check-*) echo "clang-format clang-tidy" ;;
@@ -92,5 +92,43 @@ need() {
     case $missing in *bookworm-backports*) enable_backports ;; esac
     apt_quietly update
     apt_quietly install --no-install-recommends $missing
+  ) 9>"$builds/apt.lock" || exit 1
+}
+
+# The packages that the benchmark's servers run from: their own, all of Erlang that RabbitMQ needs, and the
+# libraries that this machine lacks. The empty status file makes apt list what is already installed too.
+server_packages() {
+  all=$(apt-get -s -o Dir::State::status=/dev/null install --no-install-recommends \
+    redis-server rabbitmq-server nats-server | sed -n 's/^Inst \([^ ]*\) .*/\1/p')
+  echo "$all" | grep -E '^(redis|rabbitmq|nats|erlang)-' || return 1
+  libraries=$(echo "$all" | grep '^lib') || return 0
+  missing_of $libraries
+}
+
+# Unpacks the servers of the peers suite into $builds/servers, once. They are not installed, because their
+# packages would add users, start and enable services, and upgrade or restart the ones that already run.
+unpack_servers() {
+  command -v dpkg-query >/dev/null || return 0 # not Debian: the benchmark says how to name the programs
+  mkdir -p "$builds"
+  (
+    flock 9
+    [ ! -d "$builds/servers" ] || exit 0
+    echo "run: unpacking Redis, RabbitMQ and NATS into $builds/servers" >&2
+    [ "$(id -u)" -ne 0 ] || apt_quietly update
+    if ! packages=$(server_packages); then
+      echo "run: apt does not know redis-server, rabbitmq-server and nats-server; as root: apt-get update" >&2
+      exit 1
+    fi
+    # Built under another name, so that an interrupted run does not leave half of it behind as complete.
+    builds=$(cd "$builds" && pwd)
+    partial=$builds/servers.partial
+    rm -rf "$partial"
+    mkdir -p "$partial/bin" && cd "$partial" || exit 1
+    apt_quietly download $packages
+    for package in *.deb; do dpkg-deb -x "$package" . && rm "$package" || exit 1; done
+    for program in redis-server nats-server rabbitmq-server epmd erl; do
+      cp "$root/tools/dev/unpacked_server.sh" "bin/$program" || exit 1
+    done
+    mv "$partial" "$builds/servers"
   ) 9>"$builds/apt.lock" || exit 1
 }

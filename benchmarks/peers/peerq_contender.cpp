@@ -1,0 +1,182 @@
+#include "benchmarks/peers/peerq_contender.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+
+#include "benchmarks/peers/server_process.hpp"
+#include "benchmarks/support/child.hpp"
+#include "peerq/client.hpp"
+#include "peerq/node.hpp"
+#include "peerq/server.hpp"
+#include "peerq/version.hpp"
+
+namespace peerq::bench::peers {
+
+namespace {
+
+/// Limits the asynchronous calls that one thread has in flight. The destructor waits for all of them.
+class CallWindow {
+ public:
+  explicit CallWindow(std::size_t size) : size_(size), returned_(size) {}
+  CallWindow(const CallWindow&) = delete;
+  CallWindow& operator=(const CallWindow&) = delete;
+  ~CallWindow() {
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return taken_ + returned_ == size_; });
+  }
+
+  /// Waits until another call may start. **Thread** the owner's.
+  void acquire() {
+    if (taken_ == 0) {
+      std::unique_lock lock(mutex_);
+      changed_.wait(lock, [this] { return returned_ > 0; });
+      taken_ = std::exchange(returned_, 0);
+    }
+    --taken_;
+  }
+  /// Records that a call has finished. **Thread** any.
+  void release() {
+    const std::lock_guard lock(mutex_);
+    ++returned_;
+    changed_.notify_one();
+  }
+
+ private:
+  std::size_t size_;
+  /// Free slots that the owner can use without locking.
+  std::size_t taken_ = 0;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  /// The other free slots; guarded by the mutex.
+  std::size_t returned_;
+};
+
+struct EmbeddedNode {
+  explicit EmbeddedNode(const Settings& settings)
+      : folder(settings.data, "peerq"), node(Node::open({.data_dir = (folder / "data").string()}).value()) {}
+  ~EmbeddedNode() { (void)node.close(); }
+
+  ScratchFolder folder;
+  Node node;
+};
+
+class EmbeddedPeerq final : private EmbeddedNode, public PeerqContender {
+ public:
+  explicit EmbeddedPeerq(const Settings& settings)
+      : EmbeddedNode(settings), PeerqContender(node.create_queue("bench").value()) {}
+};
+
+/// One server or a cluster, and a client of the node that serves the queue.
+struct RemoteNodes {
+  RemoteNodes(const Settings& settings, std::size_t count) : servers(settings, "peerq") {
+    std::vector<std::string> addresses(count);
+    for (std::string& address : addresses) address = fmt::format("tcp://127.0.0.1:{}", unused_port());
+    for (std::size_t i = 0; i < count; ++i) {
+      std::vector<std::string> command = self_with({"serve", addresses[i]});
+      if (count > 1) command.insert(command.end(), addresses.begin(), addresses.end());
+      servers.start(std::to_string(i), command);
+    }
+    servers.retry([&] {
+      client = Client::connect({addresses.front()}).value();
+      if (count > 1) client = Client::connect({leader_address()}).value();
+    });
+  }
+
+  std::string leader_address() {
+    const ClusterStatus status = client->cluster_status().value();
+    const auto leader = std::ranges::find(status.peers, true, &PeerStatus::serves);
+    if (leader == status.peers.end()) throw CannotMeasure("the cluster has no leader");
+    return leader->address;
+  }
+
+  Servers servers;
+  std::optional<Client> client;
+};
+
+class RemotePeerq final : private RemoteNodes, public PeerqContender {
+ public:
+  RemotePeerq(const Settings& settings, std::size_t count)
+      : RemoteNodes(settings, count), PeerqContender(client->create_queue("bench").value()) {}
+};
+
+}  // namespace
+
+std::string PeerqContender::version() { return PEERQ_VERSION_STRING; }
+
+void PeerqContender::send(std::string_view body) { queue_.send(body).value(); }
+
+void PeerqContender::produce(Traffic& traffic) {
+  CallWindow window(send_window);
+  SendOptions options;
+  const auto on_sent = [&](const Result<Sent>& sent) {
+    if (!sent) traffic.fail(sent.error().text());
+    if (sent && sent->deduplicated) traffic.fail("a new message was taken for a duplicate");
+    window.release();
+  };
+  while (traffic.sending()) {
+    if (vary_) vary_(traffic.sent(), options);
+    window.acquire();
+    queue_.send_async(traffic.next_body(), options, on_sent, RunOn::any_thread);
+  }
+}
+
+void PeerqContender::consume(Traffic& traffic) {
+  CallWindow window(1);
+  const auto on_deleted = [&](const Result<std::vector<Result<Deleted>>>& results) {
+    if (!results) {
+      traffic.fail(results.error().text());
+    } else {
+      for (const Result<Deleted>& result : *results) {
+        if (!result) traffic.fail(result.error().text());
+      }
+      traffic.count_deleted(results->size());
+    }
+    window.release();
+  };
+  while (traffic.receiving()) {
+    const auto deliveries = queue_.receive({.max_messages = receive_batch, .wait = receive_wait}).value();
+    if (deliveries.empty()) continue;
+    for (const Delivery& delivery : deliveries) traffic.count_received(delivery.body());
+    window.acquire();
+    queue_.erase_async(deliveries, on_deleted, RunOn::any_thread);
+  }
+}
+
+std::uint64_t PeerqContender::depth() {
+  const QueueStatistics statistics = queue_.statistics().value();
+  return statistics.ready + statistics.in_flight;
+}
+
+void PeerqContender::purge() { queue_.purge().value(); }
+
+int run_peerq_server(const std::vector<std::string>& arguments) {
+  const std::string& address = arguments.at(0);
+  NodeOptions options{.data_dir = "data"};
+  if (arguments.size() > 1) {
+    options.cluster = ClusterOptions{
+        .address = address, .peers = {arguments.begin() + 1, arguments.end()}, .insecure = true};
+  }
+  const Node node = Node::open(options).value();
+  std::optional<Server> server;  // A peer accepts clients at its own address.
+  if (!options.cluster) server = Server::start(node, {address}, {.insecure = true}).value();
+  for (;;) pause();
+}
+
+std::unique_ptr<Contender> start_embedded_peerq(const Settings& settings) {
+  return std::make_unique<EmbeddedPeerq>(settings);
+}
+
+std::unique_ptr<Contender> start_peerq_server(const Settings& settings) {
+  return std::make_unique<RemotePeerq>(settings, 1);
+}
+
+std::unique_ptr<Contender> start_peerq_cluster(const Settings& settings) {
+  return std::make_unique<RemotePeerq>(settings, 3);
+}
+
+}  // namespace peerq::bench::peers

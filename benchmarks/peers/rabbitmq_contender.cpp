@@ -1,0 +1,266 @@
+// RabbitMQ as a contender: a quorum queue on three nodes, with publisher confirms.
+
+#if __has_include(<rabbitmq-c/amqp.h>)
+#include <rabbitmq-c/amqp.h>
+#include <rabbitmq-c/tcp_socket.h>
+#else
+#include <amqp.h>
+#include <amqp_tcp_socket.h>
+#endif
+#include <fmt/format.h>
+#include <sys/time.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <random>
+#include <set>
+#include <span>
+
+#include "benchmarks/peers/contender.hpp"
+#include "benchmarks/peers/server_process.hpp"
+
+namespace peerq::bench::peers {
+
+namespace {
+
+/// Each connection uses one channel.
+constexpr amqp_channel_t amqp_channel = 1;
+constexpr std::size_t rabbitmq_nodes = 3;
+
+amqp_bytes_t amqp_bytes(std::string_view text) { return {text.size(), const_cast<char*>(text.data())}; }
+std::string_view text_of(amqp_bytes_t bytes) { return {static_cast<const char*>(bytes.bytes), bytes.len}; }
+
+void check_amqp(int status) {
+  if (status != AMQP_STATUS_OK) throw CannotMeasure(std::string("RabbitMQ: ") + amqp_error_string2(status));
+}
+
+void check_amqp(const amqp_rpc_reply_t& reply) {
+  if (reply.reply_type == AMQP_RESPONSE_NORMAL) return;
+  if (reply.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION) check_amqp(reply.library_error);
+  throw CannotMeasure("RabbitMQ closed the channel or the connection");
+}
+
+/// A connection with an open channel. **Errors** the members throw CannotMeasure.
+class AmqpConnection {
+ public:
+  explicit AmqpConnection(int port) : state_(amqp_new_connection(), &amqp_destroy_connection) {
+    check_amqp(amqp_socket_open(amqp_tcp_socket_new(get()), "127.0.0.1", port));
+    timeval limit{stall_limit.count(), 0};
+    check_amqp(amqp_set_rpc_timeout(get(), &limit));
+    check_amqp(
+        amqp_login(get(), "/", 0, AMQP_DEFAULT_FRAME_SIZE, 0, AMQP_SASL_METHOD_PLAIN, "guest", "guest"));
+    checked(amqp_channel_open(get(), amqp_channel));
+  }
+
+  amqp_connection_state_t get() const noexcept { return state_.get(); }
+
+  /// Returns the result of the request that has just been made, if it succeeded.
+  template <class Response>
+  Response checked(const Response* response) const {
+    check_amqp(amqp_get_rpc_reply(get()));
+    return *response;
+  }
+
+ private:
+  std::unique_ptr<amqp_connection_state_t_, decltype(&amqp_destroy_connection)> state_;
+};
+
+/// Three nodes that share nothing with any other RabbitMQ or Erlang on this machine.
+class RabbitmqNodes {
+ public:
+  explicit RabbitmqNodes(const Settings& settings) : servers_(settings, "rabbitmq") {
+    constexpr const char* variable = "PEERQ_BENCH_RABBITMQ";
+    program_ = server_program(settings, "rabbitmq-server", variable);
+    // A package's wrapper switches to the user and directories of the system's service; skip it.
+    if (const auto target = std::filesystem::canonical(program_);
+        target.filename() == "rabbitmq-script-wrapper") {
+      program_ = target.parent_path() / "rabbitmq-server";
+    }
+    const std::string epmd = environment_value(variable) ? "epmd" : (settings.servers / "epmd").string();
+    servers_.start("epmd", {epmd, "-address", "127.0.0.1", "-port", std::to_string(epmd_port_)});
+    std::random_device random;
+    const std::string cookie =
+        fmt::format("{:08X}{:08X}{:08X}{:08X}", random(), random(), random(), random());
+    for (std::size_t node = 0; node < rabbitmq_nodes; ++node) start(node, cookie);
+    for (const int port : ports_) servers_.retry([port] { const AmqpConnection probe(port); });
+  }
+
+  int first_port() const noexcept { return ports_.front(); }
+
+  /// Waits until every node stores a replica of the queue. Nodes that failed to form one cluster would
+  /// otherwise be measured without replication.
+  void await_replicas() const {
+    servers_.retry([this] {
+      for (std::size_t node = 0; node < rabbitmq_nodes; ++node) {
+        const std::filesystem::directory_iterator entries(servers_.home(name_of(node)) / "data" / "quorum" /
+                                                          name_of(node));
+        // The directory of a replica is named for its virtual host, "/", as 2F.
+        const auto is_replica = [](const auto& entry) {
+          return entry.path().filename().string().starts_with("2F");
+        };
+        if (std::none_of(begin(entries), end(entries), is_replica)) {
+          throw CannotMeasure(name_of(node) + " has no replica of the queue");
+        }
+      }
+    });
+  }
+
+ private:
+  static std::string name_of(std::size_t node) { return fmt::format("bench{}@localhost", node); }
+
+  void start(std::size_t node, const std::string& cookie) {
+    const std::string home = servers_.home(name_of(node));
+    ports_.at(node) = unused_port();
+    std::string configuration = fmt::format(
+        "listeners.tcp.1 = 127.0.0.1:{}\ncluster_formation.peer_discovery_backend = classic_config\n",
+        ports_.at(node));
+    for (std::size_t i = 0; i < rabbitmq_nodes; ++i) {
+      configuration += fmt::format("cluster_formation.classic_config.nodes.{} = {}\n", i + 1, name_of(i));
+    }
+    write_file(home + "/rabbitmq.conf", configuration);
+    write_file(home + "/enabled_plugins", "[].\n");
+    write_file(home + "/.erlang.cookie", "");
+    std::filesystem::permissions(home + "/.erlang.cookie", std::filesystem::perms::owner_all);
+    write_file(home + "/.erlang.cookie", cookie);
+    servers_.start(
+        name_of(node),
+        {fmt::format("ERL_EPMD_PORT={}", epmd_port_), "ERL_EPMD_ADDRESS=127.0.0.1",
+         // Unlike RabbitMQ's own settings, this also binds the helper nodes that it starts.
+         "ERL_AFLAGS=-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
+         "RABBITMQ_NODENAME=" + name_of(node), fmt::format("RABBITMQ_DIST_PORT={}", unused_port()),
+         // Three nodes share the processors, so they must not all pin their schedulers alike.
+         "RABBITMQ_SCHEDULER_BIND_TYPE=u", "RABBITMQ_CONF_ENV_FILE=" + home + "/rabbitmq-env.conf",
+         "RABBITMQ_CONFIG_FILE=" + home + "/rabbitmq.conf", "RABBITMQ_CONFIG_FILES=" + home + "/conf.d",
+         "RABBITMQ_ADVANCED_CONFIG_FILE=" + home + "/advanced.config",
+         "RABBITMQ_ENABLED_PLUGINS_FILE=" + home + "/enabled_plugins", "RABBITMQ_MNESIA_BASE=" + home,
+         "RABBITMQ_MNESIA_DIR=" + home + "/data", "RABBITMQ_LOG_BASE=" + home, "RABBITMQ_LOGS=-", program_});
+  }
+
+  Servers servers_;
+  std::filesystem::path program_;
+  int epmd_port_ = unused_port();
+  /// The AMQP port of each node.
+  std::array<int, rabbitmq_nodes> ports_{};
+};
+
+/// Both connections go to the node that declares the queue, which becomes its leader.
+class RabbitmqContender final : public Contender {
+ public:
+  explicit RabbitmqContender(const Settings& settings)
+      : nodes_(settings), producer_(nodes_.first_port()), consumer_(nodes_.first_port()) {
+    declare_queue();
+    nodes_.await_replicas();
+    producer_.checked(amqp_confirm_select(producer_.get(), amqp_channel));
+    // Room for two batches, so that one arrives while the other is acknowledged.
+    consumer_.checked(amqp_basic_qos(consumer_.get(), amqp_channel, 0, 2 * receive_batch, 0));
+  }
+
+  std::string version() override {
+    const amqp_table_t* properties = amqp_get_server_properties(producer_.get());
+    for (const auto& entry :
+         std::span(properties->entries, static_cast<std::size_t>(properties->num_entries))) {
+      if (text_of(entry.key) == "version") return std::string(text_of(entry.value.value.bytes));
+    }
+    throw CannotMeasure("RabbitMQ did not report its version");
+  }
+
+  void send(std::string_view body) override {
+    publish(body);
+    await_confirm();
+  }
+
+  void produce(Traffic& traffic) override {
+    for (;;) {
+      while (unconfirmed_.size() < send_window && traffic.sending()) publish(traffic.next_body());
+      if (unconfirmed_.empty()) return;
+      await_confirm();
+    }
+  }
+
+  void consume(Traffic& traffic) override {
+    const amqp_bytes_t tag = amqp_bytes("worker");
+    consumer_.checked(
+        amqp_basic_consume(consumer_.get(), amqp_channel, queue_, tag, 0, 0, 0, amqp_empty_table));
+    while (traffic.receiving()) {
+      std::size_t count = 0;
+      std::uint64_t last = 0;
+      for (; count < receive_batch; ++count) {
+        const auto delivery =
+            next_delivery(count == 0 ? receive_wait : std::chrono::milliseconds(0), traffic);
+        if (!delivery) break;
+        last = *delivery;
+      }
+      if (count > 0) check_amqp(amqp_basic_ack(consumer_.get(), amqp_channel, last, /*multiple=*/1));
+      traffic.count_deleted(count);
+    }
+    consumer_.checked(amqp_basic_cancel(consumer_.get(), amqp_channel, tag));
+  }
+
+  std::uint64_t depth() override { return declare_queue().message_count; }
+
+  void purge() override { producer_.checked(amqp_queue_purge(producer_.get(), amqp_channel, queue_)); }
+
+ private:
+  amqp_queue_declare_ok_t declare_queue() {
+    amqp_table_entry_t type{};
+    type.key = amqp_bytes("x-queue-type");
+    type.value.kind = AMQP_FIELD_KIND_UTF8;
+    type.value.value.bytes = amqp_bytes("quorum");
+    return producer_.checked(
+        amqp_queue_declare(producer_.get(), amqp_channel, queue_, 0, /*durable=*/1, 0, 0, {1, &type}));
+  }
+
+  void publish(std::string_view body) {
+    amqp_basic_properties_t properties{};
+    properties._flags = AMQP_BASIC_DELIVERY_MODE_FLAG;
+    properties.delivery_mode = AMQP_DELIVERY_PERSISTENT;
+    check_amqp(amqp_basic_publish(producer_.get(), amqp_channel, amqp_empty_bytes, queue_, 0, 0, &properties,
+                                  amqp_bytes(body)));
+    unconfirmed_.insert(unconfirmed_.end(), ++published_);
+  }
+
+  /// Waits for one confirm, which may cover several messages.
+  void await_confirm() {
+    amqp_maybe_release_buffers(producer_.get());
+    amqp_frame_t frame{};
+    timeval limit{stall_limit.count(), 0};
+    check_amqp(amqp_simple_wait_frame_noblock(producer_.get(), &frame, &limit));
+    if (frame.frame_type != AMQP_FRAME_METHOD || frame.payload.method.id != AMQP_BASIC_ACK_METHOD) {
+      throw CannotMeasure("RabbitMQ did not confirm a message");
+    }
+    const auto& ack = *static_cast<const amqp_basic_ack_t*>(frame.payload.method.decoded);
+    unconfirmed_.erase(ack.multiple != 0 ? unconfirmed_.begin() : unconfirmed_.lower_bound(ack.delivery_tag),
+                       unconfirmed_.upper_bound(ack.delivery_tag));
+  }
+
+  /// Counts the next message and returns its delivery tag, or nothing if none arrives within `wait` (< 1 s).
+  std::optional<std::uint64_t> next_delivery(std::chrono::microseconds wait, Traffic& traffic) {
+    amqp_maybe_release_buffers(consumer_.get());
+    amqp_envelope_t envelope{};
+    timeval limit{0, wait.count()};
+    const amqp_rpc_reply_t reply = amqp_consume_message(consumer_.get(), &envelope, &limit, 0);
+    if (reply.library_error == AMQP_STATUS_TIMEOUT) return std::nullopt;
+    check_amqp(reply);
+    traffic.count_received(text_of(envelope.message.body));
+    const std::uint64_t tag = envelope.delivery_tag;
+    amqp_destroy_envelope(&envelope);
+    return tag;
+  }
+
+  RabbitmqNodes nodes_;
+  AmqpConnection producer_;
+  AmqpConnection consumer_;
+  amqp_bytes_t queue_ = amqp_bytes("bench");
+  /// The number of messages published, which is the sequence number of the last one.
+  std::uint64_t published_ = 0;
+  std::set<std::uint64_t> unconfirmed_;
+};
+
+}  // namespace
+
+std::unique_ptr<Contender> start_rabbitmq_cluster(const Settings& settings) {
+  return std::make_unique<RabbitmqContender>(settings);
+}
+
+}  // namespace peerq::bench::peers

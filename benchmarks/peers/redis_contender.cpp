@@ -1,0 +1,160 @@
+// Redis as a contender: a stream with a consumer group, and an append-only file that is synced before every
+// reply.
+
+#include <fmt/format.h>
+#include <hiredis/hiredis.h>
+
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "benchmarks/peers/contender.hpp"
+#include "benchmarks/peers/server_process.hpp"
+
+namespace peerq::bench::peers {
+
+namespace {
+
+using RedisCommand = std::vector<std::string_view>;
+using RedisReply = std::unique_ptr<redisReply, decltype(&freeReplyObject)>;
+
+std::string_view text_of(const redisReply& reply) { return {reply.str, reply.len}; }
+
+const redisReply& element_of(const redisReply& reply, std::size_t index) {
+  if (index >= reply.elements) throw CannotMeasure("Redis: a reply has too few elements");
+  return *reply.element[index];
+}
+
+/// A connection that pipelines commands. **Errors** the members throw CannotMeasure, also for an error reply.
+class RedisConnection {
+ public:
+  explicit RedisConnection(int port) : context_(redisConnect("127.0.0.1", port), &redisFree) {
+    if (!context_) throw CannotMeasure("Redis: cannot allocate a connection");
+    check(context_->err == 0 ? redisSetTimeout(context_.get(), {stall_limit.count(), 0}) : REDIS_ERR);
+  }
+
+  /// Buffers a command; `reply` sends it.
+  void append(const RedisCommand& command) {
+    words_.clear();
+    sizes_.clear();
+    for (const std::string_view word : command) {
+      words_.push_back(word.data());
+      sizes_.push_back(word.size());
+    }
+    check(redisAppendCommandArgv(context_.get(), static_cast<int>(words_.size()), words_.data(),
+                                 sizes_.data()));
+  }
+  /// Waits for the next reply.
+  RedisReply reply() { return take(&redisGetReply); }
+  /// Returns the next reply if it has been read already, and null otherwise.
+  RedisReply buffered_reply() { return take(&redisGetReplyFromReader); }
+  RedisReply call(const RedisCommand& command) {
+    append(command);
+    return reply();
+  }
+
+ private:
+  void check(int status) const {
+    if (status != REDIS_OK) throw CannotMeasure(std::string("Redis: ") + context_->errstr);
+  }
+  RedisReply take(int (*get)(redisContext*, void**)) {
+    void* raw = nullptr;
+    check(get(context_.get(), &raw));
+    RedisReply taken(static_cast<redisReply*>(raw), &freeReplyObject);
+    if (taken && taken->type == REDIS_REPLY_ERROR)
+      throw CannotMeasure(fmt::format("Redis: {}", text_of(*taken)));
+    return taken;
+  }
+
+  std::unique_ptr<redisContext, decltype(&redisFree)> context_;
+  /// Scratch space of `append`.
+  std::vector<const char*> words_;
+  std::vector<std::size_t> sizes_;
+};
+
+class RedisContender final : public Contender {
+ public:
+  explicit RedisContender(const Settings& settings) : servers_(settings, "redis") {
+    const int port = unused_port();
+    servers_.start("server", {server_program(settings, "redis-server", "PEERQ_BENCH_REDIS"), "--bind",
+                              "127.0.0.1", "--port", std::to_string(port), "--appendonly", "yes",
+                              "--appendfsync", "always", "--save", ""});
+    servers_.retry([&] { producer_.emplace(port).call({"PING"}); });
+    consumer_.emplace(port);
+    producer_->call({"XGROUP", "CREATE", "bench", "workers", "0", "MKSTREAM"});
+  }
+
+  std::string version() override {
+    constexpr std::string_view label = "redis_version:";
+    const std::string info(text_of(*producer_->call({"INFO", "server"})));
+    const std::size_t begin = info.find(label) + label.size();
+    return info.substr(begin, info.find('\r', begin) - begin);
+  }
+
+  void send(std::string_view body) override { producer_->call({"XADD", "bench", "*", "body", body}); }
+
+  void produce(Traffic& traffic) override {
+    RedisCommand add{"XADD", "bench", "*", "body", ""};
+    for (std::size_t in_flight = 0;;) {
+      for (; in_flight < send_window && traffic.sending(); ++in_flight) {
+        add.back() = traffic.next_body();
+        producer_->append(add);
+      }
+      if (in_flight == 0) return;
+      for (RedisReply reply = producer_->reply(); reply; reply = producer_->buffered_reply()) --in_flight;
+    }
+  }
+
+  /// The two commands that delete a batch share a round trip, and so a sync, with the next read.
+  void consume(Traffic& traffic) override {
+    const std::string count = std::to_string(receive_batch);
+    const std::string wait = std::to_string(receive_wait.count());
+    bool deleting = false;
+    while (traffic.receiving()) {
+      consumer_->append({"XREADGROUP", "GROUP", "workers", "worker", "COUNT", count, "BLOCK", wait, "STREAMS",
+                         "bench", ">"});
+      if (deleting) finish_delete(traffic);
+      const RedisReply streams = consumer_->reply();
+      deleting = streams->elements > 0;
+      if (deleting) start_delete(element_of(element_of(*streams, 0), 1), traffic);
+    }
+    if (deleting) finish_delete(traffic);
+  }
+
+  std::uint64_t depth() override {
+    return static_cast<std::uint64_t>(producer_->call({"XLEN", "bench"})->integer);
+  }
+
+  void purge() override { producer_->call({"XTRIM", "bench", "MAXLEN", "0"}); }
+
+ private:
+  /// Counts the entries, each of the form [id, ["body", body]], and appends the commands that delete them.
+  void start_delete(const redisReply& entries, Traffic& traffic) {
+    RedisCommand acknowledge{"XACK", "bench", "workers"};
+    RedisCommand erase{"XDEL", "bench"};
+    for (const redisReply* entry : std::span(entries.element, entries.elements)) {
+      acknowledge.push_back(text_of(element_of(*entry, 0)));
+      erase.push_back(acknowledge.back());
+      traffic.count_received(text_of(element_of(element_of(*entry, 1), 1)));
+    }
+    consumer_->append(acknowledge);
+    consumer_->append(erase);
+  }
+
+  void finish_delete(Traffic& traffic) {
+    consumer_->reply();
+    traffic.count_deleted(static_cast<std::size_t>(consumer_->reply()->integer));
+  }
+
+  Servers servers_;
+  std::optional<RedisConnection> producer_;
+  std::optional<RedisConnection> consumer_;
+};
+
+}  // namespace
+
+std::unique_ptr<Contender> start_redis(const Settings& settings) {
+  return std::make_unique<RedisContender>(settings);
+}
+
+}  // namespace peerq::bench::peers

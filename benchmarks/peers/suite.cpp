@@ -1,0 +1,149 @@
+// The peers suite: peerq beside the disk, SQLite, Redis, RabbitMQ and NATS, on the same workloads.
+
+#include <fmt/format.h>
+
+#include <csignal>
+#include <functional>
+#include <vector>
+
+#include "benchmarks/peers/own_cases.hpp"
+#include "benchmarks/peers/workloads.hpp"
+
+namespace peerq::bench::peers {
+
+namespace {
+
+struct Workload {
+  const char* name;
+  const char* unit;
+  Kind kind;
+  double (*measure)(Contender& contender, double seconds);
+};
+
+constexpr Workload latency_workload{"latency", "us (p50)", Kind::latency, measure_latency};
+constexpr Workload sends_workload{"sends", "messages/s", Kind::rate, measure_sends};
+constexpr Workload lifecycle_workload{"lifecycle", "messages/s", Kind::rate, measure_lifecycle};
+
+/// A way to run peerq, and the system that it is compared with.
+struct Pairing {
+  const char* deployment;
+  std::unique_ptr<Contender> (*start_peerq)(const Settings& settings);
+  /// The other system, as named in the cases.
+  const char* other;
+  /// The other system and its durability, for the output.
+  const char* description;
+  std::unique_ptr<Contender> (*start_other)(const Settings& settings);
+  /// The workloads, each with the ratio that peerq should reach.
+  std::vector<std::pair<Workload, double>> targets;
+};
+
+std::vector<Pairing> pairings() {
+  return {{"embedded",
+           start_embedded_peerq,
+           "sqlite",
+           "SQLite (WAL, FULL)",
+           start_sqlite,
+           {{latency_workload, 1.4}, {sends_workload, 3}, {lifecycle_workload, 5}}},
+          {"tcp",
+           start_peerq_server,
+           "redis",
+           "Redis Streams (appendfsync always)",
+           start_redis,
+           {{latency_workload, 1}, {sends_workload, 3}, {lifecycle_workload, 2.5}}},
+          {"cluster",
+           start_peerq_cluster,
+           "rabbitmq",
+           "RabbitMQ (quorum queue)",
+           start_rabbitmq_cluster,
+           {{latency_workload, 2.5}, {sends_workload, 5}, {lifecycle_workload, 1}}},
+          {"cluster",
+           start_peerq_cluster,
+           "nats",
+           "NATS JetStream (no sync)",
+           start_nats_cluster,
+           {{sends_workload, 1.5}, {lifecycle_workload, 3}}}};
+}
+
+/// Measures for the given number of seconds and returns the figure.
+using Side = std::function<double(double seconds)>;
+
+/// Runs both sides in turn. The first round warms them up and is not counted.
+Rounds alternate(const Settings& settings, Kind kind, const Side& ours, const Side& theirs) {
+  const double seconds = settings.quick ? 0.5 : 2;
+  Rounds rounds(kind);
+  for (std::size_t round = 0; round <= settings.rounds(); ++round) {
+    await_idle_machine();
+    const double value = ours(seconds);
+    await_idle_machine();
+    const double floor = theirs(seconds);
+    if (round > 0) rounds.add(value, floor);
+  }
+  return rounds;
+}
+
+void run_against_disk(Session& session) {
+  const Case of{.suite = "peers",
+                .name = "embedded/latency/disk",
+                .unit = latency_workload.unit,
+                .floor = "write and fdatasync",
+                .target = 0.75};
+  if (!session.begins(of.name)) return;
+  const Settings& settings = session.settings();
+  const auto ours = start_embedded_peerq(settings);
+  session.report(of,
+                 alternate(
+                     settings, Kind::latency, [&](double seconds) { return measure_latency(*ours, seconds); },
+                     [&](double seconds) { return measure_disk(settings.data, seconds).percentile_us(50); }));
+}
+
+/// The systems start with the first selected case and stop after the last, so that no others run meanwhile.
+void run_pairing(Session& session, const Pairing& pairing) {
+  const Settings& settings = session.settings();
+  std::unique_ptr<Contender> ours;
+  std::unique_ptr<Contender> theirs;
+  for (const auto& entry : pairing.targets) {
+    const Workload& workload = entry.first;
+    Case of{.suite = "peers",
+            .name = fmt::format("{}/{}/{}", pairing.deployment, workload.name, pairing.other),
+            .unit = workload.unit,
+            .floor = pairing.description,
+            .target = entry.second};
+    if (!session.begins(of.name)) continue;
+    if (!theirs) theirs = pairing.start_other(settings);
+    if (!ours) ours = pairing.start_peerq(settings);
+    of.versions = {{"version", ours->version()}, {"floor_version", theirs->version()}};
+    session.report(
+        of, alternate(
+                settings, workload.kind, [&](double seconds) { return workload.measure(*ours, seconds); },
+                [&](double seconds) { return workload.measure(*theirs, seconds); }));
+  }
+}
+
+}  // namespace
+
+}  // namespace peerq::bench::peers
+
+namespace peerq::bench {
+
+void run_peers_suite(Session& session) {
+  std::signal(SIGPIPE, SIG_IGN);  // hiredis would otherwise end this process when its server dies.
+  // A server that is missing or fails does not keep the remaining cases from being measured.
+  std::vector<std::string> failures;
+  const auto attempt = [&](const char* name, const std::function<void()>& cases) {
+    try {
+      cases();
+    } catch (const std::exception& error) {
+      failures.push_back(fmt::format("the {} cases: {}", name, error.what()));
+    }
+  };
+  attempt("disk", [&] { peers::run_against_disk(session); });
+  for (const auto& pairing : peers::pairings()) {
+    attempt(pairing.other, [&] { peers::run_pairing(session, pairing); });
+  }
+  attempt("100B", [&] { peers::run_small_messages(session); });
+  attempt("tail-latency", [&] { peers::run_tail_latency(session); });
+  session.finish_suite();
+  if (!failures.empty()) throw CannotMeasure(fmt::format("{}", fmt::join(failures, "\n")));
+}
+
+}  // namespace peerq::bench

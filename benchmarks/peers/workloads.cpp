@@ -1,0 +1,133 @@
+#include "benchmarks/peers/workloads.hpp"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <fstream>
+#include <thread>
+
+#include "benchmarks/support/scratch.hpp"
+
+namespace peerq::bench::peers {
+
+namespace {
+
+template <class Operation>
+Latencies time_repeatedly(double seconds, Operation operation) {
+  Latencies latencies(1 << 16);
+  const auto begin = Clock::now();
+  do {
+    const auto start = Clock::now();
+    operation();
+    latencies.add(Clock::now() - start);
+  } while (seconds_since(begin) < seconds);
+  return latencies;
+}
+
+/// Polls, because RabbitMQ and NATS apply deletes after the consumer has moved on.
+void expect_depth(Contender& contender, std::uint64_t expected) {
+  const auto deadline = Clock::now() + stall_limit;
+  for (std::uint64_t depth = 0; (depth = contender.depth()) != expected;) {
+    if (Clock::now() > deadline) {
+      throw CannotMeasure(fmt::format("the queue holds {} messages instead of {}", depth, expected));
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+}
+
+void verify_and_purge(Contender& contender, std::uint64_t sent) {
+  expect_depth(contender, sent);
+  contender.purge();
+  expect_depth(contender, 0);
+}
+
+/// Runs one side of the traffic. If it throws, the other side stops too.
+void run_side(Contender& contender, void (Contender::*side)(Traffic&), Traffic& traffic) {
+  try {
+    (contender.*side)(traffic);
+  } catch (const std::exception& error) {
+    traffic.fail(error.what());
+  }
+}
+
+/// The clock ticks that all processors together have spent working since boot.
+std::uint64_t busy_ticks() {
+  std::ifstream statistics("/proc/stat");
+  std::string label;
+  std::uint64_t user = 0;
+  std::uint64_t nice = 0;
+  std::uint64_t system = 0;
+  statistics >> label >> user >> nice >> system;
+  return user + nice + system;
+}
+
+}  // namespace
+
+double measure_latency(Contender& contender, double seconds) {
+  const std::string body = random_body(default_body_bytes);
+  Latencies latencies = time_repeatedly(seconds, [&] { contender.send(body); });
+  verify_and_purge(contender, latencies.count());
+  return latencies.percentile_us(50);
+}
+
+double measure_sends(Contender& contender, double seconds) {
+  Traffic traffic(default_body_bytes, seconds);
+  contender.produce(traffic);
+  traffic.finish_sending();
+  const double rate = traffic.send_rate();
+  verify_and_purge(contender, traffic.sent());
+  return rate;
+}
+
+void run_producer_and_consumer(Contender& contender, Traffic& traffic) {
+  std::thread consumer([&] { run_side(contender, &Contender::consume, traffic); });
+  run_side(contender, &Contender::produce, traffic);
+  traffic.finish_sending();
+  consumer.join();
+  (void)traffic.lifecycle_rate();  // Reports a failed run before the depth is checked.
+  expect_depth(contender, 0);
+}
+
+double measure_lifecycle(Contender& contender, double seconds) {
+  Traffic traffic(default_body_bytes, seconds);
+  run_producer_and_consumer(contender, traffic);
+  return traffic.lifecycle_rate();
+}
+
+Latencies measure_disk(const std::filesystem::path& parent, double seconds) {
+  constexpr std::size_t file_bytes = 16 << 20;
+  const ScratchFolder folder(parent, "disk");
+  const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen((folder / "file").c_str(), "we"),
+                                                             &std::fclose);
+  if (!file) throw CannotMeasure("cannot create a file in " + folder.path().string());
+  const std::string body = random_body(default_body_bytes);
+  const int descriptor = fileno(file.get());
+  std::size_t offset = 0;
+  const auto write_next = [&] {
+    if (pwrite(descriptor, body.data(), body.size(), static_cast<off_t>(offset)) != std::ssize(body)) {
+      throw CannotMeasure("cannot write in " + folder.path().string());
+    }
+    offset = (offset + body.size()) % file_bytes;
+  };
+  const auto sync = [&] {
+    if (fdatasync(descriptor) != 0) throw CannotMeasure("cannot sync in " + folder.path().string());
+  };
+  // Unlike `fallocate`, real writes leave no metadata for the timed syncs to update.
+  for (std::size_t i = 0; i < file_bytes / body.size(); ++i) write_next();
+  sync();
+  return time_repeatedly(seconds, [&] {
+    write_next();
+    sync();
+  });
+}
+
+void await_idle_machine() {
+  for (int attempt = 0; attempt < 20; ++attempt) {
+    const std::uint64_t before = busy_ticks();
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    if (busy_ticks() - before <= 1) return;  // A tick is 10 ms.
+  }
+}
+
+}  // namespace peerq::bench::peers
