@@ -153,6 +153,7 @@ void repeat_sends(const std::vector<std::string>& arguments) {
   }
   const std::uint64_t after = process_status("RssAnon");
   say("memory_mib", static_cast<double>(after - std::min(after, before)) / 1024);
+  node.close().value();
 }
 
 void purge_beside(const std::vector<std::string>& arguments) {

@@ -23,6 +23,9 @@ namespace peerq::storage {
 /// The table of the bitmaps. It is not one of the engine's tables.
 inline constexpr auto erased_table = static_cast<engine::TableId>(57);
 
+/// Deletes count as scattered if a checkpoint has them in at least this many segments of 64 messages.
+inline constexpr std::size_t scattered_segments_default = 256;
+
 /// The marks of one span. It is stored only while it has a mark.
 struct ErasedSpan {
   /// The size of the keys of messages and payloads. Those of one span differ only in the last byte.

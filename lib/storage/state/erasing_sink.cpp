@@ -1,6 +1,7 @@
 #include "storage/state/erasing_sink.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"

@@ -79,7 +79,7 @@ bool DeltaBudget::exceeded() const noexcept {
 /// any table. The constant share lets merges finish while nothing is added. Merging frees at least the space
 /// that it takes, but only later, so it may take no more than an eighth of what is available.
 MergeLimits DeltaBudget::merge_limits(std::uint64_t run_bytes) {
-  const std::uint64_t step_bytes = limits_.freeze_bytes / 4;
+  const std::uint64_t step_bytes = limits_.freeze_bytes / 8;
   const std::uint64_t wanted = step_bytes + 8 * run_bytes;
   return {available_bytes_ ? std::min(wanted, available_bytes_() / 8) : wanted, step_bytes};
 }

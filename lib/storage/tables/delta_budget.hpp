@@ -10,6 +10,7 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "storage/runs/run_merge.hpp"
+#include "storage/state/erased_rows.hpp"
 #include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
@@ -30,7 +31,7 @@ struct DeltaLimits {
   /// The page size of the state file.
   std::size_t page_size = 4096;
   /// Scattered deletes are deferred (erased_rows.hpp) if a checkpoint has them in this many segments.
-  std::size_t scattered_segments = 256;
+  std::size_t scattered_segments = scattered_segments_default;
 
   /// The limits for a memory budget and a disk of `capacity` bytes (0 = unlimited).
   static DeltaLimits of(std::size_t memory_budget, std::uint64_t capacity,

@@ -16,6 +16,7 @@
 #include "storage/integrity/bucket_checksum.hpp"
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/runs/run_tables.hpp"
+#include "storage/state/erased_rows.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/tables/hashed_table.hpp"
 #include "storage/tables/ordered_table.hpp"
@@ -169,7 +170,7 @@ class DeltaLevel {
   std::size_t memory() const {
     std::size_t sum = messages_.memory() + payloads_.memory() + retained_.bytes() + heap_bytes_;
     OrderedRows::for_each([&]<class Row>() {
-      sum += table<Row>().memory();
+      sum += table<Row>().memory() + (is_in_runs(Row::table) ? table<Row>().size() * run_entry_overhead : 0);
       return true;
     });
     return sum;
@@ -182,11 +183,8 @@ class DeltaLevel {
   std::size_t dirty_pages(std::uint64_t payload_pages_per_row, const PagesOf& pages_of,
                           std::size_t page_size = 4096) const {
     const std::size_t rows_per_page = page_size / usual_row_size;
-    // Beyond a few hundred segments, tombstones either share pages or are deferred.
-    const std::size_t erased =
-        std::min(messages_.valueless_count() + payloads_.valueless_count(), 512 + payloads_erased_ / 32);
-    std::size_t sum = messages_.valued_count() + payloads_.valued_count() + erased +
-                      payload_bytes_ / page_size + payloads_erased_ * payload_pages_per_row / 1024;
+    std::size_t sum = messages_.valued_count() + payloads_.valued_count() + payload_bytes_ / page_size +
+                      erased_pages(payload_pages_per_row);
     std::size_t all_scattered = 0;
     OrderedRows::for_each([&]<class Row>() {
       const auto& rows = table<Row>();
@@ -261,6 +259,8 @@ class DeltaLevel {
   };
 
   static constexpr std::size_t payload_overhead = 48;
+  /// What an entry takes again while a checkpoint sorts it and builds its run.
+  static constexpr std::size_t run_entry_overhead = 96;
   static constexpr std::size_t usual_row_size = 128;
 
   template <class Row>
@@ -270,6 +270,18 @@ class DeltaLevel {
   template <class Row>
   const Holder<Row>& table() const noexcept {
     return ordered_;
+  }
+
+  /// Estimates the pages that erasing messages and payloads makes dirty. Beyond `scattered_segments_default`,
+  /// tombstones either share pages or are deferred. Up to there, each may hit another page of its segment.
+  std::size_t erased_pages(std::uint64_t payload_pages_per_row) const noexcept {
+    const std::size_t segments = std::min(messages_.valueless_count() + payloads_.valueless_count(),
+                                          2 * scattered_segments_default + payloads_erased_ / 32);
+    const std::size_t spanned_rows = std::min(payloads_.valueless_count(), scattered_segments_default) *
+                                     SegmentTable<SharedBytes>::segment_size;
+    const std::size_t scattered =
+        std::min<std::size_t>(payloads_erased_, spanned_rows * payload_pages_per_row / 1024);
+    return segments + std::max<std::size_t>(scattered, payloads_erased_ * payload_pages_per_row / 1024);
   }
 
   template <class Position>
