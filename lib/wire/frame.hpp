@@ -46,6 +46,9 @@ struct FramePrefix {
 };
 static_assert(sizeof(FramePrefix) == word_size);
 
+/// The version of the entry in a call. It is fixed for protocol version 1, so that older peers can read it.
+inline constexpr std::uint16_t call_entry_version = 3;
+
 /// A smaller payload is copied: a part of its own costs more, here and in every transport.
 inline constexpr std::size_t shared_size_min = 1024;
 
@@ -104,7 +107,10 @@ class FrameBuffer {
   }
 
   std::vector<SharedBytes> finish() {
-    close_part();
+    if (end_ != begin_) {
+      const Bytes last = buffer_.bytes().subspan(begin_, end_ - begin_);
+      parts_.push_back(last.size() == buffer_.size() ? std::move(buffer_) : buffer_.slice(last));
+    }
     return std::move(parts_);
   }
 

@@ -13,6 +13,9 @@ namespace peerq::wire {
 /// Words that the head will most likely take, its root pointer too.
 std::size_t guess_words(const port::Answer& answer) noexcept;
 
+/// Whether the answer has a field that goes into `Shown`.
+bool shows(const port::Answer& answer) noexcept;
+
 /// Everything but payloads.
 void write_answer(schema::Answer::Builder to, const port::Answer& answer);
 

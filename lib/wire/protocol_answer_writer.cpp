@@ -185,12 +185,6 @@ void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
   to.setRefusesSends(!usage.accepts_sends);
 }
 
-bool shows(const port::Answer& answer) noexcept {
-  return !answer.configs.empty() || answer.facts || answer.page || answer.explanation || answer.groups ||
-         answer.redrive || !answer.schedules.empty() || answer.outcome || answer.usage ||
-         !answer.users.empty();
-}
-
 void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (!answer.configs.empty()) {
     auto configs = to.initConfigs(list_size(answer.configs));
@@ -210,6 +204,12 @@ void write_shown(Shown::Builder to, const port::Answer& answer) {
 }
 
 }  // namespace
+
+bool shows(const port::Answer& answer) noexcept {
+  return !answer.configs.empty() || answer.facts || answer.page || answer.explanation || answer.groups ||
+         answer.redrive || !answer.schedules.empty() || answer.outcome || answer.usage ||
+         !answer.users.empty();
+}
 
 std::size_t guess_words(const port::Answer& answer) noexcept {
   const auto& items = answer.reply.items;

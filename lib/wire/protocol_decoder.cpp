@@ -15,6 +15,7 @@
 #include "wire/peer_words.hpp"
 #include "wire/protocol.hpp"
 #include "wire/protocol_answer.hpp"
+#include "wire/protocol_plain.hpp"
 #include "wire/protocol_reading.hpp"
 
 namespace peerq::wire {
@@ -152,6 +153,7 @@ class MessageDecoder final : public port::FrameDecoder {
  private:
   Result<port::DecodedFrame> decode(const Frame& frame, SharedBytes whole);
   void read(const Frame& frame);
+  bool read_plain(const Frame& frame);
   void read_forwarded(PrincipalId principal, const SharedBytes& call);
   template <class Reader>
   void read_call(Reader from, port::Call& call);
@@ -161,6 +163,7 @@ class MessageDecoder final : public port::FrameDecoder {
   port::ProtocolMessage message_;
   std::unique_ptr<port::EntryDecoder> entries_ = make_entry_decoder(PayloadsAs::shares, 1);
   std::vector<port::LeaseProof> proofs_;
+  PlainSend plain_send_;
   bool has_entry_ = false;
 };
 
@@ -200,6 +203,7 @@ void MessageDecoder::release() {
 
 /// An empty entry is none: what the decoder of entries held is gone.
 void MessageDecoder::release_entry() {
+  plain_send_.payload = {};
   if (std::exchange(has_entry_, false)) static_cast<void>(entries_->decode({}));
 }
 
@@ -232,10 +236,18 @@ void read_conditions(schema::GuardedCall::Reader from, port::Call& call) {
   call.first_sent_at = {from.getFirstSentNs()};
 }
 
+bool MessageDecoder::read_plain(const Frame& frame) {
+  if (frame.kind == FrameKind::call)
+    return decode_plain(frame.head, frame.rest, message_.emplace<port::Call>(), plain_send_);
+  return frame.kind == FrameKind::answer &&
+         decode_plain(frame.head, frame.rest, message_.emplace<port::Answer>());
+}
+
 void MessageDecoder::read(const Frame& frame) {
+  release_entry();
+  if (read_plain(frame)) return;
   SegmentReader head(frame.head);
   const std::size_t words = frame.head.size() / word_size;
-  if (frame.kind != FrameKind::call) release_entry();
   switch (frame.kind) {
     case FrameKind::hello:
       return read_hello(head_alone<schema::Hello>(head, frame), message_.emplace<port::Hello>());

@@ -13,6 +13,7 @@
 #include "wire/peer_words.hpp"
 #include "wire/protocol.hpp"
 #include "wire/protocol_answer.hpp"
+#include "wire/protocol_plain.hpp"
 
 namespace peerq::wire {
 
@@ -106,9 +107,6 @@ void write_ask(schema::Ask::Builder to, const port::Ask& ask) {
   to.setStaleOk(ask.stale_ok);
   if (ask.question == port::Question::page) write_request(to.initPage(), ask.page);
 }
-
-/// Goes with version 1 of the protocol, so that a peer of an older library reads what is passed on to it.
-constexpr std::uint16_t call_entry_version = 3;
 
 /// The command is an entry of its own, whose payloads the frame ends with.
 std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Command& command) {
@@ -254,6 +252,7 @@ struct Encoder {
     return call.principal ? forwarded(*call.principal, encode_call(call)) : encode_call(call);
   }
   static std::vector<SharedBytes> encode_call(const port::Call& call) {
+    if (auto parts = encode_plain(call); !parts.empty()) return parts;
     if (const auto* command = std::get_if<engine::Command>(&call.body)) return encode_command(call, *command);
     const auto& ask = std::get<port::Ask>(call.body);
     const std::size_t blobs = ask.name.size() + ask.after.size() + 64;
@@ -263,6 +262,7 @@ struct Encoder {
     });
   }
   std::vector<SharedBytes> operator()(const port::Answer& answer) const {
+    if (auto parts = encode_plain(answer); !parts.empty()) return parts;
     if (answer.cluster) {
       const std::size_t blobs = guess_words(*answer.cluster) * word_size;
       return head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, [&](auto to) {
