@@ -17,6 +17,14 @@ constexpr int turns_max = 16;
 /// Until what has come in time is read, when much else has come too.
 constexpr auto late_look_interval = std::chrono::milliseconds(500);
 
+Result<void> check_frame(std::span<const SharedBytes> parts) {
+  const std::size_t size = size_of(parts);
+  if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
+  if (size > std::numeric_limits<std::uint32_t>::max())
+    return Error(errc::invalid_argument, "cannot send a frame of 4 GiB or more");
+  return {};
+}
+
 }  // namespace
 
 Link::Link(std::shared_ptr<Loop> loop, Options options)
@@ -40,12 +48,20 @@ void Link::post(Turn turn) {
 }
 
 Result<void> Link::send(std::span<const SharedBytes> parts) {
-  std::size_t size = 0;
-  for (const SharedBytes& part : parts) size += part.size();
-  if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
-  if (size > std::numeric_limits<std::uint32_t>::max())
-    return Error(errc::invalid_argument, "cannot send a frame of 4 GiB or more");
-  switch (queue_.push(parts, size, loop_->runs_caller())) {
+  if (auto valid = check_frame(parts); !valid) return valid;
+  return perform(queue_.push(parts));
+}
+
+Result<void> Link::send_all(std::span<const std::vector<SharedBytes>> frames) {
+  if (frames.empty()) return {};
+  for (const auto& parts : frames) {
+    if (auto valid = check_frame(parts); !valid) return valid;
+  }
+  return perform(queue_.push_all(frames));
+}
+
+Result<void> Link::perform(SendQueue::Action action) {
+  switch (action) {
     case SendQueue::Action::none: break;
     case SendQueue::Action::write_now:
       // If the write fails, the loop's next attempt gets the same error.
@@ -164,19 +180,25 @@ void Link::read_turn() {
   post(&Link::read_turn);
 }
 
-/// Hands over what has come. False when reading stops here.
+/// Passes the complete frames to the handler as one burst, and returns whether reading goes on.
 bool Link::deliver() {
-  while (!is_cancelled_.load() && !is_paused_.load()) {
+  Result<std::optional<SharedBytes>> frame = std::optional<SharedBytes>();
+  bool has_burst = false;
+  bool is_stopped = false;
+  for (;;) {
+    is_stopped = is_cancelled_.load() || is_paused_.load();
+    if (is_stopped) break;
     splitter_.allow_frames(frame_bytes_max_.load());
-    auto frame = splitter_.next();
-    if (!frame) return fail(frame.error()), false;
-    if (!*frame) {
-      if (std::exchange(has_new_bytes_, false) && splitter_.is_inside_frame()) handler_->on_partial_frame();
-      return true;
-    }
+    frame = splitter_.next();
+    if (!frame || !*frame) break;
+    if (!std::exchange(has_burst, true)) handler_->on_burst_begin();
     handler_->on_frame(std::move(**frame));
   }
-  return is_reading_ = false;
+  if (has_burst) handler_->on_burst_end();
+  if (is_stopped) return is_reading_ = false;
+  if (!frame) return fail(frame.error()), false;
+  if (std::exchange(has_new_bytes_, false) && splitter_.is_inside_frame()) handler_->on_partial_frame();
+  return true;
 }
 
 void Link::stream_ended() {

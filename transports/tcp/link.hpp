@@ -10,6 +10,7 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "loop.hpp"
 #include "os/close_on_fork.hpp"
@@ -43,6 +44,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   std::shared_ptr<port::Connection> for_user();
 
   Result<void> send(std::span<const SharedBytes> parts) override;
+  Result<void> send_all(std::span<const std::vector<SharedBytes>> frames) override;
   std::size_t unsent_bytes() const noexcept override { return queue_.unsent_bytes(); }
   void pause_reading() override { is_paused_.store(true); }
   void resume_reading() override;
@@ -85,6 +87,7 @@ class Link final : public port::Connection, public Member, public std::enable_sh
 
   // Any thread.
   void post(Turn turn);
+  Result<void> perform(SendQueue::Action action);
 
   // The loop's thread.
   void wait(Socket::wait_type readiness, Turn turn);

@@ -6,12 +6,16 @@ namespace peerq::tcp {
 
 namespace {
 
-/// A frame that follows a write this closely is part of a burst, which the loop writes in batches.
+/// A frame that follows a write this closely is likely to be followed by more, which the loop writes in
+/// batches.
 constexpr auto stream_gap = std::chrono::microseconds(10);
 
 }  // namespace
 
-SendQueue::Action SendQueue::push(std::span<const SharedBytes> parts, std::size_t size, bool is_on_loop) {
+template <class Frames>
+SendQueue::Action SendQueue::push_frames(const Frames& frames) {
+  std::size_t size = 0;
+  for (const auto& parts : frames) size += size_of(parts);
   const std::lock_guard lock(mutex_);
   if (refuses_frames_) return Action::refuse;
   const std::size_t unsent = unsent_bytes() + size;
@@ -19,16 +23,23 @@ SendQueue::Action SendQueue::push(std::span<const SharedBytes> parts, std::size_
     refuses_frames_ = true;
     return Action::overflow;
   }
-  incoming_.push(parts, size);
+  for (const auto& parts : frames) incoming_.push(parts, size_of(parts));
   unsent_bytes_.store(unsent, std::memory_order_relaxed);
   if (unsent > limits_.unsent_bytes_low) was_above_low_ = true;
   if (!is_open_ || has_writer_) return Action::none;
   has_writer_ = true;
-  // Frames that a handler sends go out together when the loop's current turn has ended.
-  if (is_on_loop || std::chrono::steady_clock::now() - last_write_ < stream_gap) return Action::write_on_loop;
+  if (std::chrono::steady_clock::now() - last_write_ < stream_gap) return Action::write_on_loop;
   is_direct_ = true;
   std::swap(incoming_, outgoing_);
   return Action::write_now;
+}
+
+SendQueue::Action SendQueue::push(std::span<const SharedBytes> parts) {
+  return push_frames(std::array{parts});
+}
+
+SendQueue::Action SendQueue::push_all(std::span<const std::vector<SharedBytes>> frames) {
+  return push_frames(frames);
 }
 
 void SendQueue::open() {

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <mutex>
 #include <span>
+#include <vector>
 
 #include "frame_queue.hpp"
 #include "peerq/port/transport.hpp"
@@ -42,8 +43,10 @@ class SendQueue {
   explicit SendQueue(const port::ConnectionLimits& limits) noexcept : limits_(limits) {}
 
   std::size_t unsent_bytes() const noexcept { return unsent_bytes_.load(std::memory_order_relaxed); }
-  /// Queues a frame of `size` bytes, the sum of the parts. `is_on_loop`: the caller is the loop's thread.
-  Action push(std::span<const SharedBytes> parts, std::size_t size, bool is_on_loop);
+  /// Queues one frame.
+  Action push(std::span<const SharedBytes> parts);
+  /// Queues all of the frames or none.
+  Action push_all(std::span<const std::vector<SharedBytes>> frames);
   /// Allows writing, and makes the caller the writer.
   void open();
   /// Makes the caller the writer, and returns true, if there is none.
@@ -62,6 +65,9 @@ class SendQueue {
   Progress end_loop_write(const Step& step);
 
  private:
+  template <class Frames>
+  Action push_frames(const Frames& frames);
+
   const port::ConnectionLimits limits_;
   /// Changed only under the lock.
   std::atomic<std::size_t> unsent_bytes_{0};

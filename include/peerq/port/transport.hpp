@@ -85,6 +85,10 @@ class ConnectionHandler {
   /// More bytes of an incomplete frame have arrived. A transport on which a frame can take long should call
   /// this: it lets a follower tell a leader that is sending a large entry from one that is dead.
   virtual void on_partial_frame() {}
+  /// A transport may enclose the `on_frame` calls for frames that arrived together in these two calls, with
+  /// no other call in between. The handler can then process the frames as one batch.
+  virtual void on_burst_begin() {}
+  virtual void on_burst_end() {}
 };
 
 /// A bidirectional connection that carries frames.
@@ -132,6 +136,15 @@ class Connection {
   /// Returns the bytes received, including those of an incomplete frame. While the count grows, the remote
   /// side is alive, however long the frame takes. Returns 0 if the transport only receives complete frames.
   virtual std::uint64_t received_bytes() const noexcept { return 0; }
+
+  /// Sends each element as `send` does, with as few system calls as possible. After an error, some of the
+  /// first frames may have been sent.
+  virtual Result<void> send_all(std::span<const std::vector<SharedBytes>> frames) {
+    for (const auto& parts : frames) {
+      if (auto sent = send(parts); !sent) return sent;
+    }
+    return {};
+  }
 };
 
 /// Called on the transport's thread for each new connection. Returns its handler, or null to refuse it.
