@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "node/certain_task.hpp"
+#include "node/completion_batch.hpp"
 
 namespace peerq::node {
 namespace {
@@ -33,6 +34,7 @@ class HandlerScope {
 }  // namespace
 
 void complete(port::Executor& executor, Done& done) {
+  CompletionBatch batch;
   Done callbacks;
   for (auto& request : done) {
     if (request->on_done && !request->inline_done) {

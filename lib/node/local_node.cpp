@@ -65,6 +65,16 @@ void LocalNode::submit(RequestPointer request) {
   strand.post(std::move(request));
 }
 
+void LocalNode::submit_all(std::span<RequestPointer> requests) {
+  std::vector<Strand*> strands;
+  for (RequestPointer& request : requests) {
+    Strand* const strand = &parts_->shard(strand_of(*request)).strand;
+    strand->mailbox().push(std::move(request));
+    if (std::ranges::find(strands, strand) == strands.end()) strands.push_back(strand);
+  }
+  parts_->shared.scheduler.poke(strands);
+}
+
 void LocalNode::call(const RequestPointer& request) {
   parts_->shared.scheduler.call(parts_->shard(strand_of(*request)).strand, request);
 }

@@ -27,6 +27,7 @@ class LocalNode final : public Service,
   Result<void> recover();
 
   void submit(RequestPointer request) override;
+  void submit_all(std::span<RequestPointer> requests) override;
   void call(const RequestPointer& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override;
   void cancel(Cancellation cancellation) override;

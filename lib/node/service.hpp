@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 
 #include "node/request.hpp"
 #include "peerq/port/calendar.hpp"
@@ -35,6 +36,10 @@ class Service {
 
   /// Starts a request; `on_done` reports its end. Never blocks.
   virtual void submit(RequestPointer request) = 0;
+  /// Starts the requests in their order, and moves from them. Never blocks.
+  virtual void submit_all(std::span<RequestPointer> requests) {
+    for (RequestPointer& request : requests) submit(std::move(request));
+  }
   /// Starts a request and blocks until it is finished.
   virtual void call(const RequestPointer& request) = 0;
   /// Blocks until `word` is not 0. Whoever changes it must wake it through the executor.

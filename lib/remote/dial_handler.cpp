@@ -30,6 +30,14 @@ void DialHandler::on_frame(SharedBytes frame) {
   if (error.code != errc::ok) listener->on_end(config_.link, error);
 }
 
+void DialHandler::on_burst_begin() {
+  if (const auto listener = listener_.lock()) listener->on_burst_begin(config_.link);
+}
+
+void DialHandler::on_burst_end() {
+  if (const auto listener = listener_.lock()) listener->on_burst_end(config_.link);
+}
+
 void DialHandler::on_writable() {
   if (const auto listener = listener_.lock()) listener->on_writable();
 }

@@ -28,6 +28,9 @@ class DialListener {
   /// Any message but a greeting, welcome or refusal, even before the welcome. An error ends the link;
   /// otherwise a ping is answered afterwards.
   virtual Error on_message(std::uint64_t link, port::ProtocolMessage& message) = 0;
+  /// These enclose messages that arrived together, if the transport knows that.
+  virtual void on_burst_begin(std::uint64_t /*link*/) {}
+  virtual void on_burst_end(std::uint64_t /*link*/) {}
   virtual void on_writable() {}
   /// The connection has ended, or has failed and is for the owner to cancel. In that case further calls
   /// follow, and the first has the cause.
@@ -55,6 +58,8 @@ class DialHandler final : public port::ConnectionHandler {
 
   void on_open() override;
   void on_frame(SharedBytes frame) override;
+  void on_burst_begin() override;
+  void on_burst_end() override;
   void on_writable() override;
   void on_end(const Error& why) override;
 

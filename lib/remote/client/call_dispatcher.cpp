@@ -19,6 +19,14 @@ using node::Request;
 constexpr auto election_patience = std::chrono::seconds(5);
 /// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
 constexpr auto blocked_after = std::chrono::seconds(3);
+/// A send lingers only behind so many unanswered sends, and for at most this time.
+constexpr std::size_t linger_behind_min = 16;
+constexpr auto linger_max = std::chrono::milliseconds(1);
+
+bool is_small_send(const Request& request) {
+  const auto* send = request.as<node::SendRequest>();
+  return send != nullptr && send->items.size() == 1 && send->payload_bytes <= CallBatch::small_send_bytes_max;
+}
 
 /// Whether a repeat would apply the change again. Deleting a message is idempotent (S34). The catalog has no
 /// sessions: its changes have ids and a guard instead (`node::ChangeGuard`).
@@ -75,7 +83,8 @@ void CallDispatcher::enqueue(PendingCall& call) {
   const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
   call.is_unrepeatable = lacks_sequence && !has_session;
   auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
-  queue.insert(std::lower_bound(queue.begin(), queue.end(), call.number), call.number);
+  const bool is_youngest = queue.empty() || queue.back() < call.number;
+  queue.insert(is_youngest ? queue.end() : std::ranges::lower_bound(queue, call.number), call.number);
   next_expiry_ = std::min(next_expiry_, expires_at(call));
   timer_.fire_by(next_expiry_);
 }
@@ -97,12 +106,38 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
   return true;
 }
 
+/// As with Nagle's algorithm, a server that has much to do loses nothing by getting the next calls later. At
+/// most a third of the pending sends linger, so it never runs out of work. Other calls do not count, because
+/// an idle server may have any number of long polls.
+bool CallDispatcher::may_linger(const Request& request) {
+  const std::size_t unsent = unsent_count();
+  const std::size_t in_flight = calls_.send_count() - std::min(unsent, calls_.send_count());
+  const bool is_worth_a_write = unsent >= std::min(in_flight / 2, CallBatch::calls_max);
+  if (in_flight < linger_behind_min || is_worth_a_write || request.holds_caller || !is_small_send(request))
+    return false;
+  if (linger_until_ == SteadyTime::never()) linger_until_ = clock_.steady() + linger_max;
+  timer_.fire_by(linger_until_);
+  return true;
+}
+
+bool CallDispatcher::end_linger(SteadyTime now) noexcept {
+  if (linger_until_ > now) return false;
+  linger_until_ = SteadyTime::never();
+  return true;
+}
+
 CallBatch CallDispatcher::take_batch(std::uint64_t features, bool holds_calls, node::Done& done) {
   CallBatch batch;
-  const std::size_t limit = holds_calls ? 0 : CallBatch::calls_max;
-  while (!sendable_.empty() && batch.calls.size() < limit) take_front(sendable_, features, batch, done);
-  while (!unsequenced_.empty() && batch.calls.size() < limit && session_.can_assign(calls_))
-    take_front(unsequenced_, features, batch, done);
+  linger_until_ = SteadyTime::never();
+  if (!holds_calls) batch.calls.reserve(std::min(unsent_count(), CallBatch::calls_max));
+  // The older call goes first, so that none overtakes a send that has lingered.
+  while (!holds_calls && !batch.is_full()) {
+    const bool is_older =
+        !unsequenced_.empty() && (sendable_.empty() || unsequenced_.front() < sendable_.front());
+    auto& queue = is_older && session_.can_assign(calls_) ? unsequenced_ : sendable_;
+    if (queue.empty()) break;
+    take_front(queue, features, batch, done);
+  }
   batch.cancels.swap(cancels_);
   return batch;
 }
@@ -127,6 +162,7 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, std::uint64_t 
   }
   if (&queue == &unsequenced_) session_.assign(*call);
   call->sent = true;
+  if (!is_small_send(request)) ++batch.large_calls;
   batch.calls.emplace_back(call->number, call->request);
 }
 

@@ -26,13 +26,20 @@ namespace peerq::remote {
 
 /// What is to be written to the connection next.
 struct CallBatch {
-  /// So few that the largest calls together cannot overflow the connection's send buffer.
-  static constexpr std::size_t calls_max = 4;
+  /// The limits keep a batch from overflowing the connection's send buffer. Every call counts as large,
+  /// except a send of one message of up to `small_send_bytes_max`.
+  static constexpr std::size_t calls_max = 128;
+  static constexpr std::size_t large_calls_max = 4;
+  static constexpr std::size_t small_send_bytes_max = 16 * 1024;
 
   /// Each request with its call number.
   std::vector<std::pair<std::uint64_t, std::shared_ptr<node::Request>>> calls;
   /// Each refers to a call that was sent earlier or is in `calls`.
   std::vector<port::CancelCall> cancels;
+  /// How many of `calls` are large.
+  std::size_t large_calls = 0;
+
+  bool is_full() const noexcept { return calls.size() == calls_max || large_calls == large_calls_max; }
 };
 
 /// Methods append finished requests to `done`, for the owner to complete.
@@ -50,6 +57,13 @@ class CallDispatcher {
   /// Fails an unsent call with `code`. For a call in flight it queues a cancellation, and the server decides
   /// the outcome. Returns false if the request is not pending.
   bool cancel(node::Request& request, errc code, bool may_ask_again, node::Done& done);
+
+  /// Whether the request that was just added may wait for the next ones, to be written together with them. It
+  /// then leaves with the next batch, which the owner takes after any answer or when `end_linger` says so.
+  bool may_linger(const node::Request& request);
+  /// Returns whether the time for lingering has ended.
+  bool end_linger(SteadyTime now) noexcept;
+  bool has_unsent() const noexcept { return unsent_count() != 0 || !cancels_.empty(); }
 
   /// Marks the next calls as sent, and returns them with all cancellations. Requires a connection that is
   /// logged in; `features` are its server's. With `holds_calls`, returns only cancellations.
@@ -86,9 +100,12 @@ class CallDispatcher {
   /// Servers do not report that a send waits for capacity in its queue, so a slow one is assumed to. Returns
   /// the observer of each such send, once. When notified it reads further calls, which may free the capacity.
   Blocked take_blocked(SteadyTime now);
-  SteadyTime next_deadline() const noexcept { return std::min(next_expiry_, backoff_.next_deadline()); }
+  SteadyTime next_deadline() const noexcept {
+    return std::min({next_expiry_, linger_until_, backoff_.next_deadline()});
+  }
 
  private:
+  std::size_t unsent_count() const noexcept { return sendable_.size() + unsequenced_.size(); }
   void enqueue(PendingCall& call);
   void take_front(std::deque<std::uint64_t>& queue, std::uint64_t features, CallBatch& batch,
                   node::Done& done);
@@ -110,6 +127,8 @@ class CallDispatcher {
   std::vector<port::CancelCall> cancels_;
   /// No call expires before this time.
   SteadyTime next_expiry_ = SteadyTime::never();
+  /// When the calls that linger must be sent; never if none has since the last batch.
+  SteadyTime linger_until_ = SteadyTime::never();
 };
 
 }  // namespace peerq::remote

@@ -36,23 +36,31 @@ Error CallTable::check_capacity(const node::Request& request) const {
 }
 
 PendingCall& CallTable::add(std::shared_ptr<node::Request> request) {
-  PendingCall& call = calls_[next_number_];
+  PendingCall& call = calls_.try_emplace(calls_.end(), next_number_)->second;
   call.number = request->sent_number = next_number_++;
   call.sent_before = request->may_have_happened;
   call.bytes = memory_of(*request);
+  call.is_send = request->kind == node::Kind::send;
+  if (call.is_send) ++send_count_;
   call.request = std::move(request);
   bytes_ += call.bytes;
   return call;
 }
 
+/// Most answers are for the oldest call.
+CallTable::Calls::iterator CallTable::locate(std::uint64_t number) noexcept {
+  return !calls_.empty() && calls_.begin()->first == number ? calls_.begin() : calls_.find(number);
+}
+
 PendingCall* CallTable::find(std::uint64_t number) noexcept {
-  const auto found = calls_.find(number);
+  const auto found = locate(number);
   return found == calls_.end() ? nullptr : &found->second;
 }
 
 void CallTable::erase(const PendingCall& call) {
   bytes_ -= call.bytes;
-  calls_.erase(calls_.find(call.number));
+  if (call.is_send) --send_count_;
+  calls_.erase(locate(call.number));
 }
 
 void CallTable::fail(PendingCall& call, Error error, node::Done& done) {

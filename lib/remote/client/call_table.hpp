@@ -15,6 +15,8 @@ struct PendingCall {
   /// Rises in the order of submission, and stays the same when the call is resent.
   std::uint64_t number = 0;
   std::shared_ptr<node::Request> request;
+  /// Stored because `request` is moved out before the call is erased.
+  bool is_send = false;
   /// The call is in flight on the current connection, which is therefore logged in.
   bool sent = false;
   /// An earlier attempt may have taken effect.
@@ -68,6 +70,8 @@ class CallTable {
   void fail_all(const Error& error, node::Done& done);
 
   bool empty() const noexcept { return calls_.empty(); }
+  /// How many of the calls are sends.
+  std::size_t send_count() const noexcept { return send_count_; }
   /// The number that the next call will get.
   std::uint64_t next_number() const noexcept { return next_number_; }
 
@@ -93,10 +97,15 @@ class CallTable {
   }
 
  private:
+  using Calls = std::map<std::uint64_t, PendingCall>;
+
+  Calls::iterator locate(std::uint64_t number) noexcept;
+
   const std::uint64_t bytes_max_;
-  std::map<std::uint64_t, PendingCall> calls_;
+  Calls calls_;
   /// The sum of `PendingCall::bytes`.
   std::uint64_t bytes_ = 0;
+  std::size_t send_count_ = 0;
   std::uint64_t next_number_ = 1;
 };
 

@@ -22,7 +22,8 @@ constexpr auto session_close_time = std::chrono::seconds(1);
 /// Calls are held back while the connection has more than this unsent, so that its own limit is never
 /// reached.
 constexpr std::size_t calls_unsent_max = 16 * 1024 * 1024;
-static_assert(calls_unsent_max + CallBatch::calls_max * peer_frame_bytes_max <
+static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_max +
+                  CallBatch::calls_max * 2 * CallBatch::small_send_bytes_max <
               port::ConnectionLimits().unsent_bytes_max);
 /// An answer can be as large as a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
@@ -72,9 +73,11 @@ void Client::perform(ClientEffects& effects) {
 
 void Client::submit(std::shared_ptr<Request> request) {
   update([&](ClientEffects& effects) {
-    effects.flushes = true;
     Error error = admit(request, effects.done);
-    if (error.code == errc::ok) return;
+    if (error.code == errc::ok) {
+      effects.flushes = !dispatcher_.may_linger(*request);
+      return;
+    }
     // It may have been withdrawn from this client earlier, after its answer was lost.
     if (request->may_have_happened)
       error = {errc::outcome_unknown, error.text() + "; an earlier attempt may have taken effect"};
@@ -143,18 +146,22 @@ void Client::flush() {
   }
   std::unique_lock encoding(encode_mutex_);
   std::vector<port::LeaseProof> proofs;
+  std::vector<std::vector<SharedBytes>> frames;
   ClientEffects effects;
   for (Outgoing next = next_outgoing(effects.done); next.connection != nullptr;
        next = next_outgoing(effects.done)) {
     const SteadyTime now = clock().steady();
-    // A failed send can be ignored: the end of the connection requeues the calls.
+    frames.reserve(next.batch.calls.size() + next.batch.cancels.size());
     for (const auto& [number, request] : next.batch.calls) {
       port::Call call = call_of(*request, number, now, next.server_time, proofs);
       if (config_.forwards) call.principal = request->origin.principal;
-      (void)next.connection->send(config_.protocol->encode(call));
+      frames.push_back(config_.protocol->encode(call));
     }
     for (const port::CancelCall& cancel : next.batch.cancels)
-      (void)next.connection->send(config_.protocol->encode(cancel));
+      frames.push_back(config_.protocol->encode(cancel));
+    // A failed send can be ignored: the end of the connection requeues the calls.
+    (void)next.connection->send_all(frames);
+    frames.clear();
   }
   encoding.unlock();
   effects.made_progress = !effects.done.empty();
@@ -189,13 +196,33 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer) {
     PendingCall* const call = dispatcher_.find(answer.number);
     if (link != current.id || call == nullptr) return;
     if (call->is_abandoned) abandoned = call->request;
-    connections_.on_answer();
-    releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time, effects.done);
+    const bool is_in_burst = link == burst_link_;
+    // For answers that finish their calls, once at the end of the burst is enough.
+    if (!is_in_burst || call->is_abandoned || answer.error.code != errc::ok) connections_.on_answer();
+    releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
+                                     is_in_burst ? answered_ : effects.done);
+    if (is_in_burst && releases.empty()) return;
     effects.made_progress = is_closing_;
   }
   for (auto& release : releases) submit(std::move(release));
   effects.flushes = true;
   perform(effects);
+}
+
+void Client::on_burst_begin(std::uint64_t link) {
+  const std::lock_guard lock(mutex_);
+  if (link == connections_.connector().link().id) burst_link_ = link;
+}
+
+void Client::on_burst_end(std::uint64_t link) {
+  update([&](ClientEffects& effects) {
+    if (link != burst_link_) return;
+    burst_link_ = 0;
+    effects.done.swap(answered_);
+    if (!effects.done.empty() && link == connections_.connector().link().id) connections_.on_answer();
+    effects.made_progress = is_closing_;
+    effects.flushes = dispatcher_.has_unsent();
+  });
 }
 
 void Client::on_timer() {
@@ -214,6 +241,7 @@ void Client::on_timer() {
     dispatcher_.expire(now, connections_.timeout_error(), effects.done);
     replaced = connections_.maybe_switch(now, effects.done);
     flushes = dispatcher_.resume_deferred(now) || replaced != nullptr;
+    flushes = dispatcher_.end_linger(now) || flushes;
     actions = connections_.poll(now);
     // Only forwarded calls have observers. Checking them with each ping is often enough.
     if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
@@ -426,6 +454,7 @@ void Client::abandon() {
   update([&](ClientEffects& effects) {
     timer_.stop();
     released = connections_.close();
+    effects.done.swap(answered_);  // The client may be gone when their burst ends.
     dispatcher_.fail_all(errc::closed, effects.done);
     for (const auto& [at, request] : std::exchange(scheduled_, {})) {
       request->error = errc::closed;

@@ -74,6 +74,8 @@ class Client final : public node::Service, public DialListener, public std::enab
   Error on_greeting(std::uint64_t link, const port::Greeting& greeting) override;
   void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) override;
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override;
+  void on_burst_begin(std::uint64_t link) override;
+  void on_burst_end(std::uint64_t link) override;
   void on_writable() override { flush(); }
   void on_end(std::uint64_t link, const Error& why) override;
 
@@ -114,6 +116,10 @@ class Client final : public node::Service, public DialListener, public std::enab
   ConnectionManager connections_;
   /// The timer requests, which never reach the server.
   std::multimap<SteadyTime, std::shared_ptr<node::Request>> scheduled_;
+  /// The link that is delivering a burst, or 0, and the requests to complete when the burst ends or
+  /// the client closes.
+  std::uint64_t burst_link_ = 0;
+  node::Done answered_;
   bool is_closing_ = false;
   /// A thread is in the loop of `flush`, and will send whatever is queued meanwhile.
   bool is_flushing_ = false;

@@ -47,6 +47,7 @@ class Router final : public node::Service,
   const std::shared_ptr<node::LocalNode>& local_node() const noexcept { return config_.core; }
 
   void submit(std::shared_ptr<node::Request> request) override { config_.core->submit(std::move(request)); }
+  void submit_all(std::span<node::RequestPointer> requests) override { config_.core->submit_all(requests); }
   void call(const std::shared_ptr<node::Request>& request) override { config_.core->call(request); }
   void await_word(std::atomic<std::uint32_t>& word) override { config_.core->await_word(word); }
   void cancel(node::Cancellation cancellation) override { config_.core->cancel(std::move(cancellation)); }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "node/completion_batch.hpp"
 #include "node/routing/reorder_buffer.hpp"
 #include "remote/releases.hpp"
 
@@ -54,14 +55,21 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   {
     const std::lock_guard lock(mutex_);
     refused = calls_.add(request, is_long_poll);
+    update_flow_control_locked();
   }
   if (refused.code == errc::limit_exceeded) return send_error(call.number, std::move(refused));
   if (refused.code != errc::ok) return channel_->refuse(std::move(refused));
-  channel_->service().submit(request);
-  update_flow_control();
+  received_.push_back(std::move(*made));
+}
+
+void CallHandler::submit_received() {
+  if (received_.empty()) return;
+  channel_->service().submit_all(received_);
+  received_.clear();
 }
 
 void CallHandler::on_cancel(const port::CancelCall& cancel) {
+  submit_received();
   std::unique_lock lock(mutex_);
   auto target = calls_.find(cancel.number);
   lock.unlock();
@@ -77,24 +85,40 @@ void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
 }
 
 void CallHandler::on_finished(node::Request& request) {
-  bool has_ended = false;
-  bool is_slow = false;
-  const bool is_receive = request.kind == node::Kind::receive;
-  {
-    const std::lock_guard lock(mutex_);
-    auto call = calls_.remove(request.call_number);
-    has_ended = has_ended_;
-    if (is_receive && !has_ended) {
-      delivery_bytes_ += granted_bytes(*call);
-      is_slow = delivery_bytes_ > delivery_bytes_max;
-      deliveries_.push_back(std::move(call));
-    }
+  std::unique_lock lock(mutex_);
+  auto call = calls_.remove(request.call_number);
+  if (has_ended_) {
+    lock.unlock();
+    if (request.kind == node::Kind::receive) release(request);
+    return;
   }
+  if (request.kind != node::Kind::receive) {
+    finished_.push_back(std::move(call));
+    const bool is_first = finished_.size() == 1;
+    lock.unlock();
+    if (is_first) node::CompletionBatch::at_end([self = shared_from_this()] { self->send_finished(); });
+    return;
+  }
+  delivery_bytes_ += granted_bytes(*call);
+  const bool is_slow = delivery_bytes_ > delivery_bytes_max;
+  deliveries_.push_back(std::move(call));
+  lock.unlock();
   if (is_slow)
     return channel_->drop({errc::slow_consumer, "the client is not reading the messages that it requested"});
-  if (is_receive && has_ended) return release(request);
-  if (is_receive) send_deliveries();
-  if (!is_receive && !has_ended) send_answer(request);
+  node::CompletionBatch::at_end([self = shared_from_this()] {
+    self->send_deliveries();
+    self->update_flow_control();
+  });
+}
+
+void CallHandler::send_finished() {
+  std::unique_lock lock(mutex_);
+  const auto requests = std::exchange(finished_, {});
+  lock.unlock();
+  std::vector<std::vector<SharedBytes>> frames;
+  frames.reserve(requests.size());
+  for (const auto& request : requests) frames.push_back(encode_answer(*request));
+  (void)channel_->connection().send_all(frames);  // A failure is reported by the end of the connection.
   update_flow_control();
 }
 
@@ -109,14 +133,14 @@ void CallHandler::send_deliveries() {
     delivery_bytes_ -= granted_bytes(*request);
     is_delivering_ = true;
     lock.unlock();
-    send_answer(*request);
+    (void)channel_->connection().send(encode_answer(*request));
     lock.lock();
     is_delivering_ = false;
   }
 }
 
-void CallHandler::send_answer(node::Request& request) const {
-  channel_->send(
+std::vector<SharedBytes> CallHandler::encode_answer(node::Request& request) const {
+  return channel_->config().protocol->encode(
       answer_of(request, request.call_number, context(request.origin.principal, request.is_forwarded)));
 }
 
@@ -138,10 +162,14 @@ void CallHandler::release(const node::Request& receive) const {
     channel_->service().submit(std::move(settle));
 }
 
-/// Pauses reading while the client has too many open calls or unread answers. The check and the action share
-/// the lock; otherwise a resume could overtake the pause that it is meant to end.
 void CallHandler::update_flow_control() {
   const std::lock_guard lock(mutex_);
+  update_flow_control_locked();
+}
+
+/// Pauses reading while the client has too many open calls or unread answers. The check and the action share
+/// the lock; otherwise a resume could overtake the pause that it is meant to end.
+void CallHandler::update_flow_control_locked() {
   port::Connection& connection = channel_->connection();
   const bool is_backlogged = connection.unsent_bytes() > answers_unsent_max;
   if (is_paused_) {

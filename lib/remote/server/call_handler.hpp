@@ -7,6 +7,7 @@
 #include <memory>
 #include <mutex>
 #include <utility>
+#include <vector>
 
 #include "node/request.hpp"
 #include "remote/server/open_calls.hpp"
@@ -15,14 +16,18 @@
 
 namespace peerq::remote {
 
-/// The thread that finishes a request sends its answer. **Ownership** each unfinished request keeps the
-/// handler alive. **Thread** the `on_` methods run in the connection's callbacks; the others on any thread.
+/// The thread that finishes a batch of requests sends their answers together. **Ownership** each unfinished
+/// request keeps the handler alive. **Thread** the `on_` methods run in the connection's callbacks; the
+/// others on any thread.
 class CallHandler final : public node::WaitObserver, public std::enable_shared_from_this<CallHandler> {
  public:
   explicit CallHandler(std::shared_ptr<ServerChannel> channel) noexcept : channel_(std::move(channel)) {}
 
-  /// Submits a call for `principal`. The call's views point into `frame`. `is_forwarded`: a peer sent it.
+  /// Keeps a call of `principal` for `submit_received`. The call's views point into `frame`. `is_forwarded`:
+  /// a peer sent it.
   void on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal, bool is_forwarded);
+  /// Passes the calls to the node. **Thread** the connection's callbacks.
+  void submit_received();
   void on_cancel(const port::CancelCall& cancel);
   void on_writable();
   /// Cancels the calls that only wait, so that a client that reconnects and repeats them does not wait twice,
@@ -36,22 +41,28 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
 
  private:
   void on_finished(node::Request& request);
+  void send_finished();
   void send_deliveries();
-  void send_answer(node::Request& request) const;
+  std::vector<SharedBytes> encode_answer(node::Request& request) const;
   void send_error(std::uint64_t number, Error error) const;
   void release(const node::Request& receive) const;
   void update_flow_control();
+  void update_flow_control_locked();
   CallContext context(PrincipalId principal, bool is_forwarded) const;
 
   const std::shared_ptr<ServerChannel> channel_;
   /// Shared by all forwarded sends of this connection, which keeps them in order. Created with the first.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
+  /// Open calls that the node does not have yet.
+  std::vector<node::RequestPointer> received_;
 
   /// Guards the fields below. While it is held, only the connection is called, which never calls back.
   std::mutex mutex_;
   bool has_ended_ = false;
   bool is_paused_ = false;
   OpenCalls calls_;
+  /// Finished calls other than receives. If there are any, a thread is about to call `send_finished`.
+  std::vector<node::RequestPointer> finished_;
   /// Finished receives whose answers wait until the client has read earlier ones, and their payload bytes.
   std::deque<std::shared_ptr<node::Request>> deliveries_;
   std::size_t delivery_bytes_ = 0;

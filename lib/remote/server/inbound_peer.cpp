@@ -81,9 +81,14 @@ void InboundPeer::on_messages(port::PeerWords& messages) {
   if (!check_membership()) return;
   for (port::PeerWord& message : messages.words) {
     if (auto* raft = std::get_if<port::PeerMessage>(&message.what)) raft->peer = id_;
+    received_.push_back(std::move(message));
   }
   if (report_partial_at_ == SteadyTime::never()) report_partial_at_ = {};
-  if (!channel_->context().inbox.deliver(id_, login_, std::move(messages.words)))
+}
+
+void InboundPeer::deliver_received() {
+  if (received_.empty()) return;
+  if (!channel_->context().inbox.deliver(id_, login_, std::exchange(received_, {})))
     channel_->connection().cancel();
 }
 

@@ -40,9 +40,13 @@ Error OpenCalls::add(Pointer request, bool waits) {
   }
   const std::uint64_t number = request->call_number;
   const std::size_t bytes = request->source.size();
-  const Call call{.request = std::move(request), .bytes = bytes, .waits = waits};
-  if (!calls_.emplace(number, call).second)
-    return {errc::frame_invalid, "two pending calls have the same number"};
+  const std::size_t count_before = calls_.size();
+  // A client's numbers usually rise, which makes the hint right.
+  const Call& call = calls_
+                         .try_emplace(calls_.end(), number,
+                                      Call{.request = std::move(request), .bytes = bytes, .waits = waits})
+                         ->second;
+  if (calls_.size() == count_before) return {errc::frame_invalid, "two pending calls have the same number"};
   if (auto* receive = call.request->as<node::ReceiveRequest>()) {
     const std::uint64_t left = receive_bytes_total - std::min(receive_bytes_, receive_bytes_total);
     receive->max_bytes = std::min(receive->max_bytes, std::max(left, receive_bytes_floor));
@@ -69,11 +73,11 @@ OpenCalls::Pointer OpenCalls::find(std::uint64_t number) const {
 OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
   const auto found = calls_.find(number);
   if (found == calls_.end()) return nullptr;
-  const Call call = std::move(found->second);
+  Call call = std::move(found->second);
   calls_.erase(found);
   discount(call);
   if (const auto* receive = call.request->as<node::ReceiveRequest>()) receive_bytes_ -= receive->max_bytes;
-  return call.request;
+  return std::move(call.request);
 }
 
 std::vector<OpenCalls::Pointer> OpenCalls::to_cancel_on_disconnect() const {

@@ -27,8 +27,23 @@ ServerConnection::ServerConnection(std::shared_ptr<ServerContext> context,
       peer_(channel_),
       idle_(accepted_at_) {}
 
-void ServerConnection::on_frame(SharedBytes frame) {
+void ServerConnection::on_burst_begin() {
+  is_in_burst_ = true;
   idle_.on_frame(channel_->now());
+}
+
+void ServerConnection::on_burst_end() {
+  is_in_burst_ = false;
+  submit_received();
+}
+
+void ServerConnection::submit_received() {
+  calls_->submit_received();
+  peer_.deliver_received();
+}
+
+void ServerConnection::on_frame(SharedBytes frame) {
+  if (!is_in_burst_) idle_.on_frame(channel_->now());
   // As little as possible is parsed before the sender is authenticated.
   auto decoded = channel_->stage() != Stage::ready ? decoder_->decode_handshake(std::move(frame))
                  : is_peer()                       ? decoder_->decode_from_peer(std::move(frame))
@@ -40,6 +55,7 @@ void ServerConnection::on_frame(SharedBytes frame) {
     std::visit([this](auto& message) { handle(message); }, *decoded->message);
   }
   decoder_->release();
+  if (!is_in_burst_) submit_received();
 }
 
 /// Both sides use the highest version that both support.

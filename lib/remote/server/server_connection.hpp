@@ -25,6 +25,8 @@ class ServerConnection final : public port::ConnectionHandler,
 
   void on_open() override { channel_->set_stage(Stage::hello); }
   void on_frame(SharedBytes frame) override;
+  void on_burst_begin() override;
+  void on_burst_end() override;
   void on_partial_frame() override { peer_.on_partial_frame(); }
   void on_writable() override { calls_->on_writable(); }
   void on_end(const Error& why) override;
@@ -54,6 +56,7 @@ class ServerConnection final : public port::ConnectionHandler,
   void handle(const Other&) {
     channel_->refuse({errc::frame_invalid, "received a frame of an unexpected type"});
   }
+  void submit_received();
   void handle_call(const port::Call& call, const SharedBytes& frame);
   void on_authenticated(const Result<PrincipalId>& principal);
 
@@ -64,6 +67,8 @@ class ServerConnection final : public port::ConnectionHandler,
   const SteadyTime accepted_at_;
   InboundPeer peer_;
   IdleMonitor idle_;
+  /// Calls and peer messages are collected until the burst ends.
+  bool is_in_burst_ = false;
   /// Written before the stage becomes ready, and constant afterwards.
   Handshake handshake_;
   PrincipalId principal_;

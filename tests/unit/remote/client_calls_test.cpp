@@ -106,6 +106,71 @@ TEST_CASE("client session: numbering stops before the server would forget a pend
   CHECK(closes[0]->session == SessionId(7));
 }
 
+TEST_CASE("call dispatcher: small asynchronous sends linger behind many sends, for a bounded time") {
+  DispatcherFixture fixture;
+  CallDispatcher& dispatcher = fixture.dispatcher;
+  const auto lingers = [&](std::size_t bytes = 100, bool blocks = false) {
+    const auto send = std::make_shared<node::SendRequest>();
+    send->items.resize(1);
+    send->payload_bytes = bytes;
+    send->holds_caller = blocks;
+    dispatcher.add(send);
+    return dispatcher.may_linger(*send);
+  };
+  CHECK_FALSE(lingers());
+  fixture.open_session();
+  for (std::size_t in_flight = fixture.send().size(); in_flight < 16; in_flight += fixture.send().size())
+    CHECK_FALSE(lingers());
+
+  for (int i = 1; i < 8; ++i) CHECK(lingers());
+  CHECK_FALSE(lingers());
+  CHECK(fixture.send().size() == 8);
+
+  CHECK(lingers());
+  const SteadyTime until = fixture.clock.steady() + 1ms;
+  CHECK(fixture.armed_at == until);
+  CHECK(dispatcher.next_deadline() == until);
+  CHECK_FALSE(dispatcher.end_linger(fixture.clock.steady()));
+  CHECK(dispatcher.end_linger(until));
+
+  CHECK(lingers(CallBatch::small_send_bytes_max));
+  CHECK_FALSE(lingers(CallBatch::small_send_bytes_max + 1));
+  CHECK_FALSE(lingers(100, true));
+}
+
+TEST_CASE("call dispatcher: a send does not linger behind long polls or answered sends") {
+  DispatcherFixture fixture;
+  for (int i = 0; i < 32; ++i) fixture.add<node::SendRequest>()->items.resize(1);
+  fixture.open_session();
+  for (const std::uint64_t number : fixture.send()) fixture.reject(number, errc::queue_full);
+  for (int i = 0; i < 32; ++i) {
+    fixture.add<node::ReceiveRequest>();
+    REQUIRE(fixture.send().size() == 1);
+  }
+  const auto send = fixture.add<node::SendRequest>();
+  send->items.resize(1);
+  CHECK_FALSE(fixture.dispatcher.may_linger(*send));
+}
+
+TEST_CASE("call dispatcher: a receive does not overtake an unsent send") {
+  DispatcherFixture fixture;
+  fixture.add<node::SendRequest>();
+  fixture.open_session();
+  fixture.add<node::ReceiveRequest>();
+  CHECK(fixture.send() == CallNumbers{1, 2});
+}
+
+TEST_CASE("call dispatcher: a batch has many small sends, but few other calls") {
+  DispatcherFixture fixture;
+  for (std::size_t i = 0; i <= CallBatch::calls_max; ++i) fixture.add<node::SendRequest>()->items.resize(1);
+  fixture.open_session();
+  CHECK(fixture.send().size() == CallBatch::calls_max);
+  CHECK(fixture.send().size() == 1);
+  for (std::size_t i = 0; i <= CallBatch::large_calls_max; ++i)
+    fixture.add<node::SendRequest>()->items.resize(2);
+  CHECK(fixture.send().size() == CallBatch::large_calls_max);
+}
+
 TEST_CASE("call dispatcher: sends wait for a session, and keep order and sequence when resent (S61)") {
   DispatcherFixture fixture;
   const auto first = fixture.add<node::SendRequest>();

@@ -70,6 +70,37 @@ class OpenedSessions {
 
 }  // namespace
 
+TEST_CASE("a client that closes in the middle of a burst completes the calls that were answered in it") {
+  std::optional<errc> told;
+  ServedNode served;
+  const Queue queue = served.client.create_queue("orders").value();
+  REQUIRE(queue.send("opens the session"));
+  served.wire->begin_burst();
+  queue.send_async("answered", {}, noting<Sent>(told));
+  served.run_for(100ms);
+  REQUIRE_FALSE(told.has_value());
+  CHECK(served.client.close());
+  served.run_for(100ms);
+  CHECK(told == errc::ok);
+}
+
+TEST_CASE("a client that closes first writes the sends that linger") {
+  int succeeded = 0;
+  ServedNode served;
+  const Queue queue = served.client.create_queue("orders").value();
+  REQUIRE(queue.send("opens the session"));
+  int written = 0;
+  served.wire->before_send = [&written](std::span<const SharedBytes>) { ++written; };
+  for (int i = 0; i < 20; ++i)
+    queue.send_async("body", {},
+                     [&succeeded](const Result<Sent>& sent) { succeeded += int{sent.has_value()}; });
+  CHECK(written == 16);
+  served.wire->before_send = nullptr;
+  CHECK(served.client.close());
+  served.run_for(100ms);
+  CHECK(succeeded == 20);
+}
+
 TEST_CASE("S61 sends keep their order when the client was idle for so long that its session has ended") {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     INFO("seed " << seed);

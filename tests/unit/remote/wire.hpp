@@ -36,6 +36,8 @@ class Wire final : public port::Transport {
   void thaw();
   /// The server of the newest connection says this, or so its client finds.
   void say(SharedBytes frame);
+  /// Begins a burst at the client of the newest connection, and never ends it.
+  void begin_burst() { newest_handler_.lock()->on_burst_begin(); }
 
   bool has_scheme(std::string_view scheme) const noexcept override { return real_->has_scheme(scheme); }
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address,

@@ -1,0 +1,39 @@
+#pragma once
+// Lets completion handlers defer work until their thread has completed a whole batch of requests.
+
+#include <utility>
+#include <vector>
+
+#include "peerq/base/unique_function.hpp"
+
+namespace peerq::node {
+
+/// Open while a thread completes several requests, so that their handlers can act once for all of them.
+/// Batches nest.
+class CompletionBatch {
+ public:
+  CompletionBatch() noexcept : outer_(std::exchange(innermost(), this)) {}
+  ~CompletionBatch() {
+    innermost() = outer_;
+    for (Task& task : tasks_) task();
+  }
+  CompletionBatch(const CompletionBatch&) = delete;
+  CompletionBatch& operator=(const CompletionBatch&) = delete;
+
+  /// Runs `task` when the calling thread's batch ends, or now if it has none.
+  static void at_end(Task task) {
+    CompletionBatch* const batch = innermost();
+    batch != nullptr ? batch->tasks_.push_back(std::move(task)) : task();
+  }
+
+ private:
+  static CompletionBatch*& innermost() noexcept {
+    thread_local CompletionBatch* batch = nullptr;
+    return batch;
+  }
+
+  CompletionBatch* const outer_;
+  std::vector<Task> tasks_;
+};
+
+}  // namespace peerq::node
