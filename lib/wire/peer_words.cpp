@@ -5,6 +5,7 @@
 #include <string>
 
 #include "peerq/base/assert.hpp"
+#include "peerq/port/framing.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_reading.hpp"
 #include "wire/segment.hpp"
@@ -111,6 +112,16 @@ struct WordWriter {
   }
 };
 
+/// A follower keeps an entry for long, and counts only its size. A slice would keep the whole receive buffer
+/// in memory, so the entry is copied unless it nearly fills any buffer that its frame can have come in.
+SharedBytes take_entry(PayloadReader& payloads, std::size_t size, std::size_t head_words) {
+  SharedBytes body = payloads.take(size);
+  const std::size_t buffer_size =
+      std::max(head_words * word_size + payloads.total_size(), port::FrameSplitter::buffer_size_max);
+  if (body.empty() || size >= buffer_size - buffer_size / 8) return body;
+  return SharedBytes::copy(body.bytes());
+}
+
 port::AppendEntries read_append(Word::Append::Reader from, std::size_t words, PayloadReader& payloads) {
   port::AppendEntries append;
   append.previous = LogIndex(from.getPrevious());
@@ -126,7 +137,8 @@ port::AppendEntries read_append(Word::Append::Reader from, std::size_t words, Pa
     const auto type = enumerator(record.getType(), port::EntryType::change, "an unknown type of entry");
     require(type >= port::EntryType::command, "an unknown type of entry");
     index = next(index);
-    append.records.push_back({index, Term(record.getTerm()), type, payloads.take(record.getBytes())});
+    append.records.push_back(
+        {index, Term(record.getTerm()), type, take_entry(payloads, record.getBytes(), words)});
   }
   return append;
 }

@@ -63,6 +63,8 @@ class PayloadReader {
     return size == 0 ? SharedBytes() : whole_->slice(payload);
   }
   bool finished() const noexcept { return left_.empty(); }
+  /// Includes what has been taken.
+  std::size_t total_size() const noexcept { return whole_->size(); }
 
  private:
   const SharedBytes* whole_;

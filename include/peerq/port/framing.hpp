@@ -51,6 +51,9 @@ inline std::array<std::byte, frame_head_size> frame_head(std::size_t frame_size)
 /// **Thread** one.
 class FrameSplitter {
  public:
+  /// A frame keeps its whole buffer in memory. Only a buffer that holds a single frame is larger than this.
+  static constexpr std::size_t buffer_size_max = 256 * 1024;
+
   explicit FrameSplitter(std::size_t frame_bytes_max) noexcept : frame_bytes_max_(frame_bytes_max) {}
 
   /// Sets the size limit for frames whose header has not been read yet.
@@ -96,7 +99,6 @@ class FrameSplitter {
 
  private:
   static constexpr std::size_t buffer_size_min = 4 * 1024;
-  static constexpr std::size_t buffer_size_max = 256 * 1024;
 
   /// Moves the unconsumed bytes to the start of a buffer of at least `whole` bytes. Allocates a new buffer if
   /// the size changes or frames still refer to the old one.

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "peerq/port/framing.hpp"
 #include "support/joined.hpp"
 #include "unit/wire/protocol_samples.hpp"
 
@@ -49,7 +50,7 @@ SharedBytes with(const SharedBytes& frame, std::size_t at, std::uint8_t to) {
 
 }  // namespace
 
-TEST_CASE("bodies of records and chunks are parts of a peer's frame as they are, and aligned slices of it") {
+TEST_CASE("bodies of records and chunks are parts of a peer's frame as they are, and arrive aligned") {
   const std::vector<SharedBytes> bodies{body_of(80'000, 'a'), body_of(8, 'b'), {}, body_of(5'001, 'c')};
   auto said = append(bodies);
   const SharedBytes chunk = body_of(1'234'567, 'd');
@@ -72,8 +73,22 @@ TEST_CASE("bodies of records and chunks are parts of a peer's frame as they are,
     CHECK(kept[i].index == LogIndex(11 + i));
     CHECK(equal(kept[i].body.bytes(), bodies[i].bytes()));
     CHECK(reinterpret_cast<std::uintptr_t>(kept[i].body.bytes().data()) % 8 == 0);
-    if (!kept[i].body.empty()) CHECK(kept[i].body.bytes().data() > frame.bytes().data());
   }
+}
+
+TEST_CASE("a received record keeps its receive buffer in memory only if it nearly fills it") {
+  const auto keeps_buffer = [](const std::vector<SharedBytes>& bodies) {
+    const auto frame = joined(protocol_codec().encode(append(bodies)));
+    const auto kept = records_in(*protocol_codec().make_decoder()->decode_from_peer(frame).value().message);
+    CHECK(equal(kept.at(0).body.bytes(), bodies[0].bytes()));
+    return frame.use_count() > 1;
+  };
+  constexpr std::size_t shared_min = port::FrameSplitter::buffer_size_max / 8 * 7;
+  CHECK_FALSE(keeps_buffer({body_of(200, 'a')}));
+  CHECK_FALSE(keeps_buffer({body_of(shared_min - 1, 'a')}));
+  CHECK(keeps_buffer({body_of(shared_min, 'a')}));
+  CHECK(keeps_buffer({body_of(1'000'000, 'a')}));
+  CHECK_FALSE(keeps_buffer({body_of(1'000'000, 'a'), body_of(1'000'000, 'b')}));
 }
 
 TEST_CASE("what peers say, and calls with a principal, are frame_invalid from anybody else") {
