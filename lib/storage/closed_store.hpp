@@ -1,5 +1,6 @@
 #pragma once
-// Opens a directory on which no node is running: verifies both data files and opens the log for writing.
+// Opens a directory on which no node is running: verifies its files, empties the journal and opens the LMDB
+// log for writing.
 
 #include <memory>
 #include <string>

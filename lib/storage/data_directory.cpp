@@ -14,6 +14,7 @@
 #include "storage/backup/backup_directory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/system_file_system.hpp"
+#include "storage/journal/journal_file.hpp"
 #include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
@@ -110,7 +111,8 @@ Result<void> DataDirectory::make_folders() const {
 bool DataDirectory::holds_data() const { return data_bytes() > partial_bytes_max; }
 
 std::uint64_t DataDirectory::data_bytes() const {
-  return file_size(log_folder() + "/data.mdb") + file_size(state_folder() + "/data.mdb");
+  return file_size(log_folder() + "/data.mdb") + file_size(journal_path(log_folder())) +
+         file_size(state_folder() + "/data.mdb");
 }
 
 Result<void> DataDirectory::remove_partial_files() const {

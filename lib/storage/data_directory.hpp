@@ -6,6 +6,7 @@
 //   <directory>/BACKUP         in place of FORMAT in a backup, which must be restored (backup_directory.hpp)
 //   <directory>/COPYING        a backup or restore is in progress or was interrupted
 //   <directory>/log/data.mdb   log/lock.mdb      the log environment
+//   <directory>/log/journal                      the write-ahead journal in front of it
 //   <directory>/state/data.mdb state/lock.mdb    the state environment
 //
 // Nothing is written until the directory has passed the checks. A crash during creation leaves no FORMAT; the
@@ -70,7 +71,7 @@ class DataDirectory {
   const std::string& path() const noexcept { return path_; }
   std::string log_folder() const { return path_ + "/log"; }
   std::string state_folder() const { return path_ + "/state"; }
-  /// The combined size of the two data files.
+  /// The combined size of the two data files and the journal.
   std::uint64_t data_bytes() const;
 
  private:

@@ -13,6 +13,7 @@
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/map_plan.hpp"
+#include "storage/journal/journal_log.hpp"
 #include "storage/lmdb/lmdb_version.hpp"
 #include "storage/log/lmdb_log.hpp"
 #include "storage/machines/store_machines.hpp"
@@ -28,6 +29,8 @@ constexpr std::uint64_t log_reserve_pages_max = 1024;
 constexpr std::uint64_t log_reserve_pages_min = 64;
 /// The smallest limit that holds both reserves and some messages: 1 MiB with pages of 4 KiB.
 constexpr std::uint64_t limit_pages_min = 256;
+/// The journal may take the capacity of the directory divided by this.
+constexpr std::uint64_t journal_divisor = 16;
 /// The most quarantined copies in a directory. This many suggest that the disk is faulty.
 constexpr int damaged_copies_max = 3;
 
@@ -44,18 +47,25 @@ class DirectoryStore final : public port::Store {
       : directory_(options.directory),
         maps_(std::move(maps)),
         space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {}
+  DirectoryStore(const DirectoryStore&) = delete;
+  DirectoryStore& operator=(const DirectoryStore&) = delete;
+  ~DirectoryStore() override {
+    // A directory that failed to open is left as it was. If closing fails, the next open recovers the
+    // journal.
+    if (machines_ != nullptr) (void)journal_->close(JournalLog::Closing::quickly);
+  }
 
   Result<void> open(const port::StoreOptions& options, const DirectoryStatus& facts, port::Entropy& entropy,
                     Observer& observer);
 
   const port::Identity& identity() const noexcept override { return identity_; }
-  port::Log& log() noexcept override { return *log_; }
+  port::Log& log() noexcept override { return *journal_; }
   port::CatalogMachine& catalog() noexcept override { return machines_->catalog(); }
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
   Result<void> refresh(ShardId shard) override { return machines_->refresh(shard); }
   port::StoreUsage usage() override {
     const std::uint64_t available_bytes = space_->send_capacity(budget_->total());
-    return {space_->end_bytes(DataFile::log), space_->end_bytes(DataFile::state), available_bytes > 0,
+    return {journal_->usage().file_bytes, space_->end_bytes(DataFile::state), available_bytes > 0,
             available_bytes};
   }
   std::string capacity_limit() override;
@@ -74,10 +84,11 @@ class DirectoryStore final : public port::Store {
   Result<std::string> set_aside(port::Look look) override;
 
  private:
-  void plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
+  std::uint64_t plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
   Result<void> open_environments(std::uint32_t format, std::shared_ptr<void> lock);
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
+  Result<void> open_journal(std::uint64_t size_limit, Observer& observer);
   Result<SetsInUse> sets_in_use();
 
   DataDirectory directory_;
@@ -88,6 +99,8 @@ class DirectoryStore final : public port::Store {
   std::unique_ptr<DeltaBudget> budget_;
   std::unique_ptr<LmdbLog> log_;
   std::unique_ptr<LmdbState> state_;
+  /// The log that the node uses. It is the only writer of `log_`.
+  std::unique_ptr<JournalLog> journal_;
   port::Identity identity_;
   std::unique_ptr<StoreMachines> machines_;
 };
@@ -123,8 +136,9 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
 }
 
 /// Sizes the reserves and the checkpoints. A file keeps the page size of the machine that created it.
-void DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
-                                Observer& observer) {
+/// Returns the size up to which the journal may grow.
+std::uint64_t DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
+                                         Observer& observer) {
   const std::uint64_t log_page = log_->environment()->page_size();
   const std::uint64_t state_page = state_->environment()->page_size();
   const std::uint64_t page = std::max(log_page, state_page);
@@ -140,9 +154,10 @@ void DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t
     if (most != 0) capacity = std::min(capacity, most);
   }
   const DeltaLimits limits = DeltaLimits::of(options.memory_budget, capacity, state_page);
+  const std::uint64_t log_reserve =
+      std::clamp(capacity / 8, log_reserve_pages_min * log_page, log_reserve_pages_max * log_page);
   space_->allocate_reserve({.max_bytes = limit,
-                            .log_reserve = std::clamp(capacity / 8, log_reserve_pages_min * log_page,
-                                                      log_reserve_pages_max * log_page),
+                            .log_reserve = log_reserve,
                             .state_reserve = limits.freeze_bytes,
                             .log_max_bytes = maps_.log.max_bytes,
                             .state_max_bytes = maps_.state.max_bytes,
@@ -150,9 +165,25 @@ void DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t
                            directory_.path() + "/RESERVE");
   budget_ =
       std::make_unique<DeltaBudget>(limits, [this] { return space_->available_bytes(DataFile::state); });
+  // Where blocks cannot be allocated ahead, only the reserve guarantees space for the journal's records.
+  return std::min(capacity / journal_divisor,
+                  space_->is_in_place(DataFile::log) ? journal_size_max : log_reserve / 4);
 }
 
-/// The generation in the log's snapshot metadata determines which table set each shard uses.
+Result<void> DirectoryStore::open_journal(std::uint64_t size_limit, Observer& observer) {
+  auto journal = JournalLog::open(*log_, *space_, size_limit);
+  if (!journal) return std::move(journal).error();
+  journal_ = std::move(*journal);
+  if (journal_->is_torn()) {
+    observer.log(LogLevel::warning, journal_path(directory_.log_folder()) +
+                                        ": discarded an incomplete last commit; this is expected after a "
+                                        "power failure or a full disk");
+  }
+  return {};
+}
+
+/// The generation in the log's snapshot metadata determines which table set each shard uses. A change
+/// of generation bypasses the journal.
 Result<SetsInUse> DirectoryStore::sets_in_use() {
   SetsInUse sets{};
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
@@ -166,6 +197,7 @@ Result<SetsInUse> DirectoryStore::sets_in_use() {
 Result<void> DirectoryStore::open(const port::StoreOptions& options, const DirectoryStatus& facts,
                                   port::Entropy& entropy, Observer& observer) {
   const std::uint64_t disk_bytes = facts.free_bytes +
+                                   bytes_without_holes(journal_path(directory_.log_folder())) +
                                    bytes_without_holes(directory_.log_folder() + "/data.mdb") +
                                    bytes_without_holes(directory_.state_folder() + "/data.mdb");
   auto lock = DirectoryLock::take(directory_.path());
@@ -183,15 +215,17 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
     opened = open_environments(facts.format, *lock);
   }
   if (!opened) return opened;
-  plan_space(options, disk_bytes, observer);
+  const std::uint64_t journal_limit = plan_space(options, disk_bytes, observer);
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
-  auto machines = StoreMachines::open({.log = log_.get(),
+  if (auto recovered = open_journal(journal_limit, observer); !recovered) return recovered;
+  auto machines = StoreMachines::open({.log = journal_.get(),
                                        .state = state_.get(),
                                        .budget = budget_.get(),
                                        .first_queue = identity_.first_queue,
                                        .opens_damaged = options.opens_damaged,
                                        .place = directory_.path()});
   if (!machines) return std::move(machines).error();
+  if (auto started = journal_->start(); !started) return started;
   machines_ = std::move(*machines);
   return {};
 }
@@ -209,6 +243,10 @@ Result<void> DirectoryStore::find_identity(const port::StoreOptions& options, st
   }
   identity_ = (*found)->identity;
   if (format >= directory_format) return {};
+  // An upgrade. The journal stays empty until FORMAT keeps older versions out.
+  if (!(*found)->journal) {
+    if (auto created = JournalLog::create(*log_, entropy.number(), **found, {}); !created) return created;
+  }
   return directory_.complete();
 }
 
@@ -223,7 +261,7 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
     write.hard = port::HardState{Term(1), made.identity.peer};
     writes.push_back(std::move(write));
   }
-  if (auto created = log_->create(made, writes); !created) return created;
+  if (auto created = JournalLog::create(*log_, entropy.number(), made, writes); !created) return created;
   identity_ = made.identity;
   return directory_.complete();
 }
@@ -265,8 +303,10 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
   if (!facts) return std::move(facts).error();
-  const DataFileSizes sizes{file_size(directory.log_folder() + "/data.mdb"),
-                            file_size(directory.state_folder() + "/data.mdb")};
+  // The log must be able to take over the records in the journal, which can need twice their size there.
+  const DataFileSizes sizes{
+      file_size(directory.log_folder() + "/data.mdb") + 2 * file_size(journal_path(directory.log_folder())),
+      file_size(directory.state_folder() + "/data.mdb")};
   auto maps = plan_maps(sizes, options.max_disk_bytes);
   // When address space is scarce, stores open one at a time, so that each sees what the others have mapped.
   static std::mutex limited_open;

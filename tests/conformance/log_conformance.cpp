@@ -251,15 +251,21 @@ void check_long_trim(const LogFactory& make) {
   for (std::uint64_t first = 1; first < 5000; first += 500) {
     commit(subject->log(), appending(data_shard, numbered(first, first + 499, 300)));
   }
+  // A trim of the shard's own log, unlike an installed snapshot, does not raise the generation.
+  const auto trim = [&](std::uint64_t index) {
+    LogWrite write = trimming(data_shard, index, 1);
+    write.snapshot->generation = 0;
+    commit(subject->log(), std::move(write));
+  };
   const auto fullest = subject->log().usage().file_bytes;
-  commit(subject->log(), trimming(data_shard, 4990, 1));
+  trim(4990);
   REQUIRE(subject->log().state(data_shard)->first == LogIndex(4991));
   subject->reopen();
   REQUIRE(subject->log().state(data_shard)->first == LogIndex(4991));
   std::uint64_t last = 5000;
   for (int round = 0; round < 40; ++round, last += 20) {
     commit(subject->log(), appending(data_shard, numbered(last + 1, last + 20, 300)));
-    commit(subject->log(), trimming(data_shard, last, 1));
+    trim(last);
   }
   // The space is used again although no single commit removed it all.
   REQUIRE(subject->log().usage().live_bytes < 500'000);

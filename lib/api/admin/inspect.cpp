@@ -47,7 +47,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
                                          .look = detail::progress_hook(options.progress, options.stop)});
   if (!found) return found.error();
   Inspection out{.format = found->format,
-                 .log_bytes = found->log_bytes,
+                 .log_bytes = found->log_bytes + found->journal_bytes,
                  .state_bytes = found->state_bytes,
                  .damage_count = found->damages.count()};
   if (const auto backup = storage::BackupManifest::read(directory)) {

@@ -52,7 +52,7 @@ Result<ClusterId> start_new_cluster(storage::ClosedStore& store, const port::Ser
   if (!writes) return writes.error();
   storage::DirectoryIdentity now = *store.found.identity;
   entropy->fill(now.identity.cluster.bytes);
-  if (auto written = store.log->create(now, *writes); !written) return written.error();
+  if (auto written = store.log->commit(*writes, now); !written) return written.error();
   return now.identity.cluster;
 }
 

@@ -52,7 +52,7 @@ Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                         .look = detail::progress_hook(options.progress, options.stop)},
                                        file_system);
   if (!directory) return std::move(directory).error();
-  const std::uint64_t bytes = (*directory)->found().log_bytes + (*directory)->found().state_bytes;
+  const std::uint64_t bytes = (*directory)->found().bytes();
   const auto cluster = start_new_cluster(**directory);
   if (!cluster) return cluster.error();
   return RestoreSummary{.bytes = bytes, .cluster_id = detail::text_of(*cluster)};

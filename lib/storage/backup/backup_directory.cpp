@@ -19,7 +19,8 @@ namespace peerq::storage {
 namespace {
 
 constexpr std::string_view backup_heading = "peerq backup ";
-constexpr std::uint32_t backup_version = 1;
+/// Version 2 adds the line for the journal. A backup without a journal keeps version 1.
+constexpr std::uint32_t backup_version = 2;
 constexpr std::uint64_t backup_seed = 0x706565727162616b;
 constexpr std::size_t text_size_max = 1024;
 
@@ -30,9 +31,10 @@ Error not_a_backup(const std::string& directory, std::string_view why) {
 }  // namespace
 
 std::string BackupManifest::text() const {
-  std::string out =
-      fmt::format("{}{}\nformat {}\nmade_ms {}\nlog {} {:016x}\nstate {} {:016x}\n", backup_heading,
-                  backup_version, format, made_ms, log.bytes, log.checksum, state.bytes, state.checksum);
+  std::string out = fmt::format("{}{}\nformat {}\nmade_ms {}\nlog {} {:016x}\nstate {} {:016x}\n",
+                                backup_heading, journal ? backup_version : 1, format, made_ms, log.bytes,
+                                log.checksum, state.bytes, state.checksum);
+  if (journal) out += fmt::format("journal {} {:016x}\n", journal->bytes, journal->checksum);
   return out + fmt::format("sum {:016x}\n", checksum(backup_seed, as_bytes(out)));
 }
 
@@ -61,7 +63,11 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   in >> word >> manifest.format;
   in >> word >> manifest.made_ms;
   in >> word >> manifest.log.bytes >> std::hex >> manifest.log.checksum >> std::dec;
-  in >> word >> manifest.state.bytes >> std::hex >> manifest.state.checksum;
+  in >> word >> manifest.state.bytes >> std::hex >> manifest.state.checksum >> std::dec;
+  if (version == backup_version) {
+    CopiedFile& journal = manifest.journal.emplace();
+    in >> word >> journal.bytes >> std::hex >> journal.checksum;
+  }
   // Comparing the regenerated text validates the syntax and the checksum in one step.
   if (!in || manifest.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
   if (manifest.format <= directory_format) return manifest;

@@ -4,11 +4,13 @@
 //
 //   <directory>/COPYING         created first; while it exists, the directory cannot be opened or restored
 //   <directory>/log/data.mdb    as in a data directory
+//   <directory>/log/journal     since format 5; only the frames that log/data.mdb does not cover
 //   <directory>/state/data.mdb
 //   <directory>/BACKUP          the manifest; renamed from COPYING once the backup is complete
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "peerq/base/ids.hpp"
@@ -35,6 +37,8 @@ struct BackupManifest {
   std::int64_t made_ms = 0;
   CopiedFile log;
   CopiedFile state;
+  /// None before format 5.
+  std::optional<CopiedFile> journal = {};
 
   /// The text of the BACKUP file, which ends with a checksum of the other lines.
   std::string text() const;

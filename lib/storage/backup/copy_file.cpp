@@ -154,6 +154,21 @@ Result<void> read_blocks(const FrozenFile& frozen,
   return {};
 }
 
+Result<CopiedFile> copy_whole_file(const PageFile& from, const std::string& to, RateLimiter& limiter) {
+  auto writer = BlockWriter::create(to);
+  if (!writer) return std::move(writer).error();
+  const std::uint64_t size = from.size();
+  std::vector<std::byte> block;
+  for (std::uint64_t offset = 0; offset < size; offset += copy_block_size) {
+    block.resize(std::min<std::uint64_t>(copy_block_size, size - offset));
+    auto done = from.read(offset, block);
+    if (done) done = writer->put(block);
+    if (done) done = writer->flush(limiter);
+    if (!done) return std::move(done).error();
+  }
+  return writer->finish(limiter);
+}
+
 Result<void> restore_file(const std::string& from, const std::string& to, const CopiedFile& expected,
                           RateLimiter& limiter) {
   const auto file = PageFile::open(from);
@@ -162,16 +177,7 @@ Result<void> restore_file(const std::string& from, const std::string& to, const 
     return Error(errc::corrupt, fmt::format("{}: the file has {} bytes, but the backup recorded {}", from,
                                             file->size(), expected.bytes));
   }
-  auto writer = BlockWriter::create(to);
-  if (!writer) return std::move(writer).error();
-  std::vector<std::byte> block(copy_block_size);
-  for (std::uint64_t offset = 0; offset < expected.bytes; offset += copy_block_size) {
-    block.resize(std::min<std::uint64_t>(copy_block_size, expected.bytes - offset));
-    if (auto got = file->read(offset, block); !got) return got;
-    if (auto put = writer->put(block); !put) return put;
-    if (auto out = writer->flush(limiter); !out) return out;
-  }
-  const auto copied = writer->finish(limiter);
+  const auto copied = copy_whole_file(*file, to, limiter);
   if (!copied) return copied.error();
   if (*copied == expected) return {};
   return Error(errc::corrupt, from + ": does not match the checksum recorded in the backup");

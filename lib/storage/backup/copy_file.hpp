@@ -87,6 +87,9 @@ struct FrozenFile {
 Result<void> read_blocks(const FrozenFile& frozen,
                          const std::function<Result<void>(std::span<const std::byte>)>& put);
 
+/// Copies a file as it is. **Errors** corrupt, node_failed: it cannot be read; those of BlockWriter.
+Result<CopiedFile> copy_whole_file(const PageFile& from, const std::string& to, RateLimiter& limiter);
+
 /// Copies a file out of a backup and verifies it against `expected`.
 /// **Errors** corrupt: size or checksum differ; node_failed: the file cannot be read; those of BlockWriter.
 Result<void> restore_file(const std::string& from, const std::string& to, const CopiedFile& expected,

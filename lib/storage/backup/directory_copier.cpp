@@ -1,11 +1,15 @@
 #include "storage/backup/directory_copier.hpp"
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <utility>
 
+#include "os/descriptors.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/backup/copy_file.hpp"
 #include "storage/data_directory.hpp"
@@ -60,14 +64,16 @@ class DirectoryCopier final : public port::StoreCopier {
     auto target = CopyTarget::make(directory);
     if (!target) return std::move(target).error();
     BackupManifest manifest{.format = 0, .made_ms = wall_clock_ms(), .log = {}, .state = {}};
-    auto frozen = freeze_both(options.as_it_is);
+    const std::string staged_path = journal_path(directory + "/log") + ".staged";
+    auto frozen = freeze_all(staged_path, options.as_it_is);
     if (!frozen) return std::move(frozen).error();
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
     if (!format) return format.error();
     manifest.format = *format != 0 ? *format : directory_format;
-    auto& [log, state] = *frozen;
-    const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes();
+    auto& [log, state, journal] = *frozen;
+    (void)::unlink(staged_path.c_str());  // `journal` keeps it open
+    const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes() + (journal ? journal->size() : 0);
     RateLimiter limiter(options.bytes_per_second, with_space_check(state.meta.transaction, options.look),
                         options.check ? 2 * bytes : bytes);
     auto copied = copy_log(std::move(log), directory, limiter);
@@ -76,6 +82,11 @@ class DirectoryCopier final : public port::StoreCopier {
     copied = copy_state(std::move(state), directory, limiter);
     if (!copied) return std::move(copied).error();
     manifest.state = *copied;
+    if (journal) {
+      copied = copy_whole_file(*journal, journal_path(directory + "/log"), limiter);
+      if (!copied) return std::move(copied).error();
+      manifest.journal = *copied;
+    }
     if (options.check) {
       if (auto checked = check(directory, bytes, options.look); !checked) return std::move(checked).error();
     }
@@ -87,35 +98,68 @@ class DirectoryCopier final : public port::StoreCopier {
   struct FrozenStore {
     FrozenFile log;
     FrozenFile state;
+    /// None before format 5.
+    std::optional<PageFile> journal = {};
   };
 
   /// Pins the state first, so that the log has every entry that the state has applied. If a checkpoint
   /// finishes in between and the log is trimmed past this state, both are pinned again.
-  Result<FrozenStore> freeze_both(bool as_it_is) const {
+  Result<FrozenStore> freeze_all(const std::string& staged_path, bool as_it_is) const {
     for (int tries = 0; tries < freeze_tries; ++tries) {
       auto state = freeze(*state_);
       if (!state) return std::move(state).error();
       auto log = freeze(*log_);
       if (!log) return std::move(log).error();
-      auto fits = belong_together(*log, *state);
+      FrozenStore store{std::move(*log), std::move(*state)};
+      auto fits = add_journal(store, staged_path);
       if (!fits && !as_it_is) return std::move(fits).error();
-      const bool is_enough = as_it_is && (!fits || tries >= damaged_tries);
-      if (is_enough || *fits) return FrozenStore{std::move(*log), std::move(*state)};
+      if (fits && *fits) return store;
+      if (!as_it_is || (fits && tries < damaged_tries)) continue;
+      if (auto raw = PageFile::open(journal_path(log_->folder()))) store.journal = std::move(*raw);
+      return store;
     }
     return Error(errc::corrupt, log_->folder() + ": log and state do not belong together");
   }
 
-  /// Whether the log of every shard continues from its state.
-  static Result<bool> belong_together(const FrozenFile& log, const FrozenFile& state) {
+  /// Adds the journal to the pinned files. Returns whether the log of every shard continues from its state.
+  Result<bool> add_journal(FrozenStore& store, const std::string& staged_path) const {
     InspectedStore found;
     port::Look no_callback;
     InspectionProgress progress(no_callback, 0);
-    InspectedFile log_view(log.file, log.meta, "log/data.mdb", found.damages, progress);
-    InspectedFile state_view(state.file, state.meta, "state/data.mdb", found.damages, progress);
+    InspectedFile log_view(store.log.file, store.log.meta, "log/data.mdb", found.damages, progress);
+    InspectedFile state_view(store.state.file, store.state.meta, "state/data.mdb", found.damages, progress);
     if (auto read = inspect_log(log_view, false, found); !read) return std::move(read).error();
     if (auto read = inspect_applied(state_view, found); !read) return std::move(read).error();
-    if (found.damages.count() == 0) return !find_log_gap(found);
-    return Error(errc::corrupt, found.damages.first().front().what);
+    if (found.damages.count() != 0) return Error(errc::corrupt, found.damages.first().front().what);
+    if (found.identity && found.identity->journal) {
+      if (auto staged = stage_journal(store, staged_path, found); !staged || !*staged) return staged;
+    }
+    return !find_log_gap(found);
+  }
+
+  /// A reader cannot pin the journal, so its frames are copied at full speed into a temporary file, which is
+  /// not synced. Returns false if the node overwrote them first.
+  Result<bool> stage_journal(FrozenStore& store, const std::string& path, InspectedStore& found) const {
+    Descriptor descriptor(os::open_file(path, O_WRONLY | O_CREAT | O_TRUNC));
+    if (descriptor.number() < 0) return file_error(errno, path, "cannot be created");
+    const JournalFile staged(path, std::move(descriptor));
+    // A failure of the backup's disk is not one of the node.
+    const auto of_target = [](Result<void> done) -> Result<void> {
+      return done.error() == errc::node_failed ? Error(errc::data_dir_unsupported, done.error().detail)
+                                               : done;
+    };
+    const auto copy = [&](std::uint64_t offset, Bytes blocks) {
+      return of_target(staged.write(offset, blocks));
+    };
+    auto is_stable =
+        inspect_journal(journal_path(log_->folder()), store.log.file, store.log.meta, {.visit = copy}, found);
+    if (!is_stable || !*is_stable) return is_stable;
+    if (auto resized = of_target(staged.resize(found.journal_bytes)); !resized)
+      return std::move(resized).error();
+    auto file = PageFile::open(path);
+    if (!file) return std::move(file).error();
+    store.journal = std::move(*file);
+    return true;
   }
 
   /// Copies at full speed and flushes afterwards, because the reader pins about ten more pages with each

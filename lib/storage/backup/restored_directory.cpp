@@ -2,8 +2,10 @@
 
 #include <utility>
 
+#include "checksum/checksum.hpp"
 #include "storage/backup/copy_file.hpp"
 #include "storage/data_directory.hpp"
+#include "storage/journal/journal_log.hpp"
 
 namespace peerq::storage {
 
@@ -26,7 +28,8 @@ Result<void> RestoredDirectory::fill(const std::string& from, const BackupManife
                                      port::CopyOptions options) {
   const std::string& to = target_.path();
   format_ = manifest.format;
-  const std::uint64_t bytes = manifest.log.bytes + manifest.state.bytes;
+  const std::uint64_t bytes =
+      manifest.log.bytes + manifest.state.bytes + manifest.journal.value_or(CopiedFile()).bytes;
   const auto look = [&](std::uint64_t done, std::uint64_t) {
     return options.look ? options.look(done, 2 * bytes) : Result<void>();
   };
@@ -37,6 +40,11 @@ Result<void> RestoredDirectory::fill(const std::string& from, const BackupManife
   if (auto copied = restore_file(from + "/state/data.mdb", to + "/state/data.mdb", manifest.state, limiter);
       !copied)
     return copied;
+  if (manifest.journal) {
+    auto copied =
+        restore_file(journal_path(from + "/log"), journal_path(to + "/log"), *manifest.journal, limiter);
+    if (!copied) return copied;
+  }
   auto store = open_closed_store(
       {.directory = to,
        .name = from,
@@ -51,7 +59,12 @@ Result<void> RestoredDirectory::finish(const port::Identity& identity,
                                        const std::vector<port::LogWrite>& writes) {
   DirectoryIdentity now = *store_.found.identity;
   now.identity = identity;
-  if (auto written = store_.log->create(now, writes); !written) return written;
+  // The journal is empty by now. It gets a new id, so that it cannot be confused with the original's.
+  auto written =
+      now.journal
+          ? JournalLog::create(*store_.log, checksum(now.journal->id, identity.cluster.bytes), now, writes)
+          : store_.log->commit(writes, now);
+  if (!written) return written;
   store_.log.reset();
   if (auto completed = DataDirectory(target_.path()).complete(format_); !completed) return completed;
   return target_.finish_restore();

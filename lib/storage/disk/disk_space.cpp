@@ -143,8 +143,9 @@ std::uint64_t DiskSpace::file_limit_left(const File& file) const noexcept {
 std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
   if (options_.max_bytes == 0) return std::numeric_limits<std::uint64_t>::max();
   const File& log = files_[index(DataFile::log)];
-  const std::uint64_t least = &file == &log ? 0 : log.reserve + log.reserve / 2;
-  const std::uint64_t used = std::max(log.end, least) + files_[index(DataFile::state)].end;
+  const std::uint64_t least =
+      &file == &log ? 0 : std::max(log.reserve + log.reserve / 2, log.live + journalled_bytes_);
+  const std::uint64_t used = std::max(log.end, least) + files_[index(DataFile::state)].end + journal_bytes_;
   return options_.max_bytes > used ? options_.max_bytes - used : 0;
 }
 
@@ -222,6 +223,8 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
 
 std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
+  unwritten_.store(unwritten, std::memory_order_relaxed);
+  const std::uint64_t journalled = journalled_bytes_;
   std::uint64_t left = disk_obtainable();
   left -= std::min(left, reserve_file_.missing());
   // The node rounds records up to pages of 4 KiB. On larger pages they take up to twice as much.
@@ -230,12 +233,20 @@ std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
   for (std::uint64_t step = capacity_max; step >= capacity_min; step /= 2) {
     // Rows do not fill their pages, so they need up to 1.5 times their size in the state.
     const std::uint64_t rows = unwritten + available_bytes + step;
-    if (leaves_reserve(log_factor * (available_bytes + step), rows + rows / 2, left)) available_bytes += step;
+    if (leaves_reserve(journalled + log_factor * (available_bytes + step), rows + rows / 2, left))
+      available_bytes += step;
   }
   // Allocate blocks for accepted messages now, in case another program fills the disk.
-  top_up(files_[index(DataFile::log)], 0);
+  top_up(files_[index(DataFile::log)], journalled);
   top_up(files_[index(DataFile::state)], unwritten + unwritten / 2);
   return available_bytes;
+}
+
+bool DiskSpace::may_grow_journal(std::uint64_t bytes) { return send_capacity(unwritten_) >= bytes; }
+
+bool DiskSpace::is_in_place(DataFile file) const {
+  const std::lock_guard lock(mutex_);
+  return files_[index(file)].in_place;
 }
 
 bool DiskSpace::is_low() {

@@ -9,9 +9,13 @@
 // - a file on a copy-on-write file system, or one that shares its blocks with a copy.
 // Such a file is charged for every write, returns the blocks of its free pages when the disk runs low, and
 // keeps its reserve in a ReserveFile.
+//
+// The journal has no reserve. Its file counts against the limit, and its records count as if they were in the
+// log already, so that they can always be moved there.
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -57,6 +61,19 @@ class DiskSpace {
 
   /// Records the file's size after a commit: the bytes up to its last page, and how many of them are in use.
   void committed(DataFile file, std::uint64_t end_bytes, std::uint64_t live_bytes);
+
+  /// Records the size of the journal's file, and the space that its records will need in the log. Takes no
+  /// lock.
+  void set_journal(std::uint64_t file_bytes, std::uint64_t log_bytes) noexcept {
+    journal_bytes_.store(file_bytes, std::memory_order_relaxed);
+    journalled_bytes_.store(log_bytes, std::memory_order_relaxed);
+  }
+
+  /// Whether the journal can take `bytes` more without using space that the other files need.
+  bool may_grow_journal(std::uint64_t bytes);
+
+  /// Whether overwriting a page of the file needs no new block.
+  bool is_in_place(DataFile file) const;
 
   /// How many bytes of new messages can be accepted without using the reserve. They must fit in the log, and
   /// in the state together with the `unwritten` bytes that await a checkpoint. 0 if less than a few pages.
@@ -125,7 +142,12 @@ class DiskSpace {
 
   Options options_;
   port::FileSystem* file_system_;
-  /// Guards all other members.
+  /// As reported to `set_journal`.
+  std::atomic<std::uint64_t> journal_bytes_{0};
+  std::atomic<std::uint64_t> journalled_bytes_{0};
+  /// The argument of the last `send_capacity`.
+  std::atomic<std::uint64_t> unwritten_{0};
+  /// Guards the members that are not atomic.
   mutable std::mutex mutex_;
   std::array<File, 2> files_;
   ReserveFile reserve_file_;

@@ -15,13 +15,14 @@ namespace peerq::storage {
 namespace {
 
 constexpr const char* log_file = "log/data.mdb";
+constexpr const char* journal_file = "log/journal";
 constexpr const char* state_file = "state/data.mdb";
 
 /// How long to keep retrying while a running node changes the files.
 constexpr auto retry_time_max = std::chrono::seconds(2);
 constexpr auto retry_interval = std::chrono::milliseconds(1);
 
-/// One attempt to read both files. A running node may change them meanwhile.
+/// One attempt to read the files. A running node may change them meanwhile.
 class Attempt {
  public:
   Attempt(const std::string& directory, InspectStoreOptions& options)
@@ -42,7 +43,11 @@ class Attempt {
     const auto generations = generations_now();
     // Read the state first, so that the log has every entry that the state has applied.
     if (auto read = read_file(state, state_file, inspect_state, progress); !read) return read;
+    const std::uint64_t state_damages = out_.damages.count();
     if (auto read = read_file(log, log_file, inspect_log, progress); !read) return read;
+    if (!changed_ && out_.damages.count() == state_damages) {
+      if (auto read = read_journal(*log); !read) return read;
+    }
     if (generations_now() != generations) changed_ = true;
     // The identity is written before FORMAT, so a complete directory must have one.
     const bool is_lost = out_.format != 0 && !out_.identity && out_.damages.count() == 0;
@@ -67,13 +72,23 @@ class Attempt {
     const std::uint64_t damages = out_.damages.count();
     InspectedFile inspected(*file, *meta, name, out_.damages, progress);
     if (auto read = inspect(inspected, options_->check, out_); !read) return read;
-    if (inspect == inspect_state) state_meta_ = *meta;
+    (inspect == inspect_state ? state_meta_ : log_meta_) = *meta;
     if (!file->is_intact(*meta)) changed_ = true;
     const bool good = !changed_ && out_.damages.count() == damages;
     if (!options_->check || !good) return {};
     auto checked = check_pages(name);
     if (!file->is_intact(*meta)) changed_ = true;
     return checked;
+  }
+
+  Result<void> read_journal(const PageFile& log) {
+    if (out_.format >= directory_format && out_.identity && !out_.identity->journal)
+      out_.damages.add({log_file, 0, "the log does not refer to a journal"});
+    const auto is_stable = inspect_journal(*directory_ + "/" + journal_file, log, *log_meta_,
+                                           {.checks_end = options_->check}, out_);
+    if (!is_stable) return add_error(journal_file, is_stable.error());
+    changed_ = !*is_stable;
+    return {};
   }
 
   /// Reads from the log which table sets are in use. Corruption is reported later, when the whole log is
@@ -136,6 +151,7 @@ class Attempt {
   const std::string* directory_;
   InspectStoreOptions* options_;
   InspectedStore out_;
+  std::optional<PageMeta> log_meta_;
   std::optional<PageMeta> state_meta_;
   bool changed_ = false;
 };

@@ -10,6 +10,7 @@
 #include "peerq/port/store_copy.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "storage/inspect/table_reader.hpp"
+#include "storage/journal/journal_reader.hpp"
 #include "storage/lmdb/page_file.hpp"
 
 namespace peerq::storage {
@@ -112,6 +113,11 @@ Result<void> inspect_log(InspectedFile& file, bool check, InspectedStore& out);
 Result<void> inspect_state(InspectedFile& file, bool check, InspectedStore& out);
 /// Reads only the shard rows, which hold the applied indexes. `out` must be as for `inspect_state`.
 Result<void> inspect_applied(InspectedFile& file, InspectedStore& out);
+/// Adds the journal at `path`, if the directory has one. `out` must hold the summary of `log` as of `meta`.
+/// Returns false if a running node may have overwritten frames meanwhile; the log must then be read again.
+/// **Errors** those of `scan_journal` and `JournalFile::open`.
+Result<bool> inspect_journal(const std::string& path, const PageFile& log, const PageMeta& meta,
+                             const JournalScanOptions& options, InspectedStore& out);
 
 /// The first shard whose log does not continue from its state; none if log and state match.
 std::optional<ShardId> find_log_gap(const InspectedStore& store);

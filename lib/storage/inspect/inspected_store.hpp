@@ -51,7 +51,7 @@ class Damages {
 
 struct InspectedShard {
   port::ShardLogState log;
-  /// The size of the shard's pages in each file.
+  /// The size of the shard's pages in each file. The log's includes its records in the journal.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
   /// The shard row as of the last checkpoint.
@@ -77,10 +77,13 @@ struct InspectedStore {
   std::vector<InspectedQueue> queues;
   /// The id that the next new queue would get; 0 if no queue was ever created.
   QueueId next_queue;
-  /// The sizes of the two data files.
+  /// The sizes of the two data files and the journal.
   std::uint64_t log_bytes = 0;
+  std::uint64_t journal_bytes = 0;
   std::uint64_t state_bytes = 0;
   Damages damages;
+
+  std::uint64_t bytes() const noexcept { return log_bytes + journal_bytes + state_bytes; }
 };
 
 struct InspectStoreOptions {

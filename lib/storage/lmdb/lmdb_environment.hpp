@@ -165,6 +165,9 @@ class LmdbEnvironment {
   /// commit.
   void depend_on(std::shared_ptr<const LmdbEnvironment> other) noexcept { dependency_ = std::move(other); }
 
+  /// **Errors** node_failed: the data file, or that of the environment given to `depend_on`, was removed.
+  Result<void> check_not_removed() const;
+
   /// Releases the reader slots of dead processes.
   void check_readers() noexcept;
 
@@ -177,7 +180,6 @@ class LmdbEnvironment {
   static Result<std::shared_ptr<LmdbEnvironment>> open_with(const Options& options, unsigned flags);
   LmdbEnvironment(MDB_env* environment, const Options& options);
   Result<void> made_by_this_process() const;
-  Result<void> check_not_removed() const;
   std::string commit_record(const LmdbTransaction& transaction, std::uint64_t contents) const;
 
   std::shared_ptr<void> keep_alive_;

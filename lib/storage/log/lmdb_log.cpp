@@ -187,18 +187,29 @@ Result<port::ShardLogState> LmdbLog::state_in(const LmdbTransaction& transaction
   return out;
 }
 
-Result<void> LmdbLog::create(const DirectoryIdentity& identity, const std::vector<port::LogWrite>& writes) {
-  return commit_with(writes, &identity);
+Result<void> LmdbLog::commit(const std::vector<port::LogWrite>& writes) {
+  return commit_and_trim(writes, nullptr);
 }
 
-Result<void> LmdbLog::commit(const std::vector<port::LogWrite>& writes) {
+Result<void> LmdbLog::commit(const std::vector<port::LogWrite>& writes, const DirectoryIdentity& identity) {
+  return commit_and_trim(writes, &identity);
+}
+
+bool LmdbLog::prepare(std::uint64_t bytes) {
+  // Doubled, because the pages that a commit frees cannot be used by the next one.
+  const std::uint64_t pages = 2 * (commit_pages + durable_shards * commit_pages_per_shard);
+  return space_->prepare(DataFile::log, pages * environment_->page_size() + bytes);
+}
+
+Result<void> LmdbLog::commit_and_trim(const std::vector<port::LogWrite>& writes,
+                                      const DirectoryIdentity* identity) {
   const auto trimmed = [this] {
     std::uint64_t records = 0;
     for (const Tail& tail : tails_) records += tail.stored.value;
     return records;
   };
   std::uint64_t before = trimmed();
-  auto done = commit_with(writes, nullptr);
+  auto done = commit_with(writes, identity);
   // Freed pages become reusable two commits later, and each commit trims only a part. When space is low, a
   // few empty commits make it available sooner.
   for (int i = 0; i < empty_commits_max && done && trimmed() != before && space_->is_low(); ++i) {
@@ -214,21 +225,15 @@ Result<void> LmdbLog::commit(const std::vector<port::LogWrite>& writes) {
 std::uint64_t LmdbLog::size_of(const std::vector<port::LogWrite>& writes) const {
   const std::uint64_t page = environment_->page_size();
   std::uint64_t pages = commit_pages;
-  std::uint64_t small = 0;
+  std::uint64_t records = 0;
   std::array<bool, durable_shards> touched{};
   for (const port::LogWrite& write : writes) {
     if (!std::exchange(touched[write.shard.value], true)) pages += commit_pages_per_shard;
-    for (const port::LogRecord& record : write.records) {
-      const std::uint64_t size = record_header_size + record.body.size() + 34;
-      if (size * 2 <= page) {
-        small += size + size / 2;  // small records share pages, but do not fill them
-      } else {
-        pages += (size + page - 1) / page + 1;
-      }
-    }
+    for (const port::LogRecord& record : write.records)
+      records += stored_record_size(record_header_size + record.body.size(), page);
     if (write.snapshot) pages += write.snapshot->configuration.size() / page;
   }
-  return pages * page + small;
+  return pages * page + records;
 }
 
 Result<void> LmdbLog::commit_with(const std::vector<port::LogWrite>& writes,
@@ -257,10 +262,12 @@ Result<void> LmdbLog::commit_with(const std::vector<port::LogWrite>& writes,
   if (!sum) return std::move(sum).error();
   Error error;
   const CommitOutcome end =
-      environment_->commit(std::move(*transaction), *sum, error);  // durable: the log's only commit
+      environment_->commit(std::move(*transaction), *sum, error);  // durable: the only LMDB commit
   if (end == CommitOutcome::full) return Error(errc::storage_full, error.detail);
   if (end == CommitOutcome::failed) return Error(errc::node_failed, error.detail);
   tails_ = tails;
+  has_trimmed_records_ =
+      std::ranges::any_of(tails, [](const Tail& tail) { return tail.stored < tail.first; });
   report_pages();
   return {};
 }

@@ -37,8 +37,15 @@ class LmdbLog final : public port::Log {
   /// None if the creation of the directory never finished. **Errors** corrupt.
   Result<std::optional<DirectoryIdentity>> identity();
 
-  /// Commits the directory's identity and its first writes in one transaction. **Durable** on return.
-  Result<void> create(const DirectoryIdentity& identity, const std::vector<port::LogWrite>& writes);
+  /// Like the other `commit`, and stores the directory's identity in the same transaction.
+  Result<void> commit(const std::vector<port::LogWrite>& writes, const DirectoryIdentity& identity);
+
+  /// Allocates blocks for commits whose records take `bytes` in all, and returns whether they can be written.
+  /// **Thread** any.
+  bool prepare(std::uint64_t bytes);
+
+  /// Whether the last commit left trimmed records for later commits to remove. **Thread** any.
+  bool has_trimmed_records() const noexcept { return has_trimmed_records_.load(); }
 
   const std::shared_ptr<LmdbEnvironment>& environment() const noexcept { return environment_; }
 
@@ -60,6 +67,7 @@ class LmdbLog final : public port::Log {
 
   Result<void> open_tables();
   Result<port::ShardLogState> state_in(const LmdbTransaction& transaction, ShardId shard) const;
+  Result<void> commit_and_trim(const std::vector<port::LogWrite>& writes, const DirectoryIdentity* identity);
   Result<void> commit_with(const std::vector<port::LogWrite>& writes, const DirectoryIdentity* identity);
   Result<void> write(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
   Result<void> append(const LmdbTransaction& transaction, const port::LogWrite& write, Tail& tail);
@@ -82,6 +90,7 @@ class LmdbLog final : public port::Log {
   MDB_dbi identity_ = 0;
   /// As of the last successful commit.
   Tails tails_;
+  std::atomic<bool> has_trimmed_records_{false};
   /// Set by a commit error that cannot be retried. All later commits fail.
   std::atomic<bool> failed_{false};
 };

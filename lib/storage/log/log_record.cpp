@@ -1,11 +1,12 @@
 #include "storage/log/log_record.hpp"
 
-#include <bit>
+#include <array>
 #include <cstring>
 
 #include "checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/layout.hpp"
+#include "storage/log/little_endian.hpp"
 
 namespace peerq::storage {
 
@@ -23,26 +24,11 @@ std::uint64_t seed_of(Kind kind, ShardId shard) noexcept {
   return (static_cast<std::uint64_t>(kind) << 32) | shard.value;
 }
 
-std::uint64_t swapped_if_big(std::uint64_t number) noexcept {
-  if constexpr (std::endian::native == std::endian::little) return number;
-  return __builtin_bswap64(number);
-}
-
-void put_number(std::byte* out, std::uint64_t number) noexcept {
-  number = swapped_if_big(number);
-  std::memcpy(out, &number, sizeof(number));
-}
-
-std::uint64_t get_number(const std::byte* in) noexcept {
-  std::uint64_t number = 0;
-  std::memcpy(&number, in, sizeof(number));
-  return swapped_if_big(number);
-}
-
 /// Covers the shard, the index, and all of the value after the checksum field.
 std::uint64_t record_checksum(ShardId shard, LogIndex index, Bytes value) noexcept {
-  const std::uint64_t number = swapped_if_big(index.value);
-  const std::uint64_t place = checksum(seed_of(Kind::record, shard), std::as_bytes(std::span(&number, 1)));
+  std::array<std::byte, 8> number{};
+  put_little_endian(number.data(), index.value);
+  const std::uint64_t place = checksum(seed_of(Kind::record, shard), number);
   return checksum(place, value.subspan(8));
 }
 
@@ -60,7 +46,8 @@ std::string with_checksum(Kind kind, ShardId shard, const std::string& value) {
 std::optional<Bytes> verified(Kind kind, ShardId shard, Bytes value) noexcept {
   if (value.size() < 8) return std::nullopt;
   const Bytes inside = value.subspan(8);
-  if (!matches(checksum(seed_of(kind, shard), inside), get_number(value.data()))) return std::nullopt;
+  if (!matches(checksum(seed_of(kind, shard), inside), get_little_endian<std::uint64_t>(value.data())))
+    return std::nullopt;
   return inside;
 }
 
@@ -68,23 +55,25 @@ std::optional<Bytes> verified(Kind kind, ShardId shard, Bytes value) noexcept {
 
 void write_record(ShardId shard, const port::LogRecord& record, std::span<std::byte> out) noexcept {
   const Bytes body = record.body.bytes();
-  put_number(out.data() + 8, record.term.value);
-  put_number(out.data() + 16, static_cast<std::uint64_t>(record.type) | (std::uint64_t{record_version} << 8) |
-                                  (std::uint64_t{body.size()} << 32));
+  put_little_endian(out.data() + 8, record.term.value);
+  put_little_endian(out.data() + 16, static_cast<std::uint64_t>(record.type) |
+                                         (std::uint64_t{record_version} << 8) |
+                                         (std::uint64_t{body.size()} << 32));
   if (!body.empty()) std::memcpy(out.data() + record_header_size, body.data(), body.size());
-  put_number(out.data(), record_checksum(shard, record.index, out));
+  put_little_endian(out.data(), record_checksum(shard, record.index, out));
 }
 
 std::optional<Term> read_record_term(ShardId shard, LogIndex index, Bytes value) noexcept {
   if (value.size() < record_header_size) return std::nullopt;
-  if (!matches(record_checksum(shard, index, value), get_number(value.data()))) return std::nullopt;
-  return Term(get_number(value.data() + 8));
+  if (!matches(record_checksum(shard, index, value), get_little_endian<std::uint64_t>(value.data())))
+    return std::nullopt;
+  return Term(get_little_endian<std::uint64_t>(value.data() + 8));
 }
 
 std::optional<port::LogRecord> read_record(ShardId shard, LogIndex index, Bytes value) {
   const auto term = read_record_term(shard, index, value);
   if (!term) return std::nullopt;
-  const std::uint64_t header = get_number(value.data() + 16);
+  const std::uint64_t header = get_little_endian<std::uint64_t>(value.data() + 16);
   const auto type = static_cast<std::uint8_t>(header);
   const bool known = type >= 1 && type <= 3 && ((header >> 8) & 0xff) == record_version;
   if (!known || (header >> 32) != value.size() - record_header_size) return std::nullopt;
@@ -144,6 +133,11 @@ std::string write_identity(const DirectoryIdentity& identity) {
   writer.rest(as_text(identity.identity.receipt_key));
   writer.field(identity.identity.first_queue);
   writer.field(identity.generation);
+  if (const auto& mark = identity.journal) {
+    for (const std::uint64_t field :
+         {mark->id, mark->sequence, mark->offset, mark->durable_end, mark->file_size})
+      writer.field(field);
+  }
   return with_checksum(Kind::identity, ShardId(0), value);
 }
 
@@ -162,11 +156,18 @@ std::optional<DirectoryIdentity> read_identity(Bytes value) {
   RowReader(take(8)).field(out.identity.peer);
   const Bytes key = take(16);
   RowReader(take(8)).field(out.identity.first_queue);
-  if (cluster.size() != 16 || key.size() != 16 || take(8).size() != 8) return std::nullopt;
+  const Bytes generation = take(8);
+  if (generation.size() != 8) return std::nullopt;
   std::memcpy(out.identity.cluster.bytes.data(), cluster.data(), 16);
   std::memcpy(out.identity.receipt_key.data(), key.data(), 16);
-  RowReader(inside->last(8)).field(out.generation);
-  return out;
+  RowReader(generation).field(out.generation);
+  const Bytes rest = take(40);
+  if (rest.empty()) return out;
+  JournalMark& mark = out.journal.emplace();
+  RowReader reader(rest);
+  for (std::uint64_t* field : {&mark.id, &mark.sequence, &mark.offset, &mark.durable_end, &mark.file_size})
+    reader.field(*field);
+  return reader.finished() ? std::optional(out) : std::nullopt;
 }
 
 }  // namespace peerq::storage

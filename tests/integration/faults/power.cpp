@@ -1,10 +1,15 @@
 // A short power loss test; ./run soak --only power is the long form.
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <cstdio>
+#include <cstdlib>
+#include <filesystem>
 
 #include "support/crash/power.hpp"
 #include "support/crash/recorded_take_over.hpp"
+#include "support/crash/recorded_upgrade.hpp"
+#include "support/paths.hpp"
 
 namespace peerq::crash {
 
@@ -32,6 +37,23 @@ TEST_CASE("a power loss while a shard takes over another peer's state leaves the
   CHECK(result.violations == 0);
   CHECK(result.old_states > 20);
   CHECK(result.new_states > 20);
+}
+
+TEST_CASE("a power loss while a directory of an older format is upgraded loses nothing", "[power][heavy]") {
+  const ScratchDirectory scratch("released");
+  const std::string tests = test::source_dir() + "tests/";
+  const std::string unpack =
+      "tar -xzf '" + tests + "compatibility/golden/cluster.tar.gz' -C '" + scratch.path() + "'";
+  REQUIRE(std::system(unpack.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
+  // Formats 1 to 4, in this order.
+  const std::string directory =
+      GENERATE_COPY(tests + "integration/golden/format_1", tests + "integration/golden/format_2",
+                    std::string("peer1"), std::string("peer3"));
+  CAPTURE(directory);
+  const UpgradeResult result = run_upgrade(std::filesystem::path(scratch.path()) / directory, 2, 3);
+  CHECK(result.violations == std::vector<std::string>{});
+  CHECK(result.old_formats > 10);
+  CHECK(result.new_formats > 10);
 }
 
 }  // namespace peerq::crash

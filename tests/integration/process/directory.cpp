@@ -48,7 +48,8 @@ TEST_CASE("process: directories can be created below a parent that cannot be lis
 }
 
 TEST_CASE("process: no send is acknowledged after the data files were removed", "[process]") {
-  const std::string removed = GENERATE("data", "data/log/data.mdb", "data/state");
+  const std::string removed = GENERATE("data", "data/log/data.mdb", "data/log/journal", "data/state");
+  const std::string text = removed.ends_with("journal") ? "journal was removed" : "data.mdb was removed";
   CAPTURE(removed);
   const TemporaryDirectory directory;
   const auto log = std::make_shared<WarningLog>();
@@ -59,8 +60,8 @@ TEST_CASE("process: no send is acknowledged after the data files were removed", 
   const auto sent = queue.send("after");
   REQUIRE_FALSE(sent);
   CHECK(sent.error() == errc::node_failed);
-  CHECK_THAT(sent.error().detail, ContainsSubstring("data.mdb was removed"));
-  CHECK_THAT(log->warnings(), ContainsSubstring("data.mdb was removed"));
+  CHECK_THAT(sent.error().detail, ContainsSubstring(text));
+  CHECK_THAT(log->warnings(), ContainsSubstring(text));
 }
 
 TEST_CASE("process: a directory that is renamed while open keeps working", "[process]") {

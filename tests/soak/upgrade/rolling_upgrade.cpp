@@ -16,6 +16,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "storage/inspect/inspected_store.hpp"
 #include "supervised_peer.hpp"
 #include "support/net/local_peers.hpp"
 
@@ -82,11 +83,14 @@ class Cluster {
     for (int i = 0; i < ballast_mebibytes * 8; ++i) ballast.send(body).value();
   }
 
-  /// A directory gets format 4 with its first snapshot.
+  /// Each installed snapshot raises the generation of the shard's tables.
   bool has_installed_snapshot(std::size_t peer) const {
-    std::string format;
-    std::getline(std::ifstream(directory_of(peer) + "/FORMAT"), format);
-    return format != "peerq 3";
+    Result<storage::InspectedStore> found = errc::data_dir_locked;
+    wait_until(name_of_peer(peer) + " can be inspected", [&] {
+      found = storage::inspect_store(directory_of(peer), {});
+      return found.has_value();
+    });
+    return found->shard[data_shard.value].log.snapshot.generation > 0;
   }
 
   /// Needs a cluster without load.

@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+#include "storage/journal/journal_frame.hpp"
+#include "storage/log/little_endian.hpp"
+
 namespace peerq::crash {
 
 namespace {
@@ -20,6 +23,20 @@ std::size_t used_page(const std::string& bytes, Random& random) {
     if (tries == 20 || std::any_of(begin, begin + page_size, [](char byte) { return byte != 0; }))
       return page;
   }
+}
+
+/// The part of a journal that holds its newest frame; empty if it has none.
+std::string_view newest_frame(std::string_view journal) {
+  const auto id = storage::get_little_endian<std::uint64_t>(as_bytes(journal).data() + 16);
+  std::string_view frame = journal.substr(0, 0);
+  std::uint64_t sequence = 0;
+  for (std::size_t at = page_size; at < journal.size(); at += page_size) {
+    const auto header = storage::read_frame_header(id, at, as_bytes(journal.substr(at)));
+    if (!header || header->sequence < sequence) continue;
+    sequence = header->sequence;
+    frame = journal.substr(at, header->size);
+  }
+  return frame;
 }
 
 }  // namespace
@@ -42,10 +59,23 @@ std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, Random&
   std::vector<std::string> candidates;
   for (const auto& [path, bytes] : files) {
     if (path.ends_with("data.mdb") && pages_of(bytes) >= 2) candidates.push_back(path);
+    if (path.ends_with("log/journal") && pages_of(bytes) >= 1) candidates.push_back(path);
   }
   if (candidates.empty()) return "nothing";
   const std::string path = candidates[random.below(candidates.size())];
   std::string& bytes = files[path];
+  const std::string intact = bytes;
+  const std::string_view frame =
+      path.ends_with("log/journal") ? newest_frame(intact) : std::string_view(intact.data(), 0);
+  const auto offset = static_cast<std::size_t>(frame.data() - intact.data());
+  for (;; bytes = intact) {
+    std::string what = change(path, bytes, position, random);
+    if (offset <= bytes.size() && bytes.compare(offset, frame.size(), frame) == 0) return what;
+  }
+}
+
+std::string Damage::change(const std::string& path, std::string& bytes, std::uint64_t position,
+                           Random& random) const {
   std::string what;
   switch (random.below(6)) {
     case 0: what = flip_bits(bytes, random); break;

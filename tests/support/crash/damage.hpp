@@ -19,7 +19,7 @@ class Damage {
   explicit Damage(const Trace& trace);
 
   /// Changes one of the files; what was done, in words that begin with the kind. `position` is where the
-  /// trace stands.
+  /// trace stands. It spares the newest frame of the journal, whose loss cannot be told from a torn write.
   std::string inflict(DamagedFiles& files, std::uint64_t position, Random& random) const;
 
  private:
@@ -29,6 +29,8 @@ class Damage {
     std::string_view data;
   };
 
+  std::string change(const std::string& path, std::string& bytes, std::uint64_t position,
+                     Random& random) const;
   std::string flip_bits(std::string& bytes, Random& random) const;
   std::string zero(std::string& bytes, Random& random) const;
   std::string swap_pages(std::string& bytes, Random& random) const;

@@ -88,6 +88,7 @@ class Scenario {
   void work_through_a_checkpoint(Node& node) {
     const auto orders = node.open_queue("orders");
     if (!good("open_queue", orders)) return;
+    for (int i = 0; i < 50; ++i) send(*orders, 100);  // fills the journal, so that records move out of it
     for (int i = 0; i < 12; ++i) send(*orders, 40'000);
     settle(*orders);
   }

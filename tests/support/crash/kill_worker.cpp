@@ -69,8 +69,12 @@ class Life {
     Random random(seed_, 0);
     for (std::uint32_t turn = 0;; ++turn) {
       const auto begin = std::chrono::steady_clock::now();
-      Node node =
-          need(Node::open({.data_dir = paths_.store, .memory_budget = limits::memory_budget_min}), "open");
+      // The limit keeps the journal at 2 MiB, so that kills also hit its recycling.
+      const std::uint64_t limit = process_ % 4 == 0 ? 0 : std::uint64_t{32} << 20;
+      Node node = need(Node::open({.data_dir = paths_.store,
+                                   .max_disk_bytes = limit,
+                                   .memory_budget = limits::memory_budget_min}),
+                       "open");
       const auto took = std::chrono::steady_clock::now() - begin;
       create_queues(node);
       durable_.emplace(paths_.durable, process_ * turns_max + turn);

@@ -83,6 +83,7 @@ class Campaign {
         oracle_(trace_, Journal::read(part.directory + "/" + recorded_journal)),
         directory_(scratch) {
     check_trace();
+    check_coverage();
     choose_positions();
   }
 
@@ -112,6 +113,30 @@ class Campaign {
       }
     }
     if (image.files.empty()) throw std::runtime_error("power: the trace has no files");
+  }
+
+  /// The workload must have made the write-ahead journal grow, and wrap around within one session.
+  void check_coverage() const {
+    std::optional<std::uint32_t> journal;
+    std::uint64_t size = 0;
+    std::uint64_t growths = 0;
+    std::uint64_t recycled = 0;
+    std::set<std::uint64_t> offsets;
+    for (const TraceRecord& record : trace_.records()) {
+      if (record.kind == TraceKind::create && record.path.ends_with("log/journal")) journal = record.file;
+      if (record.file != journal) continue;
+      if (record.kind == TraceKind::resize) {
+        size = record.offset;
+        offsets.clear();
+      }
+      if (record.kind != TraceKind::write) continue;
+      const std::uint64_t end = record.offset + record.data.size();
+      growths += end > size ? 1 : 0;
+      recycled += offsets.insert(record.offset).second ? 0 : 1;
+      size = std::max(size, end);
+    }
+    if (growths < 3 || recycled == 0)
+      throw std::runtime_error("power: the workload was too short to grow and recycle the journal");
   }
 
   void choose_positions() {

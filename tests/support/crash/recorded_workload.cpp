@@ -25,6 +25,9 @@ using namespace std::chrono_literals;
 
 /// More than this many messages are not kept, so that images stay small.
 constexpr std::uint64_t recorded_backlog_max = 250;
+/// Most sessions have this limit. It keeps the write-ahead journal so small that it is recycled, and that
+/// records move to the LMDB log.
+constexpr std::uint64_t recorded_disk_bytes_max = std::uint64_t{3} << 20;
 
 /// What a thread of the workload works with.
 class Worker {
@@ -297,7 +300,9 @@ int run_record_task(const Task& task) {
   for (std::uint64_t session = 0; session < task.number("sessions"); ++session) {
     JournalEntry opened;
     opened.start = recorded_position();
-    auto node = open_unlocked({.data_dir = task.at("store"), .memory_budget = limits::memory_budget_min});
+    auto node = open_unlocked({.data_dir = task.at("store"),
+                               .max_disk_bytes = session % 3 == 1 ? 0 : recorded_disk_bytes_max,
+                               .memory_budget = limits::memory_budget_min});
     if (!node) throw std::runtime_error(node.error().text());
     opened.end = recorded_position();
     journal.add(opened);

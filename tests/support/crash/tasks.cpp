@@ -13,6 +13,7 @@
 #include "support/crash/kill_peers.hpp"
 #include "support/crash/process.hpp"
 #include "support/crash/recorded_take_over.hpp"
+#include "support/crash/recorded_upgrade.hpp"
 #include "support/crash/recorded_workload.hpp"
 #include "support/crash/transfer.hpp"
 #include "support/shm/crowd.hpp"
@@ -29,7 +30,8 @@ std::optional<int> run_task() {
       {"crowd", test::run_crowd_task},   {"killed_peers", test::run_killed_peers_task},
       {"backup", run_backup_task},       {"take_over", run_take_over_task},
       {"kill_peer", run_kill_peer_task}, {"heal_peers", run_heal_peers_task},
-      {"giver", run_giver_task},         {"getter", run_getter_task}};
+      {"giver", run_giver_task},         {"getter", run_getter_task},
+      {"upgrade", run_upgrade_task}};
   const auto found = tasks.find(task->name);
   if (found == tasks.end()) return 2;
   try {

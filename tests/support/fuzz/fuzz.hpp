@@ -22,6 +22,8 @@ void fuzz_peers(Bytes input);
 void fuzz_handshake(Bytes input);
 /// What another process does to a ring of shared memory.
 void fuzz_ring(Bytes input);
+/// A frame of the write-ahead journal, and a journal that was damaged after it was written.
+void fuzz_journal(Bytes input);
 
 struct FuzzTarget {
   /// Of its folder in tests/fuzz/corpus, too.
@@ -32,7 +34,8 @@ struct FuzzTarget {
 };
 
 /// Those that take longest come first. A ring takes a step for a byte, and each may fill it.
-inline constexpr std::array<FuzzTarget, 5> fuzz_targets = {{{"ring", fuzz_ring, 512},
+inline constexpr std::array<FuzzTarget, 6> fuzz_targets = {{{"ring", fuzz_ring, 512},
+                                                            {"journal", fuzz_journal, 512},
                                                             {"handshake", fuzz_handshake},
                                                             {"protocol", fuzz_protocol},
                                                             {"peers", fuzz_peers},

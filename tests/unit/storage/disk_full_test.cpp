@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <string>
 
+#include "storage/inspect/inspected_store.hpp"
 #include "support/sanitized.hpp"
 #include "support/storage/made_state.hpp"
 #include "support/storage/scratch_directory.hpp"
@@ -68,7 +69,8 @@ std::size_t fill_up(StoreDriver& driver, std::string_view body, std::size_t batc
 }
 
 std::uint64_t data_bytes(const std::string& directory) {
-  return fs::file_size(directory + "/log/data.mdb") + fs::file_size(directory + "/state/data.mdb");
+  return fs::file_size(directory + "/log/data.mdb") + fs::file_size(directory + "/log/journal") +
+         fs::file_size(directory + "/state/data.mdb");
 }
 
 }  // namespace
@@ -116,7 +118,7 @@ TEST_CASE("on a disk that others filled to the last byte, what was accepted is r
   CHECK(driver.store().usage().accepts_sends);
 }
 
-TEST_CASE("the limit of the options holds for both files together") {
+TEST_CASE("the limit of the options holds for all files together") {
   ScratchDirectory scratch;
   const std::uint64_t limit = GENERATE(1 << 20, 8 << 20, 24 << 20);
   if (test::is_sanitized && limit > 8 << 20) return;  // sizes are the same there
@@ -136,6 +138,38 @@ TEST_CASE("the limit of the options holds for both files together") {
     REQUIRE(driver.checkpoint().has_value());
     CHECK(driver.store().usage().accepts_sends);
   }
+}
+
+TEST_CASE("records in the journal keep their space in the log when others fill the disk") {
+  SmallDisk disk("size=64m");
+  StoreDriver driver(disk / "data", 0, 256 << 20);
+  REQUIRE(driver.open().has_value());
+  port::Log& log = driver.store().log();
+  std::vector<port::LogWrite> writes(1);
+  writes[0].shard = interval_shard;
+  // LMDB needs nearly twice their size for these.
+  const auto body = SharedBytes::copy(as_bytes(std::string(2'100, 'x')));
+  LogIndex last(1);
+  const auto append = [&] {
+    writes[0].records.clear();
+    for (std::uint64_t i = 1; i <= 20; ++i)
+      writes[0].records.push_back({LogIndex(last.value + i), Term(1), port::EntryType::barrier, body});
+    auto done = log.commit(writes);
+    if (done) last = writes[0].records.back().index;
+    return done;
+  };
+  for (int i = 0; i < 60; ++i) REQUIRE(append().has_value());
+  REQUIRE(fs::file_size(disk / "data/log/data.mdb") < 1 << 20);
+  disk.fill("others");
+  Result<void> done;
+  while (done) done = append();
+  CHECK(done.error() == errc::storage_full);
+  // The journal was emptied before a commit was refused.
+  const auto found = storage::inspect_store(disk / "data", {.check = true}).value();
+  CHECK(found.damages.count() == 0);
+  CHECK(found.identity->journal->sequence == found.identity->journal->durable_end);
+  CHECK(found.shard[interval_shard.value].log.last == last);
+  CHECK(fs::file_size(disk / "data/log/data.mdb") > last.value * 2'100);
 }
 
 TEST_CASE("a log commit without room changes nothing and works again when there is room") {

@@ -63,6 +63,15 @@ std::vector<std::string> work(const std::string& directory) {
   return files;
 }
 
+/// Commits the writes and closes the directory, which moves them to the LMDB log. Returns that file.
+std::string log_file_after(const std::string& directory, const std::vector<port::LogWrite>& writes) {
+  StoreDriver driver(directory);
+  REQUIRE(driver.open().has_value());
+  REQUIRE(driver.store().log().commit(writes).has_value());
+  driver.close();
+  return read_file(directory + "/log/data.mdb");
+}
+
 /// Puts older pages of the log back, one at a time: each is refused, or `check` sees the data shard's state.
 /// How many were refused.
 std::size_t put_older_log_pages_back(const std::string& directory, const std::vector<std::string>& files,
@@ -120,16 +129,11 @@ TEST_CASE("an older page of the log's terms, votes and snapshots is refused") {
   ScratchDirectory scratch;
   const std::string directory = scratch / "data";
   std::vector<std::string> files;
-  {
-    StoreDriver driver(directory);
-    REQUIRE(driver.open().has_value());
-    for (std::uint64_t term = 1; term < 8; ++term) {
-      std::vector<port::LogWrite> writes(1);
-      writes[0].shard = data_shard;
-      writes[0].hard = port::HardState{Term(term), PeerId(term)};
-      REQUIRE(driver.store().log().commit(writes).has_value());
-      files.push_back(read_file(directory + "/log/data.mdb"));
-    }
+  for (std::uint64_t term = 1; term < 8; ++term) {
+    std::vector<port::LogWrite> writes(1);
+    writes[0].shard = data_shard;
+    writes[0].hard = port::HardState{Term(term), PeerId(term)};
+    files.push_back(log_file_after(directory, writes));
   }
   CHECK(put_older_log_pages_back(directory, files, [](const port::ShardLogState& state) {
           CHECK(state.hard == port::HardState{Term(7), PeerId(7)});
@@ -140,21 +144,14 @@ TEST_CASE("an older page of the log is refused although it has as many records")
   ScratchDirectory scratch;
   const std::string directory = scratch / "data";
   std::vector<std::string> files;
-  LogIndex last_index;
-  {
-    StoreDriver driver(directory);
-    REQUIRE(driver.open().has_value());
-    auto& log = driver.store().log();
-    last_index = next(log.state(data_shard)->last);
-    for (std::uint64_t term = 1; term < 8; ++term) {
-      // A leader of a later term puts its own record in the place of one that was never committed.
-      std::vector<port::LogWrite> writes(1);
-      writes[0].shard = data_shard;
-      writes[0].cut_from = last_index;
-      writes[0].records = {{last_index, Term(term), port::EntryType::barrier, {}}};
-      REQUIRE(log.commit(writes).has_value());
-      files.push_back(read_file(directory + "/log/data.mdb"));
-    }
+  const LogIndex last_index(2);
+  for (std::uint64_t term = 1; term < 8; ++term) {
+    // A leader of a later term puts its own record in the place of one that was never committed.
+    std::vector<port::LogWrite> writes(1);
+    writes[0].shard = data_shard;
+    writes[0].cut_from = last_index;
+    writes[0].records = {{last_index, Term(term), port::EntryType::barrier, {}}};
+    files.push_back(log_file_after(directory, writes));
   }
   CHECK(put_older_log_pages_back(directory, files, [](const port::ShardLogState& state) {
           CHECK(state.last_term == Term(7));

@@ -1,0 +1,124 @@
+#pragma once
+// The log of a data directory: a write-ahead journal in front of the LMDB log. A commit is one write and one
+// sync of the journal. **Source** docs/internals/storage.md, journal.
+//
+// When the journal fills up, a background thread *moves* its oldest records into the LMDB log, except those
+// that a trim has made obsolete. The same LMDB commit advances the JournalMark, which frees their frames.
+//
+// The LMDB log always has disk space for all records in the journal. A commit that the journal cannot take
+// therefore *bypasses* it: the journal is emptied, and the commit goes to the LMDB log.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "peerq/port/log.hpp"
+#include "storage/disk/disk_space.hpp"
+#include "storage/journal/background_task.hpp"
+#include "storage/journal/journal_reader.hpp"
+#include "storage/log/lmdb_log.hpp"
+
+namespace peerq::storage {
+
+/// Destroying it without `close` leaves the files as a crash would. **Thread** see port::Log; `start`,
+/// `close` and `wait_for_moves` count as commits.
+class JournalLog final : public port::Log {
+ public:
+  /// Creates an empty journal, replacing any other, and then commits `identity` with its mark and `writes` to
+  /// the LMDB log. `journal_id` must be unpredictable, so that no message can imitate a frame.
+  /// **Durable** on return. **Errors** storage_full, node_failed, data_dir_unsupported, limit_exceeded.
+  static Result<void> create(LmdbLog& lmdb, std::uint64_t journal_id, DirectoryIdentity identity,
+                             const std::vector<port::LogWrite>& writes);
+
+  /// Recovers the journal and syncs it, but changes nothing. The file grows up to `size_limit`. `lmdb` and
+  /// `space` must outlive the object, and nothing else may commit to `lmdb` before `close`.
+  /// **Errors** corrupt: also if the journal is missing or another one; node_failed; those of `file_error`.
+  static Result<std::unique_ptr<JournalLog>> open(LmdbLog& lmdb, DiskSpace& space, std::uint64_t size_limit);
+
+  /// Appends an empty frame and records in the LMDB log that it is durable. From then on, the loss of a
+  /// recovered frame or an older copy of the journal is detected. Does nothing on a full disk.
+  /// **Errors** corrupt, node_failed.
+  Result<void> start();
+
+  enum class Closing : std::uint8_t { completely, quickly };
+  /// Moves everything to the LMDB log and shrinks the file to its first block. `quickly` gives that up after
+  /// a few moves; their mark still says where the journal ends. No commit may follow. The next open recovers
+  /// what is left, also after an error. **Errors** those of `commit`.
+  Result<void> close(Closing closing = Closing::completely);
+
+  Result<port::ShardLogState> state(ShardId shard) override;
+  Result<void> commit(const std::vector<port::LogWrite>& writes) override;
+  Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) override;
+  port::LogUsage usage() const override;
+
+  /// Whether the journal ends with an incomplete frame, which is not part of the log.
+  bool is_torn() const noexcept { return is_torn_; }
+  /// Blocks until the background thread has ended.
+  void wait_for_moves() { mover_.wait(); }
+
+ private:
+  enum class Appended : std::uint8_t { durable, needs_room, needs_bypass };
+
+  JournalLog(LmdbLog& lmdb, DiskSpace& space, std::unique_ptr<JournalFile> file, DirectoryIdentity identity,
+             JournalScan scan, std::uint64_t size_limit);
+
+  Result<Appended> append(const std::vector<port::LogWrite>& writes);
+  bool secure_lmdb_space(std::uint64_t bytes);
+  std::uint64_t grown_size(std::uint64_t frame_end, std::uint64_t size);
+  Result<void> write_durably(const FrameAddress& address, std::uint64_t size,
+                             const std::vector<port::LogWrite>& writes);
+  Result<void> commit_exclusively(const std::vector<port::LogWrite>& writes);
+  void schedule_moves();
+  bool move_if_due();
+  Result<LogIndex> read_some(ShardId shard, LogIndex first, LogIndex last, Visitor& visit);
+  Error fail(Error error);
+
+  // With `moving_` held.
+  Result<void> move_oldest();
+  Result<void> move_before(std::uint64_t sequence);
+  Result<void> bypass(const std::vector<port::LogWrite>& writes, std::uint64_t kept_size);
+  Result<StoredStates> commit_to_lmdb(const std::vector<port::LogWrite>& writes, const JournalMark& mark);
+
+  // With `mutex_` held.
+  bool prefers_growth(std::uint64_t size) const noexcept;
+  bool is_crowded() const noexcept;
+  bool is_move_due() const noexcept;
+  std::uint64_t oldest_needed_sequence() const noexcept;
+  void report_space() noexcept;
+
+  LmdbLog* lmdb_;
+  DiskSpace* space_;
+  const std::unique_ptr<JournalFile> file_;
+  /// As at open. Each commit to the LMDB log stores it with a new mark.
+  const DirectoryIdentity identity_;
+  /// The size up to which the file may grow.
+  const std::uint64_t size_limit_;
+
+  /// Held around every commit to the LMDB log and the update of `journal_` that follows. Taken before
+  /// `mutex_`.
+  std::mutex moving_;
+  /// Guards the next two fields. Never held during I/O.
+  mutable std::mutex mutex_;
+  /// The durable frames. Only the committing thread changes `file_size`, so it reads that without the lock.
+  JournalScan journal_;
+  /// The first error that cannot be retried. All later commits fail.
+  Error failure_;
+  /// How many bytes the LMDB log is known to have space for. Each of its commits resets this.
+  std::atomic<std::uint64_t> secured_bytes_{0};
+
+  // Only the committing thread uses these three.
+  /// An incomplete frame has the next sequence number. Nothing is appended until a bypass has skipped that
+  /// number, because a later torn write could otherwise complete the frame.
+  bool is_torn_;
+  /// Kept between commits to avoid allocations.
+  BlockBuffer buffer_;
+  FrameContents contents_;
+
+  /// Declared last, so that its thread ends before the other fields are destroyed.
+  BackgroundTask mover_;
+};
+
+}  // namespace peerq::storage
