@@ -140,7 +140,8 @@ class DirectoryCopier final : public port::StoreCopier {
   /// A reader cannot pin the journal, so its frames are copied at full speed into a temporary file, which is
   /// not synced. Returns false if the node overwrote them first.
   Result<bool> stage_journal(FrozenStore& store, const std::string& path, InspectedStore& found) const {
-    Descriptor descriptor(os::open_file(path, O_WRONLY | O_CREAT | O_TRUNC));
+    (void)::unlink(path.c_str());  // truncating an earlier attempt would make ext4 write it out
+    Descriptor descriptor(os::open_file(path, O_WRONLY | O_CREAT | O_EXCL));
     if (descriptor.number() < 0) return file_error(errno, path, "cannot be created");
     const JournalFile staged(path, std::move(descriptor));
     // A failure of the backup's disk is not one of the node.
@@ -151,8 +152,10 @@ class DirectoryCopier final : public port::StoreCopier {
     const auto copy = [&](std::uint64_t offset, Bytes blocks) {
       return of_target(staged.write(offset, blocks));
     };
+    const JournalScanOptions options{
+        .visit = copy, .ends_before = trims_newer_state(store.state.file, store.state.meta, found)};
     auto is_stable =
-        inspect_journal(journal_path(log_->folder()), store.log.file, store.log.meta, {.visit = copy}, found);
+        inspect_journal(journal_path(log_->folder()), store.log.file, store.log.meta, options, found);
     if (!is_stable || !*is_stable) return is_stable;
     if (auto resized = of_target(staged.resize(found.journal_bytes)); !resized)
       return std::move(resized).error();

@@ -20,6 +20,19 @@ std::optional<JournalMark> newest_journal_mark(const PageFile& log) {
 
 }  // namespace
 
+std::function<bool(const FrameContents&)> trims_newer_state(const PageFile& state, const PageMeta& meta,
+                                                            const InspectedStore& found) {
+  return [&state, &meta, &found](const FrameContents& frame) {
+    const auto passes_state = [&found](const FrameContents::Write& write) {
+      return write.snapshot && write.snapshot->index > found.shard[write.shard.value].state.applied;
+    };
+    if (std::ranges::none_of(frame.writes, passes_state)) return false;
+    // Without a newer checkpoint the files do not belong together, and that must be reported.
+    const auto newest = state.newest_meta();
+    return newest && newest->transaction > meta.transaction;
+  };
+}
+
 Result<bool> inspect_journal(const std::string& path, const PageFile& log, const PageMeta& meta,
                              const JournalScanOptions& options, InspectedStore& out) {
   if (!out.identity || !out.identity->journal) return true;

@@ -45,15 +45,15 @@ class Attempt {
     if (auto read = read_file(state, state_file, inspect_state, progress); !read) return read;
     const std::uint64_t state_damages = out_.damages.count();
     if (auto read = read_file(log, log_file, inspect_log, progress); !read) return read;
+    if (state && state_meta_ && !state->is_intact(*state_meta_)) changed_ = true;
     if (!changed_ && out_.damages.count() == state_damages) {
-      if (auto read = read_journal(*log); !read) return read;
+      if (auto read = read_journal(*log, state); !read) return read;
     }
     if (generations_now() != generations) changed_ = true;
     // The identity is written before FORMAT, so a complete directory must have one.
     const bool is_lost = out_.format != 0 && !out_.identity && out_.damages.count() == 0;
     if (is_lost) out_.damages.add({log_file, 0, "the directory's identity is missing"});
     if (out_.damages.count() == 0) check_bounds(state ? state->newest_meta() : state.error());
-    if (state && state_meta_ && !state->is_intact(*state_meta_)) changed_ = true;
     return {};
   }
 
@@ -81,11 +81,12 @@ class Attempt {
     return checked;
   }
 
-  Result<void> read_journal(const PageFile& log) {
+  Result<void> read_journal(const PageFile& log, const Result<PageFile>& state) {
     if (out_.format >= directory_format && out_.identity && !out_.identity->journal)
       out_.damages.add({log_file, 0, "the log does not refer to a journal"});
-    const auto is_stable = inspect_journal(*directory_ + "/" + journal_file, log, *log_meta_,
-                                           {.checks_end = options_->check}, out_);
+    JournalScanOptions options{.checks_end = options_->check};
+    if (state_meta_) options.ends_before = trims_newer_state(*state, *state_meta_, out_);
+    const auto is_stable = inspect_journal(*directory_ + "/" + journal_file, log, *log_meta_, options, out_);
     if (!is_stable) return add_error(journal_file, is_stable.error());
     changed_ = !*is_stable;
     return {};

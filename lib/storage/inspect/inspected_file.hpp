@@ -119,6 +119,12 @@ Result<void> inspect_applied(InspectedFile& file, InspectedStore& out);
 Result<bool> inspect_journal(const std::string& path, const PageFile& log, const PageMeta& meta,
                              const JournalScanOptions& options, InspectedStore& out);
 
+/// A value for `JournalScanOptions::ends_before`. It ends the scan before the trim of a checkpoint that a
+/// running node wrote after `meta`, so that the log still continues from `found`. The arguments must outlive
+/// it.
+std::function<bool(const FrameContents&)> trims_newer_state(const PageFile& state, const PageMeta& meta,
+                                                            const InspectedStore& found);
+
 /// The first shard whose log does not continue from its state; none if log and state match.
 std::optional<ShardId> find_log_gap(const InspectedStore& store);
 

@@ -24,11 +24,15 @@ class JournalScanner {
   Result<JournalScan> run() {
     if (auto checked = check_first_block(); !checked) return std::move(checked).error();
     std::uint64_t known_size = mark_.file_size;
+    bool is_cut_short = false;
     for (;;) {
       const auto frame = find_next();
       if (!frame) return frame.error();
       // A frame in the place of an earlier one was written by a running node since the scan began.
       if (!*frame || !scan_.ring.is_free((*frame)->offset, (*frame)->blocks.size())) break;
+      is_cut_short = options_->ends_before && scan_.ring.end_sequence() >= mark_.durable_end &&
+                     options_->ends_before(contents_);
+      if (is_cut_short) break;
       if (auto added = add(**frame); !added) return std::move(added).error();
       known_size = std::max<std::uint64_t>(known_size, (*frame)->header.file_size);
     }
@@ -38,7 +42,7 @@ class JournalScanner {
     if (*size < known_size)
       return corrupt(fmt::format("is truncated from {} to {} bytes", known_size, *size));
     if (scan_.ring.end_sequence() < mark_.durable_end) return lost_frame();
-    if (options_->checks_end && !PEERQ_PLANTED(journal_gap_ignored)) {
+    if (options_->checks_end && !is_cut_short && !PEERQ_PLANTED(journal_gap_ignored)) {
       if (auto checked = check_end(); !checked) return std::move(checked).error();
     }
     if (!scan_.index.is_contiguous()) return corrupt("its records do not continue those of data.mdb");

@@ -31,6 +31,8 @@ struct JournalScanOptions {
   bool checks_end = true;
   /// If set, it is called with the first block and with each frame. An error from it ends the scan.
   std::function<Result<void>(std::uint64_t offset, Bytes blocks)> visit = {};
+  /// If set, the scan ends before a frame for which it returns true, unless the mark requires that frame.
+  std::function<bool(const FrameContents&)> ends_before = {};
 };
 
 /// Follows and verifies the frames from `mark`, which must belong to the same LMDB commit as `stored`.

@@ -166,7 +166,7 @@ TEST_CASE(
   log.append(14);  // with the empty frame of the open, they fill the file
   std::set<std::uint64_t> offsets;
   const auto visit = [&](std::uint64_t offset, Bytes) {
-    if (offset == block) log.append(6);
+    if (offset == 8 * block) log.append(6);
     return offsets.insert(offset).second ? Result<void>() : Result<void>(errc::cancelled);
   };
   const auto scan = storage::scan_journal(*file, mark, storage::JournalIndex({}, block), {.visit = visit});
