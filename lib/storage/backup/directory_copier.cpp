@@ -145,7 +145,7 @@ class DirectoryCopier final : public port::StoreCopier {
     if (descriptor.number() < 0) return file_error(errno, path, "cannot be created");
     const JournalFile staged(path, std::move(descriptor));
     // A failure of the backup's disk is not one of the node.
-    const auto of_target = [](Result<void> done) -> Result<void> {
+    const auto of_target = [](const Result<void>& done) -> Result<void> {
       return done.error() == errc::node_failed ? Error(errc::data_dir_unsupported, done.error().detail)
                                                : done;
     };

@@ -69,7 +69,7 @@ class JournalScanner {
   Result<Bytes> read(std::uint64_t offset, std::uint64_t size) {
     if (offset < window_offset_ || offset + size > window_offset_ + window_.size()) {
       read_ahead_ = std::min(2 * read_ahead_, journal_read_size);
-      const auto got = file_->read(offset, std::max(size, read_ahead_), buffer_);
+      auto got = file_->read(offset, std::max(size, read_ahead_), buffer_);
       if (!got) return got;
       window_ = *got;
       window_offset_ = offset;

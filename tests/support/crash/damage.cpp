@@ -66,7 +66,7 @@ std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, Random&
   std::string& bytes = files[path];
   const std::string intact = bytes;
   const std::string_view frame =
-      path.ends_with("log/journal") ? newest_frame(intact) : std::string_view(intact.data(), 0);
+      path.ends_with("log/journal") ? newest_frame(intact) : std::string_view(intact).substr(0, 0);
   const auto offset = static_cast<std::size_t>(frame.data() - intact.data());
   for (;; bytes = intact) {
     std::string what = change(path, bytes, position, random);
