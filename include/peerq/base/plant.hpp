@@ -15,6 +15,10 @@
   X(checksum_skipped, "checksums of log records and rows are not compared")                        \
   X(checkpoint_ahead_of_log, "a checkpoint records an applied index that it does not hold")        \
   X(trim_before_checkpoint, "the log is trimmed before the checkpoint is durable")                 \
+  X(journal_not_synced, "a commit is acknowledged before the journal is synced")                   \
+  X(journal_recycled_early, "frames are overwritten before their move is durable")                 \
+  X(journal_stale_frame_accepted, "recovery takes an older frame for the next one")                \
+  X(journal_gap_ignored, "a bad frame before a good one is taken for a torn tail")                 \
   X(lost_tombstone, "an erase of a row that exists below the delta is forgotten")                  \
   X(release_counts, "a release counts as a receive")                                               \
   X(purge_spares_parked, "purge leaves parked messages")                                           \
