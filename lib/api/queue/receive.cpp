@@ -8,6 +8,7 @@
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
+#include "node/own_payloads.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::detail {
@@ -16,10 +17,6 @@ namespace {
 
 using node::ReceiveRequest;
 using Deliveries = std::vector<Delivery>;
-
-/// A delivery may be kept for hours, so a message up to this size is copied out of its log entry. A larger
-/// one is a considerable part of the entry.
-constexpr std::size_t copied_size_max = limits::entry_size_aim / 4;
 
 /// Caps a duration, so that adding to an unlimited one cannot overflow.
 Milliseconds longest(Milliseconds time) { return std::min(time, limits::expiry_max); }
@@ -36,8 +33,7 @@ std::shared_ptr<GroupLease> lease_of(const QueueHandle& queue, const engine::Gra
 
 Result<Delivery> make_delivery(const HandlePointer& queue, const ReceiveRequest& request,
                                engine::Grant&& grant, std::size_t index, GroupLeases& leases) {
-  if (grant.payload.shares_entry && grant.payload.bytes.size() <= copied_size_max)
-    grant.payload.bytes = SharedBytes::copy(grant.payload.bytes.bytes());
+  node::detach_from_entry(grant.payload);
   auto view = queue->node->core().codec().read_message(grant.payload.bytes);
   if (!view)
     return Error(errc::corrupt,

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "node/completion_batch.hpp"
+#include "node/own_payloads.hpp"
 #include "node/routing/reorder_buffer.hpp"
 #include "remote/releases.hpp"
 
@@ -98,6 +99,10 @@ void CallHandler::on_finished(node::Request& request) {
     lock.unlock();
     if (is_first) node::CompletionBatch::at_end([self = shared_from_this()] { self->send_finished(); });
     return;
+  }
+  // Messages that wait for the client must take no more memory than the limits count.
+  if (!deliveries_.empty() || channel_->connection().unsent_bytes() != 0) {
+    for (auto& grant : call->reply.grants) node::detach_from_entry(grant.payload);
   }
   delivery_bytes_ += granted_bytes(*call);
   const bool is_slow = delivery_bytes_ > delivery_bytes_max;

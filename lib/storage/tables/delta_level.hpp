@@ -166,9 +166,10 @@ class DeltaLevel {
            OrderedRows::for_each([&]<class Row>() { return table<Row>().empty(); });
   }
 
-  /// Estimated bytes of memory.
+  /// Estimated bytes of memory. Payloads count at least what a checkpoint needs to write them.
   std::size_t memory() const {
-    std::size_t sum = messages_.memory() + payloads_.memory() + retained_.bytes() + heap_bytes_;
+    std::size_t sum =
+        messages_.memory() + payloads_.memory() + std::max(retained_.bytes(), payload_bytes_) + heap_bytes_;
     OrderedRows::for_each([&]<class Row>() {
       sum += table<Row>().memory() + (is_in_runs(Row::table) ? table<Row>().size() * run_entry_overhead : 0);
       return true;

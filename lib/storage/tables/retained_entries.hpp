@@ -2,6 +2,7 @@
 // A delta keeps payloads where they are, in their log entries, so storing one takes no allocation and no
 // copy. One payload can then keep a whole entry in memory, so the budget counts entries instead of payloads.
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <functional>
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "peerq/base/bytes.hpp"
+#include "peerq/base/limits.hpp"
 
 namespace peerq::storage {
 
@@ -17,8 +19,13 @@ namespace peerq::storage {
 class RetainedEntries {
  public:
   /// Returns `payload` with an owner that counts its buffer: `entry` if it lies there, otherwise itself.
+  /// A small part of a large entry is copied, because readers may keep it after the delta is gone.
   SharedBytes retain(const SharedBytes& payload, Bytes entry) {
     const bool is_inside = contains(entry, payload.bytes());
+    if (is_inside && entry.size() > std::max(shared_entry_max, 2 * payload.size())) {
+      const SharedBytes copy = SharedBytes::copy(payload.bytes());
+      return {std::make_shared<Buffer>(copy, total_), copy.bytes()};
+    }
     std::shared_ptr<Buffer> buffer = is_inside && entry.data() == last_start_ ? last_.lock() : nullptr;
     if (buffer == nullptr) {
       buffer = std::make_shared<Buffer>(is_inside ? payload.slice(entry) : payload, total_);
@@ -49,6 +56,7 @@ class RetainedEntries {
     Total total_;
   };
 
+  static constexpr std::size_t shared_entry_max = 2 * limits::entry_size_aim;
   /// The reference counts and allocation headers of a buffer and its `Buffer`.
   static constexpr std::size_t buffer_overhead = 128;
 

@@ -356,6 +356,18 @@ TEST_CASE("payloads stay in their entry, which counts once and whole until the l
   CHECK(level.memory() == 0);
 }
 
+TEST_CASE("a payload keeps a large entry in memory only if it is at least half of it") {
+  DeltaLevel level;
+  const SharedBytes entry = SharedBytes::copy(as_bytes(std::string(1'000'000, 'e')));
+  level.insert_payload(id_of(1), entry.slice(entry.bytes().first(499'999)), entry.bytes());
+  CHECK(entry.use_count() == 1);
+  CHECK(equal(level.payload(id_of(1)).row->bytes(), entry.bytes().first(499'999)));
+  CHECK(level.memory() / 100'000 == 5);
+  level.insert_payload(id_of(2), entry.slice(entry.bytes().last(500'000)), entry.bytes());
+  CHECK(entry.use_count() == 2);
+  CHECK(level.memory() / 100'000 == 15);
+}
+
 TEST_CASE("the delta's memory is counted and given back") {
   DeltaLevel level;
   const std::size_t empty = level.memory();

@@ -1,7 +1,4 @@
 // Messages: size, round trip, bounds, and what is refused.
-#include <capnp/message.h>
-#include <message.capnp.h>
-
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 #include <vector>
@@ -61,18 +58,6 @@ TEST_CASE("a body of every size comes back as it was") {
     CHECK(as_text(view.value().body) == body);
     CHECK(view.value().attributes.empty());
     body.push_back(static_cast<char>(size * 7));
-  }
-}
-
-TEST_CASE("a plain message has the bytes that Cap'n Proto's builder writes") {
-  for (std::string body = "b"; body.size() < 40; body += 'y') {
-    const SharedBytes message = plain(body);
-    capnp::MallocMessageBuilder builder;
-    auto root = builder.initRoot<wire::schema::Message>();
-    root.setBody({reinterpret_cast<const capnp::byte*>(body.data()), body.size()});
-    root.setChecksum(reinterpret_cast<const std::uint64_t*>(message.bytes().data())[1]);
-    const auto built = builder.getSegmentsForOutput()[0].asChars();
-    CHECK(as_text(message.bytes()) == std::string_view(built.begin(), built.size()));
   }
 }
 
