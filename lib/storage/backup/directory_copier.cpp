@@ -105,6 +105,7 @@ class DirectoryCopier final : public port::StoreCopier {
   /// Pins the state first, so that the log has every entry that the state has applied. If a checkpoint
   /// finishes in between and the log is trimmed past this state, both are pinned again.
   Result<FrozenStore> freeze_all(const std::string& staged_path, bool as_it_is) const {
+    std::pair<std::uint64_t, std::uint64_t> last_commits;
     for (int tries = 0; tries < freeze_tries; ++tries) {
       auto state = freeze(*state_);
       if (!state) return std::move(state).error();
@@ -114,6 +115,9 @@ class DirectoryCopier final : public port::StoreCopier {
       auto fits = add_journal(store, staged_path);
       if (!fits && !as_it_is) return std::move(fits).error();
       if (fits && *fits) return store;
+      // Only a commit to one of the two files can explain a mismatch, or end it.
+      const std::pair commits(store.log.meta.transaction, store.state.meta.transaction);
+      if (!as_it_is && std::exchange(last_commits, commits) == commits) break;
       if (!as_it_is || (fits && tries < damaged_tries)) continue;
       if (auto raw = PageFile::open(journal_path(log_->folder()))) store.journal = std::move(*raw);
       return store;
