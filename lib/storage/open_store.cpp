@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -33,11 +34,23 @@ constexpr std::uint64_t limit_pages_min = 256;
 constexpr std::uint64_t journal_divisor = 16;
 /// The most quarantined copies in a directory. This many suggest that the disk is faulty.
 constexpr int damaged_copies_max = 3;
+/// Enough for an empty journal and a new FORMAT.
+constexpr std::size_t upgrade_bytes = std::size_t{128} << 10;
 
 std::uint64_t bytes_without_holes(const std::string& path) {
   struct stat facts {};
   if (stat(path.c_str(), &facts) != 0) return 0;
   return static_cast<std::uint64_t>(std::min<std::int64_t>(facts.st_size, facts.st_blocks * 512));
+}
+
+/// The first commit of an upgrade locks older versions out, so the space for the later steps is taken before
+/// it. The journal's file holds that space until the journal is created.
+Result<void> reserve_upgrade_space(const DataDirectory& directory) {
+  const std::string path = journal_path(directory.log_folder());
+  if (file_size(path) != 0) return {};  // an interrupted upgrade
+  auto written = write_short_file(path, std::string(upgrade_bytes, '\0'));
+  if (!written) (void)::unlink(path.c_str());
+  return written;
 }
 
 /// The port::Store over an open data directory.
@@ -206,6 +219,9 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
     if (auto made = directory_.make_folders(); !made) return made;
   }
   if (auto allocated = directory_.allocate_lock_files(); !allocated) return allocated;
+  if (facts.complete() && facts.format < directory_format) {
+    if (auto reserved = reserve_upgrade_space(directory_); !reserved) return reserved;
+  }
   auto opened = open_environments(facts.format, *lock);
   const bool unfinished = !facts.complete() && !directory_.holds_data();
   if (!opened && unfinished && opened.error().code != errc::limit_exceeded) {

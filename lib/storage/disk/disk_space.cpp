@@ -143,10 +143,10 @@ std::uint64_t DiskSpace::file_limit_left(const File& file) const noexcept {
 std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
   if (options_.max_bytes == 0) return std::numeric_limits<std::uint64_t>::max();
   const File& log = files_[index(DataFile::log)];
-  const std::uint64_t least =
-      &file == &log ? 0 : std::max(log.reserve + log.reserve / 2, log.live + journalled_bytes_);
+  const std::uint64_t least = &file == &log ? 0 : std::max(log_size_min(), log.live + journalled_bytes_);
   const std::uint64_t used = std::max(log.end, least) + files_[index(DataFile::state)].end + journal_bytes_;
-  return options_.max_bytes > used ? options_.max_bytes - used : 0;
+  const std::uint64_t left = options_.max_bytes - std::min(options_.max_bytes, used);
+  return &file == &log ? std::max(left, log_size_min() - std::min(log_size_min(), log.end)) : left;
 }
 
 std::uint64_t DiskSpace::disk_left() {
@@ -204,21 +204,30 @@ void DiskSpace::committed(DataFile which, std::uint64_t end_bytes, std::uint64_t
 
 bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes,
                                std::uint64_t disk_left) const {
+  const File& log_file = files_[index(DataFile::log)];
+  const std::uint64_t used =
+      std::max(log_file.end, log_size_min()) + files_[index(DataFile::state)].end + journal_bytes_;
+  const std::uint64_t excess = options_.max_bytes == 0 ? 0 : used - std::min(used, options_.max_bytes);
   std::uint64_t grow = 0;
   std::uint64_t blocks = 0;
   for (const File& file : files_) {
     const bool log = &file == files_.data();
-    const std::uint64_t need = file.reserve + (log ? log_bytes : state_bytes);
+    // A log that cannot grow to twice its reserve has to do with less, or it might never fit a send again.
+    const std::uint64_t reserve = log && options_.max_bytes != 0
+                                      ? std::min(file.reserve, (file.end + shared_limit_left(file)) / 2)
+                                      : file.reserve;
+    // Pages beyond the limit are left to checkpoints. If sends filled them, the file would keep growing.
+    const std::uint64_t need = reserve + (log ? log_bytes : state_bytes + excess);
     std::uint64_t missing = need - std::min(need, file.free_inside());
     // Free pages are scattered. A write that does not fit among them by the rule of `prepare` goes to the end
     // of the file, together with the other pages of its commit.
     const bool extends_file = log && need + log_bytes > file.free_inside();
-    if (extends_file) missing = std::max(missing, log_bytes + file.reserve / 2);
+    if (extends_file) missing = std::max(missing, log_bytes + reserve / 2);
     if (missing > limit_left(file)) return false;
     grow += missing;
     blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : need;
   }
-  return grow <= shared_limit_left(files_[index(DataFile::log)]) && blocks <= disk_left;
+  return grow <= shared_limit_left(log_file) && blocks <= disk_left;
 }
 
 std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {

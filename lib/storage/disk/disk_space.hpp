@@ -123,10 +123,12 @@ class DiskSpace {
   void refill_reserve_file();
   void sync_free_space(std::unique_lock<std::mutex>& lock);
   std::uint64_t reserves() const noexcept { return options_.log_reserve + options_.state_reserve; }
+  std::uint64_t log_size_min() const noexcept { return options_.log_reserve + options_.log_reserve / 2; }
   /// The free disk space after the blocks of free pages are returned.
   std::uint64_t disk_obtainable();
   /// How much the file may grow under `max_bytes`; preallocated blocks do not count as growth. The state must
-  /// leave the log its minimum size, because files never shrink.
+  /// leave the log its minimum size, because files never shrink. A checkpoint is never refused and can take
+  /// that space; the log may then reach its minimum size anyway, because otherwise nothing could be deleted.
   std::uint64_t shared_limit_left(const File& file) const noexcept;
   /// How much the file may grow under its own size limit.
   std::uint64_t file_limit_left(const File& file) const noexcept;

@@ -11,7 +11,11 @@
 #include <filesystem>
 #include <string>
 
+#include "storage/disk/disk_space.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/disk/system_file_system.hpp"
 #include "storage/inspect/inspected_store.hpp"
+#include "support/paths.hpp"
 #include "support/sanitized.hpp"
 #include "support/storage/made_state.hpp"
 #include "support/storage/scratch_directory.hpp"
@@ -170,6 +174,56 @@ TEST_CASE("records in the journal keep their space in the log when others fill t
   CHECK(found.identity->journal->sequence == found.identity->journal->durable_end);
   CHECK(found.shard[interval_shard.value].log.last == last);
   CHECK(fs::file_size(disk / "data/log/data.mdb") > last.value * 2'100);
+}
+
+TEST_CASE("when the state has outgrown the limit, the log still commits, and sends resume once it is empty") {
+  ScratchDirectory scratch;
+  const storage::Descriptor log(open((scratch / "log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor state(open((scratch / "state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  storage::SystemFileSystem files;
+  storage::DiskSpace space({.max_bytes = 12 << 20, .log_reserve = 1'536 << 10, .state_reserve = 1 << 20},
+                           files);
+  space.attach(storage::DataFile::log, log.number(), [] {});
+  space.attach(storage::DataFile::state, state.number(), [] {});
+  space.committed(storage::DataFile::log, 64 << 10, 32 << 10);
+  space.committed(storage::DataFile::state, 13 << 20, 13 << 20);
+  CHECK(space.prepare(storage::DataFile::log, 1 << 20));
+  CHECK(space.send_capacity(0) == 0);
+  space.committed(storage::DataFile::state, 13 << 20, 9 << 20);  // only the pages beyond its share are free
+  CHECK(space.send_capacity(0) == 0);
+  space.committed(storage::DataFile::state, 13 << 20, 256 << 10);
+  CHECK(space.send_capacity(0) == 1'120 << 10);
+}
+
+TEST_CASE("an upgrade on a full disk is refused before it changes the data") {
+  SmallDisk disk("size=16m");
+  fs::copy(test::source_dir() + "tests/integration/golden/format_2", disk / "data",
+           fs::copy_options::recursive);
+  // Like the directory of a node that has run, it has the blocks for its locks and its next commits.
+  for (const std::string name :
+       {"LOCK", "log/lock.mdb", "state/lock.mdb", "log/data.mdb", "state/data.mdb"}) {
+    const storage::Descriptor file(
+        open((disk / ("data/" + name)).c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+    REQUIRE(fallocate(file.number(), FALLOC_FL_KEEP_SIZE, 0,
+                      name.ends_with("data.mdb") ? 2 << 20
+                      : name == "LOCK"           ? 4096
+                                                 : 64 << 10) == 0);
+  }
+  const auto contents = [&] {
+    std::string all;
+    for (const std::string name : {"FORMAT", "log/data.mdb", "state/data.mdb"})
+      all += storage::read_short_file(disk / ("data/" + name), 2 << 20).value();
+    return all;
+  };
+  const std::string before = contents();
+  disk.fill("others");
+  StoreDriver driver(disk / "data");
+  CHECK(driver.open().error() == errc::storage_full);
+  CHECK((contents() == before));
+
+  fs::remove(disk / "others");
+  CHECK(driver.open().has_value());
+  CHECK(storage::read_short_file(disk / "data/FORMAT").value() == "peerq 5\n");
 }
 
 TEST_CASE("a log commit without room changes nothing and works again when there is room") {
