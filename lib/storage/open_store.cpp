@@ -63,9 +63,10 @@ class DirectoryStore final : public port::Store {
   DirectoryStore(const DirectoryStore&) = delete;
   DirectoryStore& operator=(const DirectoryStore&) = delete;
   ~DirectoryStore() override {
-    // A directory that failed to open is left as it was. If closing fails, the next open recovers the
+    // Only a clean close, whose checkpoints leave the deltas empty, ends with writes: a node that is
+    // destroyed without it must release the directory at once. The next open recovers what stays in the
     // journal.
-    if (machines_ != nullptr) (void)journal_->close(JournalLog::Closing::quickly);
+    if (machines_ != nullptr && budget_->total() == 0) (void)journal_->close(JournalLog::Closing::quickly);
   }
 
   Result<void> open(const port::StoreOptions& options, const DirectoryStatus& facts, port::Entropy& entropy,

@@ -9,6 +9,7 @@
 #include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
 #include "support/crash/backup_worker.hpp"
+#include "support/storage/moved_journal.hpp"
 #include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
@@ -150,6 +151,7 @@ TEST_CASE("every damaged record and row is found, counted and named", "[backup]"
     for (int i = 0; i < 20; ++i)
       REQUIRE(node.open_queue("orders").value().send("in the log " + std::to_string(i)));
   }
+  move_journal_to_lmdb(store);
   REQUIRE(inspect(store, {.check = true}).value().damage_count == 0);
   const auto flip = [](const std::string& path, const std::string& text) {
     std::string bytes = read_file(path);

@@ -9,6 +9,7 @@
 #include "storage/integrity/row_checksum.hpp"
 #include "storage/lmdb/page_view.hpp"
 #include "storage/log/log_record.hpp"
+#include "support/storage/moved_journal.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
 #include "support/storage/whole_file.hpp"
@@ -65,6 +66,7 @@ TEST_CASE("a changed log record keeps the directory from opening and is named") 
   REQUIRE(driver.send(1, "the record to be damaged").has_value());
   REQUIRE(driver.send(1, "a sound record").has_value());
   driver.close();
+  test::move_journal_to_lmdb(scratch / "data");
   REQUIRE(flip_all(scratch / "data/log/data.mdb", "the record to be damaged") > 0);
   const auto opened = driver.open();
   REQUIRE_FALSE(opened.has_value());

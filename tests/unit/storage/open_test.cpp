@@ -291,8 +291,8 @@ TEST_CASE("a state that does not belong to the log is refused") {
              fs::copy_options::overwrite_existing);
   }
   SECTION("a newer state over an older log") {
-    fs::copy(scratch / "old/log/data.mdb", scratch / "data/log/data.mdb",
-             fs::copy_options::overwrite_existing);
+    fs::copy(scratch / "old/log", scratch / "data/log",
+             fs::copy_options::recursive | fs::copy_options::overwrite_existing);
   }
   const Error error = refusal(driver);
   CHECK(error.code == errc::corrupt);
