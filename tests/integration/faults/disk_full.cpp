@@ -553,7 +553,13 @@ TEST_CASE("api node: of many sends at once those are accepted that the disk has 
   SmallLimit small;
   for (int round = 0; round < 3; ++round) {
     Answers answers;
-    for (int i = 0; i < 100; ++i) small.queue.send_async(large, {.timeout = 10s}, answers.note());
+    // The space of the last purge returns with a checkpoint. Until then, all sends may be refused.
+    CHECK(eventually([&] {
+      answers.full = 0;
+      for (int i = 0; i < 100; ++i) small.queue.send_async(large, {.timeout = 10s}, answers.note());
+      REQUIRE(eventually([&] { return answers.good + answers.full + answers.wrong == 100; }));
+      return round == 0 || answers.full < 100;
+    }));
     answers.check(100);
     CHECK(small.queue.statistics().value().ready == static_cast<std::uint64_t>(answers.good));
     small.check_purge();
