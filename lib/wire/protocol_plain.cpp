@@ -8,6 +8,7 @@
 #include "wire/entry_columns.hpp"
 #include "wire/frame.hpp"
 #include "wire/protocol_answer.hpp"
+#include "wire/segment.hpp"
 
 namespace peerq::wire {
 
@@ -19,7 +20,7 @@ constexpr std::uint64_t struct_at(std::uint64_t offset, std::uint64_t data_words
   return offset << 2 | data_words << 32 | pointers << 48;
 }
 
-enum class ListOf : std::uint64_t { bytes = 2, two_bytes = 3, four_bytes = 4, pointers = 6, structs = 7 };
+enum class ListOf : std::uint64_t { two_bytes = 3, four_bytes = 4, pointers = 6, structs = 7 };
 
 /// `size` counts the elements, but for structs their words. These follow a tag, which has the form of a
 /// struct pointer with the number of elements as its offset.
@@ -67,7 +68,7 @@ struct PlainCallEntry {
   std::uint32_t padding{};
 };
 
-constexpr std::uint64_t plain_payload_pointer(std::size_t size) { return list_at(1, ListOf::bytes, size); }
+constexpr std::uint64_t plain_payload_pointer(std::size_t size) { return byte_list_pointer(1, size); }
 /// The size that a list pointer can hold.
 constexpr std::size_t plain_payload_max = (std::size_t{1} << 29) - 1;
 
