@@ -21,6 +21,8 @@ constexpr std::uint64_t unpadded_frame_min = std::uint64_t{64} << 10;
 /// The part of the journal that one LMDB transaction takes over. It bounds the memory of a move, and how long
 /// its writes compete with commits for the disk.
 constexpr std::uint64_t move_bytes_max = std::uint64_t{1} << 20;
+/// Padding and trimmed records may take this much more of the journal than the records that are needed.
+constexpr std::uint64_t tolerated_waste = std::uint64_t{4} << 20;
 /// Enough to empty the journal after the last checkpoints of a node. Without those it may take long.
 constexpr int closing_moves_max = 4;
 /// A larger frame buffer is freed after use.
@@ -118,6 +120,7 @@ Result<void> JournalLog::start() {
   auto done = commit_exclusively({});
   // After a bypass the mark is up to date already.
   if (done && !journal_.ring.empty()) done = move_before(std::min(oldest_needed_sequence(), opening_frame));
+  peak_bytes_ = 0;  // obsolete frames of the last run say nothing about this one
   return done.error() == errc::storage_full ? Result<void>() : done;
 }
 
@@ -189,6 +192,7 @@ Result<JournalLog::Appended> JournalLog::append(const std::vector<port::LogWrite
   lock.lock();
   journal_.file_size = file_size;
   journal_.ring.push(*offset, size);
+  peak_bytes_ = std::max(peak_bytes_, journal_.ring.used_bytes());
   const bool continues = journal_.index.apply(contents_);
   PEERQ_ASSERT(continues);
   report_space();
@@ -227,17 +231,19 @@ Result<void> JournalLog::write_durably(const FrameAddress& address, std::uint64_
   return done ? file_->check_not_removed() : done;
 }
 
-/// Whether to extend the file for a frame. It starts again at the beginning only if the file is mostly free,
-/// because it cannot grow while it is wrapped.
+/// Whether to extend the file for a frame, rather than to start again at its beginning. It cannot grow while
+/// it is wrapped, so it must be large enough not to become crowded.
 bool JournalLog::prefers_growth(std::uint64_t size) const noexcept {
   const JournalRing& ring = journal_.ring;
   if (ring.is_wrapped() || ring.head() + size <= journal_.file_size) return false;
-  return ring.used_bytes() + size > journal_.file_size / 4;
+  return (std::max(peak_bytes_, ring.used_bytes()) + size) / 2 * 3 > journal_.file_size;
 }
 
+/// Whether the oldest frames should be freed: the file is filling up, or most of what they take is wasted.
 bool JournalLog::is_crowded() const noexcept {
+  const std::uint64_t used = journal_.ring.used_bytes();
   const std::uint64_t capacity = journal_.ring.is_wrapped() ? journal_.file_size : size_limit_;
-  return journal_.ring.used_bytes() > capacity / 4 * 3;
+  return used > capacity / 4 * 3 || used > 2 * journal_.index.record_bytes() + tolerated_waste;
 }
 
 bool JournalLog::is_move_due() const noexcept {

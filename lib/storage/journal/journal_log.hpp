@@ -2,7 +2,7 @@
 // The log of a data directory: a write-ahead journal in front of the LMDB log. A commit is one write and one
 // sync of the journal. **Source** docs/internals/storage.md, journal.
 //
-// When the journal fills up, a background thread *moves* its oldest records into the LMDB log, except those
+// When the journal is crowded, a background thread *moves* its oldest records into the LMDB log, except those
 // that a trim has made obsolete. The same LMDB commit advances the JournalMark, which frees their frames.
 //
 // The LMDB log always has disk space for all records in the journal. A commit that the journal cannot take
@@ -109,10 +109,12 @@ class JournalLog final : public port::Log {
   /// How many bytes the LMDB log is known to have space for. Each of its commits resets this.
   std::atomic<std::uint64_t> secured_bytes_{0};
 
-  // Only the committing thread uses these three.
+  // Only the committing thread uses these four.
   /// An incomplete frame has the next sequence number. Nothing is appended until a bypass has skipped that
   /// number, because a later torn write could otherwise complete the frame.
   bool is_torn_;
+  /// The most that the frames have taken since `start`.
+  std::uint64_t peak_bytes_ = 0;
   /// Kept between commits to avoid allocations.
   BlockBuffer buffer_;
   FrameContents contents_;

@@ -111,6 +111,33 @@ TEST_CASE("journal: records that are trimmed in time never reach the LMDB log") 
   CHECK(log.verify(399, 400, 5'000));
 }
 
+TEST_CASE("journal: it reuses the frames of trimmed records instead of growing to its limit") {
+  Journalled log(storage::journal_size_max);
+  constexpr std::size_t record_size = 250'000;
+  constexpr std::size_t records_per_trim = 24;
+  for (int round = 0; round < 6; ++round) {
+    log.append(records_per_trim, record_size);
+    log.trim(log.last() - 1);
+    log.rig.log().wait_for_moves();
+    const auto stored = log.rig.lmdb().state(data_shard).value();
+    REQUIRE(stored.last == stored.snapshot.index);
+  }
+  CHECK(log.file_size() < 2 * records_per_trim * record_size);
+  REQUIRE(log.rig.open());
+  CHECK(log.verify(log.last(), log.last(), record_size));
+}
+
+TEST_CASE("journal: the padding of small commits does not make it grow to its limit") {
+  Journalled log(storage::journal_size_max);
+  for (int round = 0; round < 25; ++round) {
+    log.append(100);
+    log.rig.log().wait_for_moves();
+  }
+  CHECK(log.file_size() < 8 << 20);
+  REQUIRE(log.rig.open());
+  CHECK(log.verify(1, 2'500));
+}
+
 TEST_CASE("journal: recovery takes no stale frame, wherever a recycled journal ends") {
   Journalled log(64 << 10);
   for (std::uint64_t last = 3; last <= 120; last += 3) {
