@@ -41,8 +41,8 @@ void Scheduler::poke(std::span<Strand* const> strands) {
   if (finish(Runner::submitter, round)) post_commit();
 }
 
-/// A step costs more than admitting a small send, and cannot propose it before the commit ends, so only every
-/// few sends cause one. No deadline is missed, because the strand's timer causes a step too.
+/// A step costs more than admitting a small send, and cannot propose it before its shard is woken, so only
+/// every few sends cause one. No deadline is missed, because the strand's timer causes a step too.
 void Scheduler::submit(Strand& strand, RequestPointer request) {
   const auto* send = request->as<SendRequest>();
   const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
@@ -174,8 +174,18 @@ bool Scheduler::start_commit() {
   return due <= now && writer_.start(now);
 }
 
+/// Adds to the commit what has arrived since it was started, while this thread woke up or completed requests.
+void Scheduler::gather(Runner runner) {
+  Round round;
+  for (const auto& [shard, strand] : shards_) {
+    if (writer_.grant_turn(shard)) take_turn(runner, round, {strand});
+  }
+  if (round.steps != 0 || !round.empty()) finish(runner, round);
+}
+
 /// Blocks on the disk, then runs a round for the shards that waited. Returns as `finish`.
 bool Scheduler::commit(Runner runner) {
+  gather(runner);
   if (writer_.commit() == errc::storage_full) storage_.note_full();
   note_progress();
   Round round;

@@ -85,6 +85,7 @@ class Scheduler {
   void take_turn(Runner runner, Round& round, Round::Turn turn);
   bool may_step(Runner runner, const Round& round, Round::Turn turn) const;
   bool start_commit();
+  void gather(Runner runner);
   bool commit(Runner runner);
   void post_commit();
   void on_timer(SteadyTime at);

@@ -78,11 +78,23 @@ void LogWriter::take_written(ShardId shard, UniqueFunction<void(const std::vecto
   slot.taken.clear();
 }
 
-/// After a commit that found no space it takes half as many writes, so that those that fit are not held up by
-/// those that do not.
 bool LogWriter::start(SteadyTime now) {
   const std::lock_guard lock(mutex_);
   if (now < due_at()) return false;
+  busy_since_.store(now);
+  update_due();
+  return true;
+}
+
+bool LogWriter::grant_turn(ShardId shard) noexcept {
+  Turn awaited = Turn::awaited;
+  return slots_[shard.value].turn.compare_exchange_strong(awaited, Turn::granted);
+}
+
+/// After a commit that found no space it takes half as many writes, so that those that fit are not held up by
+/// those that do not.
+void LogWriter::take_queued() {
+  const std::lock_guard lock(mutex_);
   auto& writes = queued_.writes;
   const auto count = static_cast<std::ptrdiff_t>(std::min(writes_max_, writes.size()));
   committing_.writes.assign(std::make_move_iterator(writes.begin()),
@@ -91,12 +103,10 @@ bool LogWriter::start(SteadyTime now) {
   committing_.trims = std::min(queued_.trims, count);
   queued_.trims -= committing_.trims;
   flush_at_ = writes.empty() ? SteadyTime::never() : at_once;  // the rest was due as well
-  busy_since_.store(now);
-  update_due();
-  return true;
 }
 
 errc LogWriter::commit() {
+  take_queued();
   const Result<void> result =
       log_.commit(committing_.writes);  // durable: nothing is acknowledged before this
   const errc code = result.error().code;

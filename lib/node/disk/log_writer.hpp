@@ -53,7 +53,7 @@ class LogWriter {
   /// Makes the queued writes due at once.
   void hurry();
   /// Whether the shard should build an entry now, rather than a larger one when the running commit has ended.
-  /// In that case it is woken then, and may build one even if another shard has begun the next commit.
+  /// Otherwise it is woken then, or earlier by `grant_turn`, and may build one even if a commit has begun.
   bool takes_entry(ShardId shard);
   /// Whether a commit with writes or trims of the shard has succeeded since `take_written`.
   bool has_written(ShardId shard) const noexcept { return slots_[shard.value].has_written.load(); }
@@ -71,9 +71,13 @@ class LogWriter {
   bool will_wake(ShardId shard) const noexcept {
     return shard.value < slots_.size() && slots_[shard.value].turn.load() == Turn::awaited && !idle();
   }
-  /// Takes the queued writes if they are due. If it returns true, exactly one thread must call `commit`.
+  /// Begins a commit if writes are due. If it returns true, exactly one thread must call `commit`.
   bool start(SteadyTime now);
-  /// Blocks on the disk. Writes that found no space are retried; any other failure stops the node.
+  /// Between `start` and `commit`: lets a shard that waits for the commit add an entry to it instead.
+  /// Returns whether the shard was waiting, and so needs a step.
+  bool grant_turn(ShardId shard) noexcept;
+  /// Writes what is queued by now, and blocks on the disk. Writes that found no space are retried; any other
+  /// failure stops the node.
   errc commit();
   /// Whether the last commit requires a step of the shard. **Thread** the one that has committed.
   bool take_wake(ShardId shard) noexcept { return slots_[shard.value].wakes.exchange(false); }
@@ -99,6 +103,7 @@ class LogWriter {
     std::ptrdiff_t trims = 0;
   };
 
+  void take_queued();
   // With the mutex held.
   void update_due();
   void hand_back();
@@ -112,7 +117,7 @@ class LogWriter {
   mutable std::mutex mutex_;
   std::vector<Slot> slots_;
   Batch queued_;
-  /// Belongs to the committing thread from `start` until `commit` has the result.
+  /// Belongs to the committing thread until `commit` has the result.
   Batch committing_;
   /// When the queued writes are due, and when they are retried instead if `is_retrying_`.
   SteadyTime flush_at_ = SteadyTime::never();

@@ -19,11 +19,14 @@ using Writes = std::vector<port::LogWrite>;
 class NarrowLog final : public port::Log {
  public:
   std::function<bool(const Writes&)> has_room = [](const Writes&) { return true; };
+  /// Runs once, while the next commit is in progress.
+  std::function<void()> meanwhile;
   bool is_broken = false;
   std::vector<std::int64_t> written;
 
   Result<port::ShardLogState> state(ShardId) override { return port::ShardLogState{}; }
   Result<void> commit(const Writes& writes) override {
+    if (meanwhile) std::exchange(meanwhile, nullptr)();
     if (is_broken) return Error(errc::node_failed, "the sync failed");
     if (!has_room(writes)) return Error(errc::storage_full);
     for (const auto& write : writes) {
@@ -78,11 +81,10 @@ struct Writer {
     writer.trim(std::move(write));
     writer.hurry();
   }
-  /// Whether it found room. `meanwhile` comes while it is under way.
-  bool commit(const std::function<void()>& meanwhile = [] {}) {
+  /// Returns whether the commit found space.
+  bool commit() {
     REQUIRE(is_due());
     REQUIRE(writer.start(writer.due_at()));
-    meanwhile();
     const bool is_written = writer.commit() == errc::ok;
     if (is_written) writer.take_written(catalog_shard, [](const Writes&) {});
     return is_written;
@@ -111,7 +113,8 @@ TEST_CASE("a full log forgets what it need not keep before it takes more (S54)")
   test.trim(1);
   test.enqueue(7);
   test.enqueue(8);
-  CHECK_FALSE(test.commit([&] { test.trim(2); }));
+  test.log.meanwhile = [&] { test.trim(2); };
+  CHECK_FALSE(test.commit());
   for (int commits = 0; test.has_work() && commits < 50; ++commits) test.commit();
   CHECK(test.log.written == std::vector<std::int64_t>{-1, -2, 7, 8});
 }
@@ -139,9 +142,11 @@ TEST_CASE("a commit is due at the earliest time of its writes, and not while ano
   REQUIRE(writer.start(SteadyTime{20}));
   CHECK(writer.busy_since() == SteadyTime{20});
 
-  test.enqueue(interval_shard, 4, SteadyTime{50});
-  CHECK(writer.due_at() == SteadyTime::never());
-  CHECK_FALSE(writer.start(SteadyTime{60}));
+  test.log.meanwhile = [&] {
+    test.enqueue(interval_shard, 4, SteadyTime{50});
+    CHECK(writer.due_at() == SteadyTime::never());
+    CHECK_FALSE(writer.start(SteadyTime{60}));
+  };
   CHECK(writer.commit() == errc::ok);
   CHECK(test.log.written == std::vector<std::int64_t>{1, 2, 3});
   CHECK(writer.due_at() == SteadyTime{50});
@@ -193,7 +198,7 @@ TEST_CASE("a shard that has waited for a commit may build one entry, even if the
   test.enqueue(interval_shard, 1);
   REQUIRE(writer.start(SteadyTime()));
   CHECK_FALSE(writer.takes_entry(data_shard));
-  test.enqueue(interval_shard, 2);
+  test.log.meanwhile = [&] { test.enqueue(interval_shard, 2); };
   CHECK(writer.commit() == errc::ok);
   CHECK(writer.take_wake(data_shard));
   CHECK_FALSE(writer.take_wake(catalog_shard));
@@ -203,6 +208,23 @@ TEST_CASE("a shard that has waited for a commit may build one entry, even if the
   CHECK(writer.takes_entry(data_shard));
   test.enqueue(data_shard, 1);
   CHECK_FALSE(writer.takes_entry(data_shard));
+}
+
+TEST_CASE("a commit takes what is queued until it goes to the disk") {
+  Writer test;
+  LogWriter& writer = test.writer;
+  test.enqueue(data_shard, 1);
+  REQUIRE(writer.start(SteadyTime()));
+  CHECK_FALSE(writer.grant_turn(data_shard));
+  REQUIRE_FALSE(writer.takes_entry(data_shard));
+  CHECK(writer.grant_turn(data_shard));
+  CHECK_FALSE(writer.will_wake(data_shard));
+  CHECK(writer.takes_entry(data_shard));
+  test.enqueue(data_shard, 2);
+  CHECK_FALSE(writer.takes_entry(data_shard));
+  CHECK(writer.commit() == errc::ok);
+  CHECK(test.take_written(data_shard) == std::vector<std::uint64_t>{1, 2});
+  CHECK_FALSE(test.is_due());
 }
 
 TEST_CASE("a commit that finds no space is retried after 100 ms, and all shards learn of both results") {
@@ -239,7 +261,8 @@ TEST_CASE("a failed commit stops the node, is not retried, and makes no write du
   Writer test;
   test.log.is_broken = true;
   test.enqueue(1);
-  CHECK_FALSE(test.commit([&] { test.enqueue(2); }));
+  test.log.meanwhile = [&] { test.enqueue(2); };
+  CHECK_FALSE(test.commit());
   CHECK(test.life.has_failed());
   CHECK(test.life.failure.detail ==
         "the node has stopped because it could not write its log: the sync failed");

@@ -266,6 +266,22 @@ TEST_CASE("during a commit, small sends share steps unless a deadline could be m
   CHECK(test.first.requests.size() == 21);
 }
 
+TEST_CASE("a shard that waits for a commit joins it if the writer has not reached the disk yet") {
+  testkit::Simulation simulation(callers_run);
+  Strands test(simulation);
+  int entries = 0;
+  test.first.after_tasks = [&](Round&) {
+    if (entries == 0 || !test.writer.takes_entry(data_shard)) return;
+    --entries;
+    test.enqueue(data_shard, LogWriter::at_once);
+  };
+  test.first.post([&] { ++entries; });
+  test.first.post([&] { ++entries; });
+  REQUIRE(entries == 1);
+  simulation.run_for(1ms);
+  CHECK(test.log.commits == std::vector<std::size_t>{2});
+}
+
 TEST_CASE("a blocked caller runs its own commit, without any task of the executor") {
   testkit::Simulation simulation(callers_run);
   Strands test(simulation);
