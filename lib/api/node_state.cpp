@@ -25,7 +25,9 @@ NodeState::NodeState(NodeStateDependencies parts) : parts_(std::move(parts)), ow
 
 NodeState::~NodeState() {
   // A forked child has neither the threads nor the locks of its parent, so it leaks what it cannot stop.
-  if (forked()) new (std::nothrow) NodeStateDependencies(std::move(parts_));
+  if (!forked()) return;
+  new (std::nothrow) NodeStateDependencies(std::move(parts_));
+  new (std::nothrow) std::unique_ptr<node::SendPool>(std::move(send_pool_));
 }
 
 bool NodeState::forked() const noexcept { return os::process_id() != owner_; }

@@ -15,6 +15,7 @@
 #include "api/queue/issued_receipts.hpp"
 #include "api/queue/receive_shares.hpp"
 #include "node/request.hpp"
+#include "node/send_pool.hpp"
 #include "node/service.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
@@ -81,6 +82,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   SessionId new_session_id();
   ReceiveShares& shares() noexcept { return shares_; }
   IssuedReceipts& receipts() noexcept { return receipts_; }
+  node::SendPool& send_pool() noexcept { return *send_pool_; }
 
   Result<void> close(std::chrono::milliseconds timeout);
   /// Shuts down after a failed recovery, when no request has run yet.
@@ -124,6 +126,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
   IssuedReceipts receipts_;
+  std::unique_ptr<node::SendPool> send_pool_ = std::make_unique<node::SendPool>();
   /// Guards `consumers_`, `file_uses_` and the use of `entropy`. No other code is called while it is held.
   std::mutex mutex_;
   std::vector<std::weak_ptr<ConsumerState>> consumers_;

@@ -4,6 +4,7 @@
 
 #include "node/certain_task.hpp"
 #include "node/completion_batch.hpp"
+#include "node/send_pool.hpp"
 
 namespace peerq::node {
 namespace {
@@ -49,14 +50,16 @@ void complete(port::Executor& executor, Done& done) {
     if (!on_done) continue;
     const HandlerScope scope(executor);
     on_done(*request);
+    if (request->pool != nullptr) request->pool->put(request);
   }
   done.clear();
   if (callbacks.empty()) return;
-  executor.post(port::Lane::callback, CertainTask([requests = std::move(callbacks)](bool) {
-                  for (const auto& request : requests) {
+  executor.post(port::Lane::callback, CertainTask([requests = std::move(callbacks)](bool) mutable {
+                  for (auto& request : requests) {
                     auto on_done = std::move(request->on_done);
                     request->done.store(Request::ended, std::memory_order_release);
                     on_done(*request);
+                    if (request->pool != nullptr) request->pool->put(request);
                   }
                 }));
 }

@@ -75,6 +75,7 @@ struct ChangeCondition {
 };
 
 struct Request;
+class SendPool;
 
 /// An item of a `Mailbox`: a request or a task.
 struct Mail {
@@ -141,6 +142,8 @@ struct Request {
   bool inline_done = false;
   /// Runs once, when the result is set.
   UniqueFunction<void(Request&)> on_done;
+  /// The pool that receives the request after `on_done`, or null. `on_done` must keep it alive.
+  SendPool* pool = nullptr;
 
   // Set by a server or a client.
 

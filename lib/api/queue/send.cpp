@@ -16,20 +16,20 @@ namespace {
 using detail::QueueHandle;
 using node::SendRequest;
 
-std::shared_ptr<SendRequest> new_request(const QueueHandle& queue, std::size_t messages) {
-  auto request = std::make_shared<SendRequest>();
-  detail::reserve(*request, messages);
-  detail::address_once(*request, queue);
-  return request;
+void prepare(const QueueHandle& queue, std::size_t messages, SendRequest& request) {
+  detail::reserve(request, messages);
+  detail::address_once(request, queue);
 }
 
-Result<std::shared_ptr<SendRequest>> make_single(const QueueHandle& queue, std::string_view body,
-                                                 const SendOptions& options) {
+Error check_single(const QueueHandle& queue, std::string_view body, const SendOptions& options) {
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) return error;
-  if (Error error = detail::check_message(queue, body, options); error.code != errc::ok) return error;
-  auto request = new_request(queue, 1);
-  detail::add_message(queue, body, options, *request);
-  return request;
+  return detail::check_message(queue, body, options);
+}
+
+void fill_single(const QueueHandle& queue, std::string_view body, const SendOptions& options,
+                 SendRequest& request) {
+  prepare(queue, 1, request);
+  detail::add_message(queue, body, options, request);
 }
 
 /// A batch, and the errors of the messages that failed validation.
@@ -80,7 +80,8 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
                              engine::size_text(limits::send_bytes_max)));
   }
   if (good == 0) return batch;
-  batch.request = new_request(queue, good);
+  batch.request = std::make_shared<SendRequest>();
+  prepare(queue, good, *batch.request);
   batch.request->atomic = options.atomic;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     if (batch.refused[i].code == errc::ok)
@@ -141,10 +142,11 @@ Result<std::vector<Result<Sent>>> batch_result(const QueueHandle& queue, const S
 }  // namespace
 
 Result<Sent> Queue::send(std::string_view body, const SendOptions& options) const {
-  auto request = make_single(*handle_, body, options);
-  if (!request) return std::move(request).error();
-  handle_->node->call(*request, options.timeout.value_or(handle_->timeout));
-  return single_result(*handle_, **request);
+  if (Error error = check_single(*handle_, body, options); error.code != errc::ok) return error;
+  const auto request = std::make_shared<SendRequest>();
+  fill_single(*handle_, body, options, *request);
+  handle_->node->call(request, options.timeout.value_or(handle_->timeout));
+  return single_result(*handle_, *request);
 }
 
 Result<std::vector<Result<Sent>>> Queue::send(std::span<const Message> messages,
@@ -158,12 +160,14 @@ Result<std::vector<Result<Sent>>> Queue::send(std::span<const Message> messages,
 
 void Queue::send_async(std::string_view body, const SendOptions& options,
                        UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
-  auto request = make_single(*handle_, body, options);
-  if (!request) return handle_->node->respond(std::move(answer), std::move(request).error(), where);
-  (*request)->on_done = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
+  if (Error error = check_single(*handle_, body, options); error.code != errc::ok)
+    return handle_->node->respond(std::move(answer), std::move(error), where);
+  auto request = handle_->node->send_pool().take();
+  fill_single(*handle_, body, options, *request);
+  request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
     answer(single_result(*queue, r));
   };
-  handle_->node->submit(std::move(*request), options.timeout.value_or(handle_->timeout), where);
+  handle_->node->submit(std::move(request), options.timeout.value_or(handle_->timeout), where);
 }
 
 void Queue::send_async(std::span<const Message> messages, const BatchOptions& options,

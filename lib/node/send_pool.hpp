@@ -1,0 +1,43 @@
+#pragma once
+// Reuses the requests of single asynchronous sends.
+//
+// Such a request is allocated by its caller and completed by the log writer, hundreds at a time. Freeing it
+// there would miss the allocator's thread cache and contend for the caller's arena.
+
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "node/request.hpp"
+
+namespace peerq::node {
+
+/// No method waits for a lock, so a forked child may call them too. **Thread** any.
+class SendPool {
+ public:
+  /// At most twice this many requests are kept.
+  static constexpr std::size_t returned_max = 512;
+  /// A request keeps its payload until it is reused, so one with more is not kept.
+  static constexpr std::size_t payload_bytes_max = 2048;
+
+  /// A request in its initial state, except that `Request::pool` is set and its lists may have capacity.
+  std::shared_ptr<SendRequest> take();
+  /// Takes a completed request that came from `take`, if it can be kept and has no other owner.
+  void put(RequestPointer& request);
+
+ private:
+  /// The two sides are used by different threads, so each has its own cache line.
+  struct alignas(64) List {
+    std::mutex mutex;
+    std::vector<RequestPointer> requests;
+  };
+
+  RequestPointer take_used();
+
+  /// `put` appends to the first. `take` empties the second, and then swaps the two.
+  List returned_;
+  List spare_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,63 @@
+// The reuse of send requests.
+
+#include "node/send_pool.hpp"
+
+#include <catch2/catch_test_macros.hpp>
+#include <memory>
+#include <vector>
+
+namespace peerq::node {
+namespace {
+
+TEST_CASE("send pool: a request comes back in its initial state, with the memory of its lists") {
+  SendPool pool;
+  const SharedBytes payload = SharedBytes::copy(as_bytes("body"));
+  RequestPointer used = pool.take();
+  auto& send = used->get<SendRequest>();
+  send.items.resize(1);
+  send.payloads = {payload};
+  send.names = {"group"};
+  send.payload_bytes = SendPool::payload_bytes_max;
+  send.stage = Stage::finished;
+  send.error = errc::timeout;
+  send.reply.items.resize(1);
+  send.done = Request::ended;
+  pool.put(used);
+  REQUIRE(used == nullptr);
+
+  const auto again = pool.take();
+  REQUIRE(again.get() == &send);
+  CHECK(again->pool == &pool);
+  CHECK(again->items.empty());
+  CHECK(again->items.capacity() == 1);
+  CHECK(again->payloads.empty());
+  CHECK(payload.use_count() == 1);
+  CHECK(again->names.empty());
+  CHECK(again->payload_bytes == 0);
+  CHECK(again->stage == Stage::fresh);
+  CHECK(again->error == errc::ok);
+  CHECK(again->reply.items.empty());
+  CHECK_FALSE(again->finished());
+  CHECK(pool.take() != again);
+}
+
+TEST_CASE("send pool: it keeps no request that is shared or large, and only a limited number") {
+  SendPool pool;
+  RequestPointer request = pool.take();
+  RequestPointer other_owner = request;
+  pool.put(request);
+  CHECK(request == other_owner);
+  other_owner.reset();
+  request->get<SendRequest>().payload_bytes = SendPool::payload_bytes_max + 1;
+  pool.put(request);
+  CHECK(request != nullptr);
+
+  std::vector<RequestPointer> requests(SendPool::returned_max + 1);
+  for (RequestPointer& one : requests) one = pool.take();
+  for (RequestPointer& one : requests) pool.put(one);
+  CHECK(requests[SendPool::returned_max - 1] == nullptr);
+  CHECK(requests[SendPool::returned_max] != nullptr);
+}
+
+}  // namespace
+}  // namespace peerq::node
