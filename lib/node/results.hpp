@@ -63,11 +63,8 @@ class Results {
     return oldest;
   }
 
-  /// Appends the finished requests to `done`.
-  void take_finished(Done& done) {
-    for (auto& request : finished_) done.push_back(std::move(request));
-    finished_.clear();
-  }
+  /// The finished requests, in order. Whoever completes them removes them.
+  Done& finished() noexcept { return finished_; }
 
  private:
   Done finished_;

@@ -76,7 +76,7 @@ void ShardLoop::step(Round& round) {
     Mailbox::handle(
         mail, [this](const RequestPointer& request) { context_.results.finish(request, errc::closed); },
         [](Task&) {});
-    return context_.results.take_finished(round.done);
+    return pass_on_finished(round);
   }
   const SteadyTime previous = std::exchange(context_.now, context_.clock->steady());
   RaftHost* const raft = parts.raft.get();
@@ -104,7 +104,14 @@ void ShardLoop::step(Round& round) {
   // In this order: a status may cause a change of leader, which must follow the forwarded requests.
   forwards_.publish(context_.forwards);
   runner_.view.publish();
-  context_.results.take_finished(round.done);
+  pass_on_finished(round);
+}
+
+void ShardLoop::pass_on_finished(Round& round) {
+  SendPacer& pacer = runner_.pacer;
+  pacer.end_step(context_.now, context_.results.finished(), round.done);
+  if (context_.life.is_closing()) pacer.release_all(round.done);
+  parts.strand.arm(pacer.next_deadline());
 }
 
 /// Reacts to what the other strands have done since the last step.

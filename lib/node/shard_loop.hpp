@@ -57,6 +57,7 @@ class ShardLoop final : Stepper {
 
  private:
   void step(Round& round) override;
+  void pass_on_finished(Round& round);
   void see_others();
   void take_written();
   void take_mail(Mail* mail);

@@ -52,6 +52,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       outcomes(services.context, replica),
       batcher(services, replica, intake, ticker, receivers, guard),
       resolver(services.context, replica, intake),
+      pacer(*services.context.clock),
       context_(services.context),
       runners_(runners),
       guard_(guard) {
@@ -181,7 +182,9 @@ void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive
   if (context_.results.refuse(receive, result_of_reply(*receive))) return;
   if (grants.empty()) return receivers.found_nothing(receive);
   receive->epoch = replica.queues->receipt_epoch(receive->queue);
-  if (!receive->several.empty()) {
+  if (receive->several.empty()) {
+    pacer.note_delivery(receive->queue, grants.size(), replica.queues->deliverable(receive->queue));
+  } else {
     for (const auto& grant : grants) receive->epochs.push_back(replica.queues->receipt_epoch(grant.queue));
   }
   finish_with_payloads(receive);

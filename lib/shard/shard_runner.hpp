@@ -14,6 +14,7 @@
 #include "shard/blocked_senders.hpp"
 #include "shard/outcome_waiters.hpp"
 #include "shard/schedule_resolver.hpp"
+#include "shard/send_pacer.hpp"
 
 namespace peerq::node {
 
@@ -93,6 +94,7 @@ class ShardRunner {
   OutcomeWaiters outcomes;
   Batcher batcher;
   ScheduleResolver resolver;
+  SendPacer pacer;
   std::map<SessionId, SessionUse> sessions;
 
  private:

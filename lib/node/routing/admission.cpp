@@ -144,7 +144,9 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
   }
   switch (request->kind) {
     case Kind::send: return admit_send(request);
-    case Kind::receive: return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
+    case Kind::receive:
+      shard_.pacer.note_receive(request->queue, shard_.services.context.now);
+      return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
     case Kind::settle: return admit_settle(request);
     case Kind::transact: return admit_transact(request);
     case Kind::command: return admit_command(request);

@@ -44,9 +44,7 @@ TEST_CASE("a request is finished once, and a command of the node is handed back 
   results.hand_back(Results::Next::forward, user);
   results.finish(own);
 
-  Done done;
-  results.take_finished(done);
-  CHECK(done == Done{user});
+  CHECK(results.finished() == Done{user});
   CHECK(user->error == errc::timeout);
   const auto back = results.take_handed_back();
   REQUIRE(back);
