@@ -103,6 +103,12 @@ std::optional<std::uint64_t> JournalIndex::oldest_sequence() const noexcept {
   return oldest;
 }
 
+std::uint64_t JournalIndex::record_count() const noexcept {
+  std::uint64_t count = 0;
+  for (const Shard& shard : shards_) count += shard.records.size();
+  return count;
+}
+
 bool JournalIndex::has_pending_trim() const noexcept {
   return std::ranges::any_of(shards_, [](const Shard& shard) {
     return shard.stored.first <= std::min(shard.stored.last, shard.snapshot.index);

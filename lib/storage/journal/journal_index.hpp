@@ -45,7 +45,8 @@ class JournalIndex {
   }
   /// The sequence number of the oldest frame that holds such a record.
   std::optional<std::uint64_t> oldest_sequence() const noexcept;
-  /// The total size of these records.
+  /// The number and the total size of these records.
+  std::uint64_t record_count() const noexcept;
   std::uint64_t record_bytes() const noexcept { return record_bytes_; }
   /// An upper bound of the space that they will take in the LMDB log, and the same for further writes.
   std::uint64_t lmdb_bytes() const noexcept { return lmdb_bytes_; }

@@ -21,7 +21,7 @@ constexpr std::uint64_t unpadded_frame_min = std::uint64_t{64} << 10;
 /// The part of the journal that one LMDB transaction takes over. It bounds the memory of a move, and how long
 /// its writes compete with commits for the disk.
 constexpr std::uint64_t move_bytes_max = std::uint64_t{1} << 20;
-/// Padding and trimmed records may take this much more of the journal than the records that are needed.
+/// Padding and trimmed records may always take this much of the journal.
 constexpr std::uint64_t tolerated_waste = std::uint64_t{4} << 20;
 /// Enough to empty the journal after the last checkpoints of a node. Without those it may take long.
 constexpr int closing_moves_max = 4;
@@ -239,11 +239,15 @@ bool JournalLog::prefers_growth(std::uint64_t size) const noexcept {
   return (std::max(peak_bytes_, ring.used_bytes()) + size) / 2 * 3 > journal_.file_size;
 }
 
-/// Whether the oldest frames should be freed: the file is filling up, or most of what they take is wasted.
+/// Whether the oldest frames should be freed. Those of trimmed records cost little to free. Padding is
+/// tolerated for longer, because moving the records that it surrounds delays the commits.
 bool JournalLog::is_crowded() const noexcept {
   const std::uint64_t used = journal_.ring.used_bytes();
   const std::uint64_t capacity = journal_.ring.is_wrapped() ? journal_.file_size : size_limit_;
-  return used > capacity / 4 * 3 || used > 2 * journal_.index.record_bytes() + tolerated_waste;
+  const std::uint64_t needed = journal_.index.record_bytes();
+  const std::uint64_t padded = needed + journal_.index.record_count() * journal_block;
+  return used > capacity / 4 * 3 || used > 2 * padded + tolerated_waste ||
+         used > needed + std::max(size_limit_ / 3, tolerated_waste);
 }
 
 bool JournalLog::is_move_due() const noexcept {

@@ -128,7 +128,7 @@ TEST_CASE("journal: it reuses the frames of trimmed records instead of growing t
 }
 
 TEST_CASE("journal: the padding of small commits does not make it grow to its limit") {
-  Journalled log(storage::journal_size_max);
+  Journalled log(12 << 20);
   for (int round = 0; round < 25; ++round) {
     log.append(100);
     log.rig.log().wait_for_moves();
