@@ -63,7 +63,7 @@ class Results {
     return oldest;
   }
 
-  /// The finished requests, in order. Whoever completes them removes them.
+  /// The finished requests, in order. The caller removes those that it completes.
   Done& finished() noexcept { return finished_; }
 
  private:

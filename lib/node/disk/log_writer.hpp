@@ -53,7 +53,7 @@ class LogWriter {
   /// Makes the queued writes due at once.
   void hurry();
   /// Whether the shard should build an entry now, rather than a larger one when the running commit has ended.
-  /// Otherwise it is woken then, or earlier by `grant_turn`, and may build one even if a commit has begun.
+  /// If not, it is woken by that end or by `grant_turn`, and may then build one even if a commit has begun.
   bool takes_entry(ShardId shard);
   /// Whether a commit with writes or trims of the shard has succeeded since `take_written`.
   bool has_written(ShardId shard) const noexcept { return slots_[shard.value].has_written.load(); }

@@ -21,7 +21,7 @@ constexpr std::uint64_t unpadded_frame_min = std::uint64_t{64} << 10;
 /// The part of the journal that one LMDB transaction takes over. It bounds the memory of a move, and how long
 /// its writes compete with commits for the disk.
 constexpr std::uint64_t move_bytes_max = std::uint64_t{1} << 20;
-/// Padding and trimmed records may always take this much of the journal.
+/// Less padding and trimmed records than this are no reason for a move.
 constexpr std::uint64_t tolerated_waste = std::uint64_t{4} << 20;
 /// Enough to empty the journal after the last checkpoints of a node. Without those it may take long.
 constexpr int closing_moves_max = 4;

@@ -138,6 +138,13 @@ TEST_CASE("journal: the padding of small commits does not make it grow to its li
   CHECK(log.verify(1, 2'500));
 }
 
+TEST_CASE("journal: records of small commits stay in it while their padding is within a third of its limit") {
+  Journalled log(storage::journal_size_max);
+  log.append(1'500);
+  log.rig.log().wait_for_moves();
+  CHECK(log.last_in_lmdb() == 0);
+}
+
 TEST_CASE("journal: recovery takes no stale frame, wherever a recycled journal ends") {
   Journalled log(64 << 10);
   for (std::uint64_t last = 3; last <= 120; last += 3) {
