@@ -8,6 +8,7 @@
 
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
+#include "api/ending_nodes.hpp"
 #include "node/completion.hpp"
 #include "os/process_id.hpp"
 #include "peerq/engine/wording.hpp"
@@ -174,10 +175,12 @@ bool NodeState::end_in_background(SteadyTime until) {
   const auto ended = promise.get_future();
   {
     const port::SignalsBlocked blocked;
-    std::thread([self = shared_from_this(), promise = std::move(promise)]() mutable {
+    std::thread([self = shared_from_this(), promise = std::move(promise),
+                 ending = EndingNodes::add()]() mutable {
       self->core().quiet(SteadyTime::never());
       self->shut();
       self.reset();
+      ending.reset();
       promise.set_value();
     }).detach();
   }

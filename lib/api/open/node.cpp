@@ -1,10 +1,13 @@
 // The composition root of a node: chooses the implementation of each port for a real process.
 
+#include <chrono>
 #include <filesystem>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "api/arguments.hpp"
+#include "api/ending_nodes.hpp"
 #include "api/node_state.hpp"
 #include "api/open/make_executor.hpp"
 #include "api/open/node_dependencies.hpp"
@@ -240,8 +243,9 @@ Result<Node> assemble(NodeDependencies parts) {
 
 }  // namespace detail
 
-Result<Node> Node::open(const NodeOptions& options) {
-  if (Error error = check(options); error.code != errc::ok) return error;
+namespace {
+
+Result<Node> open_once(const NodeOptions& options) {
   detail::NodeDependencies parts;
   parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
   parts.clock = runtime::make_system_clock();
@@ -264,6 +268,22 @@ Result<Node> Node::open(const NodeOptions& options) {
   if (!peer && parts.executor != nullptr) parts.executor->stop();
   if (!peer) return with_recovery_advice(std::move(peer).error(), cluster.address);
   return peer;
+}
+
+}  // namespace
+
+/// The directory may be locked by a node that was just destroyed, which is worth waiting for.
+Result<Node> Node::open(const NodeOptions& options) {
+  constexpr auto ending_node_wait = std::chrono::seconds(5);
+  constexpr auto ending_node_poll = std::chrono::milliseconds(10);
+  if (Error error = check(options); error.code != errc::ok) return error;
+  const auto deadline = std::chrono::steady_clock::now() + ending_node_wait;
+  for (;;) {
+    const bool may_wait = detail::EndingNodes::any() && std::chrono::steady_clock::now() < deadline;
+    auto node = open_once(options);
+    if (node || node.error() != errc::data_dir_locked || !may_wait) return node;
+    std::this_thread::sleep_for(ending_node_poll);
+  }
 }
 
 }  // namespace peerq

@@ -141,6 +141,23 @@ TEST_CASE("a completion handler cannot close its node, and is told so", "[api][w
   }
 }
 
+TEST_CASE("api node: an open waits for a destroyed node that is still releasing the directory", "[api]") {
+  const TemporaryDirectory temporary;
+  const NodeOptions options{.data_dir = temporary.inside("data")};
+  std::promise<void> began;
+  {
+    auto node = Node::open(options).value();
+    node.create_queue("orders").value().send_async("one", {}, [&began](const Result<Sent>&) {
+      began.set_value();
+      std::this_thread::sleep_for(400ms);  // longer than the destructor waits
+    });
+    began.get_future().wait();
+  }
+  auto node = Node::open(options);
+  REQUIRE(node);
+  CHECK(node->open_queue("orders").value().statistics().value().ready == 1);
+}
+
 TEST_CASE("api node: a completion handler may destroy its node", "[api]") {
   for (const RunOn where : {RunOn::callback_lane, RunOn::any_thread}) {
     TemporaryDirectory directory;

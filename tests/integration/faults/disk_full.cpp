@@ -69,8 +69,10 @@ class SmallDisk {
     const std::string block(4096, 'x');
     while (::write(file, block.data(), block.size()) > 0) {
     }
+    // The free space cannot be checked instead: a running node may give up its reserve at any moment.
+    const int code = errno;
     ::close(file);
-    REQUIRE(free_bytes() == 0);
+    REQUIRE(code == ENOSPC);
   }
   /// Somebody else takes all but about `left` bytes, without writing them.
   void take_all_but(std::uint64_t left, const std::string& name) {
@@ -122,17 +124,6 @@ void take_out(const Queue& queue, std::set<std::uint64_t>& sent, std::size_t mos
       REQUIRE(erased);
     }
     most -= received->size();
-  }
-}
-
-/// A node that was destroyed without a close may still be letting go of the directory.
-Node open_soon(const NodeOptions& options) {
-  for (int tries = 0;; ++tries) {
-    auto node = Node::open(options);
-    if (node) return std::move(*node);
-    INFO(node.error().text());
-    REQUIRE((node.error() == errc::data_dir_locked && tries < 200));
-    std::this_thread::sleep_for(20ms);
   }
 }
 
@@ -199,7 +190,7 @@ TEST_CASE("api node: a full disk fills and empties again and again without losin
   std::set<std::uint64_t> sent;
   std::uint64_t number = 1;
   for (int round = 0; round < 4; ++round) {
-    auto node = open_soon({.data_dir = disk.data(), .memory_budget = limits::memory_budget_min});
+    auto node = Node::open({.data_dir = disk.data(), .memory_budget = limits::memory_budget_min}).value();
     const auto queue = node.create_queue("orders").value();
     REQUIRE(accepts_soon(queue, number));
     sent.insert(number++);
@@ -212,7 +203,7 @@ TEST_CASE("api node: a full disk fills and empties again and again without losin
     disk.empty();
     if (round % 2 == 1) close(node);
   }
-  auto node = open_soon({.data_dir = disk.data()});
+  auto node = Node::open({.data_dir = disk.data()}).value();
   take_out(node.open_queue("orders").value(), sent, 100'000);
   CHECK(sent.empty());
 }
@@ -341,7 +332,7 @@ TEST_CASE("api node: a full disk still opens what is on it, and it can be draine
     sent = send_until_full(node.create_queue("orders").value(), 1);
   }
   disk.fill();
-  auto node = open_soon({.data_dir = disk.data()});
+  auto node = Node::open({.data_dir = disk.data()}).value();
   take_out(node.open_queue("orders").value(), sent, 100'000);
   CHECK(sent.empty());
   close(node);
@@ -469,7 +460,7 @@ TEST_CASE("api node: what expires on a full disk leaves room, also with dead let
   TemporaryDirectory directory;
   const NodeOptions options{
       .data_dir = directory.inside("data"), .max_disk_bytes = 16 << 20, .call_timeout = 10s};
-  std::optional<Node> node = open_soon(options);
+  std::optional<Node> node = Node::open(options).value();
   REQUIRE(node->create_queue("dead"));
   Queue queue = node->create_queue("orders", {.time_to_live = 2s, .dead_letter_queue = "dead"}).value();
   const Queue memory =
@@ -483,7 +474,7 @@ TEST_CASE("api node: what expires on a full disk leaves room, also with dead let
   CHECK(queue.receive().has_value());
   close(*node);
   node.reset();
-  node = open_soon(options);
+  node = Node::open(options).value();
   queue = node->open_queue("orders").value();
   const auto before = node->statistics().value();
   CHECK(queue.purge());
