@@ -10,6 +10,12 @@ install(TARGETS peerq_core ${PEERQ_TRANSPORTS} peerq_all peerq_testkit EXPORT pe
   ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development
   INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
 install(EXPORT peerqTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
+if(PEERQ_WITH_HTTP) # in a file of its own, which is read only where its dependencies are found
+  install(TARGETS peerq_http EXPORT peerqHttpTargets
+    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library NAMELINK_COMPONENT development
+    ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development)
+  install(EXPORT peerqHttpTargets NAMESPACE peerq:: DESTINATION "${config_dir}" COMPONENT development)
+endif()
 
 if(NOT DEFINED BUILD_SHARED_LIBS)
   set(BUILD_SHARED_LIBS OFF)
@@ -22,13 +28,14 @@ install(FILES
   "${PROJECT_BINARY_DIR}/peerqConfig.cmake"
   "${PROJECT_BINARY_DIR}/peerqConfigVersion.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindLMDB.cmake"
+  "${PROJECT_SOURCE_DIR}/cmake/FindPrometheusCore.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindRaft.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindSodium.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/PeerqCapnProtoQuirk.cmake"
   DESTINATION "${config_dir}" COMPONENT development)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
 
-# One .pc file per target: peerq (everything), peerq-core, peerq-testkit, and the transports.
+# One .pc file per target: peerq (core and transports), peerq-core, each transport, peerq-testkit, peerq-http.
 function(peerq_pkg_config name description libs requires)
   set(PC_NAME "${name}")
   set(PC_DESCRIPTION "${description}")
@@ -91,6 +98,15 @@ foreach(target IN LISTS PEERQ_TRANSPORTS)
 endforeach()
 peerq_pkg_config(peerq "Embeddable durable message queue, with the headers for Asio"
   "" "Requires: ${everything}")
+if(PEERQ_WITH_HTTP)
+  set(libs "-L\${libdir} -lpeerq_http")
+  set(requires "Requires: peerq-core")
+  if(NOT BUILD_SHARED_LIBS)
+    string(APPEND libs " -lboost_url")
+    string(APPEND requires ", libssl, libcrypto, prometheus-cpp-core")
+  endif()
+  peerq_pkg_config(peerq-http "The SQS API, metrics and a dashboard for peerq" "${libs}" "${requires}")
+endif()
 if(PEERQ_WITH_TESTKIT)
   peerq_pkg_config(peerq-testkit "Virtual time and fault injection for users of peerq"
     "-L\${libdir} -lpeerq_testkit" "Requires: peerq-core")

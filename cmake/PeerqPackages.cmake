@@ -23,7 +23,7 @@ set(CPACK_DEBIAN_PACKAGE_SOURCE peerq)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS_PRIVATE_DIRS
-  "${PROJECT_BINARY_DIR}/lib" "${PROJECT_BINARY_DIR}/transports")
+  "${PROJECT_BINARY_DIR}/lib" "${PROJECT_BINARY_DIR}/lib/http" "${PROJECT_BINARY_DIR}/transports")
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 set(CPACK_COMPONENTS_ALL "")
@@ -55,12 +55,16 @@ set(library_needs tzdata "liblmdb0 (>= 0.9.24)")
 if(PEERQ_WITH_CLUSTER)
   list(APPEND library_needs "libraft0 (>= 0.22.1)")
 endif()
+set(library_embeds libxxhash-dev libhowardhinnant-date-dev libcapnp-dev)
+if(PEERQ_WITH_HTTP)
+  list(APPEND library_embeds nlohmann-json3-dev)
+endif()
 peerq_package(library ${library_package} SECTION libs
   DESCRIPTION
     "peerq is a C++20 library for durable message queues, in one process, behind a"
     "server or in a Raft cluster. This package has the shared libraries."
   DEPENDS ${library_needs}
-  EMBEDS libxxhash-dev libhowardhinnant-date-dev libcapnp-dev)
+  EMBEDS ${library_embeds})
 
 # The shared libraries hide their dependencies, so find_package(peerq) needs only threads and Boost's headers.
 # peerq/fmt.hpp includes fmt.

@@ -28,12 +28,13 @@ function(peerq_test_support)
     LMDB::LMDB Sodium::Sodium XxHash::headers CapnProto::capnp date::date-tz OpenSSL::SSL)
 endfunction()
 
-# peerq_link_libraries_first(<target>): a function of a header that the tests' objects and the libraries both
-# contain is the libraries' one. The linker takes the first that it meets, and that of the tests is hardly
-# optimized and has fewer checks: libraries that call it would be slow, and not be tested as they are.
+# peerq_link_libraries_first(<target> [<more libraries>...]): a function of a header that the tests' objects
+# and the libraries both contain is the libraries' one. The linker takes the first that it meets, and that of
+# the tests is hardly optimized and has fewer checks: libraries that call it would be slow, and not be tested
+# as they are.
 function(peerq_link_libraries_first target)
   set(libraries)
-  foreach(library peerq_testkit ${PEERQ_TRANSPORTS} peerq_core peerq_test_support)
+  foreach(library ${ARGN} peerq_testkit ${PEERQ_TRANSPORTS} peerq_core peerq_test_support)
     list(APPEND libraries "$<TARGET_FILE:${library}>")
   endforeach()
   target_link_options(${target} PRIVATE LINKER:--whole-archive ${libraries} LINKER:--no-whole-archive)
@@ -53,7 +54,8 @@ function(peerq_only_with_threads list expression)
 endfunction()
 
 # peerq_test_suite(<name> [RECURSE] [COMPUTES release|always] [TIMEOUT seconds] [WAYS ways]
-# [USUAL_WAYS ways] [THREADS expression]): the executable peerq_<name> out of tests/<name>.
+# [USUAL_WAYS ways] [THREADS expression] [PROGRAM name] [LIBRARIES targets]): the executable peerq_<name>, or
+# PROGRAM, out of tests/<name>. LIBRARIES are those of peerq that only this suite links.
 #
 # COMPUTES: the suite's own code takes much of its time, so it is optimized: without sanitizers, or always.
 #
@@ -66,7 +68,7 @@ endfunction()
 # A usual way for only one kind of case is written api:<way> or cluster:<way>.
 # With a sanitizer, cases tagged [heavy] get the label `matrix` too.
 function(peerq_test_suite name)
-  cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS" "WAYS;USUAL_WAYS" ${ARGN})
+  cmake_parse_arguments(arg "RECURSE" "COMPUTES;TIMEOUT;THREADS;PROGRAM" "WAYS;USUAL_WAYS;LIBRARIES" ${ARGN})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/tests/${name}/*.cpp")
   if(PEERQ_SANITIZE MATCHES "thread" AND arg_THREADS)
     peerq_only_with_threads(sources "/tests/${name}/(${arg_THREADS})")
@@ -80,24 +82,28 @@ function(peerq_test_suite name)
   if(PEERQ_SANITIZE)
     math(EXPR arg_TIMEOUT "4 * ${arg_TIMEOUT}")
   endif()
-  add_executable(peerq_${name} ${sources} "${PROJECT_SOURCE_DIR}/tests/one_thread.cpp")
-  peerq_target(peerq_${name})
-  peerq_unity(peerq_${name} ${sources})
+  set(suite_program peerq_${name}) # peerq_discover reads it too
+  if(arg_PROGRAM)
+    set(suite_program ${arg_PROGRAM})
+  endif()
+  add_executable(${suite_program} ${sources} "${PROJECT_SOURCE_DIR}/tests/one_thread.cpp")
+  peerq_target(${suite_program})
+  peerq_unity(${suite_program} ${sources})
   # What tests spend their time in are the libraries and tests/support.
   if(arg_COMPUTES STREQUAL "always" OR (arg_COMPUTES AND NOT PEERQ_SANITIZE))
-    target_compile_options(peerq_${name} PRIVATE $<$<CONFIG:Release>:-O1>) # a fifth less to compile
+    target_compile_options(${suite_program} PRIVATE $<$<CONFIG:Release>:-O1>) # a fifth less to compile
   else()
-    target_compile_options(peerq_${name} PRIVATE -O0) # half the time to compile
+    target_compile_options(${suite_program} PRIVATE -O0) # half the time to compile
   endif()
   # The libraries and tests/support have these checks, and the engine that tests use is made there
   # (support/naive_engine.hpp). In the tests themselves those at every access of memory cost a third.
   if(PEERQ_SANITIZE MATCHES "undefined")
-    target_compile_options(peerq_${name} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)
+    target_compile_options(${suite_program} PRIVATE -fno-sanitize=null,alignment,vptr,object-size)
   endif()
   # Without a try block around each assertion: an unexpected exception still fails the test case.
-  target_compile_definitions(peerq_${name} PRIVATE CATCH_CONFIG_FAST_COMPILE)
-  target_link_libraries(peerq_${name} PRIVATE peerq_test_support Catch2::Catch2WithMain)
-  peerq_link_libraries_first(peerq_${name})
+  target_compile_definitions(${suite_program} PRIVATE CATCH_CONFIG_FAST_COMPILE)
+  target_link_libraries(${suite_program} PRIVATE ${arg_LIBRARIES} peerq_test_support Catch2::Catch2WithMain)
+  peerq_link_libraries_first(${suite_program} ${arg_LIBRARIES})
   # The same random logs each time: a run of the tests fails for what was changed (docs/internals/testing.md).
   # The sanitizers look at others than the release.
   set(seeds_args)
@@ -137,7 +143,7 @@ endfunction()
 # peerq_discover(<suite> <prefix> <Catch2 test spec> <arguments of catch_discover_tests>...)
 function(peerq_discover name prefix spec)
   # The inner quotes keep the trailing space, which CMake would strip.
-  catch_discover_tests(peerq_${name} TEST_SPEC "${spec}"
+  catch_discover_tests(${suite_program} TEST_SPEC "${spec}"
     TEST_PREFIX "'${PEERQ_TEST_PREFIX}${name}: ${prefix}'"
     WORKING_DIRECTORY "${PROJECT_BINARY_DIR}" SKIP_IS_FAILURE ${ARGN})
 endfunction()

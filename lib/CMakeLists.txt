@@ -1,5 +1,5 @@
-# peerq_core is one library out of all folders here but testkit. Each folder names its own sources and the
-# foreign library that it alone may use. Inside lib/, headers are included as "wire/codec.hpp".
+# peerq_core is one library out of all folders here but testkit and http. Each folder names its own sources
+# and the foreign library that it alone may use. Inside lib/, headers are included as "wire/codec.hpp".
 
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "")
 file(COPY_FILE "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp.new" "${CMAKE_CURRENT_BINARY_DIR}/empty.cpp"
@@ -43,7 +43,7 @@ endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 
 foreach(folder checksum wire storage replication security calendar runtime
-    node shard catalog cluster remote api)
+    node shard catalog cluster remote spread api)
   add_subdirectory(${folder})
 endforeach()
 

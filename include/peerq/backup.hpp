@@ -56,13 +56,14 @@ struct RestoreSummary {
 
 /// Like `Node::backup`, for a directory that is closed or is open in another process on this machine. That
 /// process keeps running, and the backup may lack what its `interval` queues acknowledged within their last
-/// `sync_interval`.
-/// **Errors** as `Node::backup`; data_dir_locked: a node in this process has the directory open.
+/// `sync_interval`. With spread shards the directory must be closed, and have a replica of each.
+/// **Errors** as `Node::backup`; data_dir_locked: a node in this process has the directory open, or it has
+/// spread shards and is in use; not_supported: it lacks shards, which the detail lists with their queues.
 PEERQ_API Result<BackupSummary> backup(const std::string& from, const std::string& to,
                                        const BackupOptions& options = {});
 
 /// Creates a data directory from a backup. `to` must be empty or missing. `from` is only read, and can be
-/// restored again.
+/// restored again. The directory holds all spread shards.
 ///
 /// The new directory has its own identity (S58): it gets a new cluster id, message ids skip at least 2^32,
 /// new queues get ids from another range, and older receipts get `stale_receipt`. Messages that were in
@@ -86,14 +87,14 @@ struct InspectOptions {
 
 /// A corrupt place in a file.
 struct DamagedPlace {
-  /// The file's name within the directory.
+  /// The path within the directory of the file, or of a replica that is unusable as a whole.
   std::string file = {};
   /// Byte offset of the corrupt page.
   std::uint64_t offset = 0;
   std::string what = {};
 };
 
-/// One shard of a directory: `catalog`, `data` or `interval`.
+/// One shard of a directory: `catalog`, `data`, `interval`, or `data-<id>` for a replica of a spread shard.
 struct ShardInspection {
   std::string name = {};
   /// The range of entries in the log. The log is empty if `last_index` is less than `first_index`.
@@ -120,6 +121,10 @@ struct QueueInspection {
   /// Empty for a `memory` queue, and for a queue created after its shard's checkpoint. `oldest_age` and the
   /// flags are not set, because they need a clock.
   std::optional<QueueStatistics> statistics = {};
+  /// The number of shards that store the queue, and of those that `statistics` covers. A peer may have
+  /// replicas of only some of a spread queue's shards.
+  std::uint32_t parts = 1;
+  std::uint32_t parts_counted = 0;
 };
 
 struct Inspection {
@@ -132,7 +137,7 @@ struct Inspection {
   std::vector<ShardInspection> shards = {};
   /// Sorted by name.
   std::vector<QueueInspection> queues = {};
-  /// Sizes of the files.
+  /// Sizes of the files, including those of replicas.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
   /// The number of corrupt places, and descriptions of the first `max_damages`.
@@ -142,7 +147,8 @@ struct Inspection {
 
 /// Reads a data directory or a backup without opening it as a node. It writes nothing, takes no lock and
 /// needs only read permission. Corruption is reported in the result, not as an error, and the inspection
-/// continues past it.
+/// continues past it. It covers the replicas of spread shards. A missing replica is noticed only if the
+/// catalog has no entries after its checkpoint, as after `close`.
 ///
 /// For a running node it shows the latest committed state. `check` needs files that do not change while they
 /// are read, so for a busy node make a backup and inspect that.

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "peerq/backup.hpp"
 #include "peerq/base/export.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/host_executor.hpp"
@@ -27,6 +28,7 @@ struct Credentials {
   /// File with an Ed25519 private key, as created by `peerq user key`. Only its owner may be able to read it.
   std::string key_file = {};
   /// Allows sending the password over unencrypted `tcp://`. Only an `insecure` server accepts it.
+  /// Also allows `add_access_key` to send a secret over `tcp://` beyond this machine.
   bool insecure = false;
 };
 
@@ -70,6 +72,12 @@ class PEERQ_API Client : public QueueService {
     if (options.transports.empty()) options.transports = all_transports({.tls = options.tls}, options.shm);
     return connect_over(addresses, options);
   }
+
+  /// Like `Node::backup`, but reads the data through the connection and writes `directory` on this machine.
+  /// Any peer of a cluster will do.
+  /// **Errors** as `Node::backup`; permission_denied: the user is not an administrator; not_supported: a
+  /// server is too old.
+  Result<BackupSummary> backup(const std::string& directory, const BackupOptions& options = {});
 
  private:
   friend struct detail::Access;

@@ -74,6 +74,15 @@ PEERQ_API Result<std::uint64_t> peer_id_of(const std::string& directory);
 struct RecoveryOptions {
   /// The peer's new address; empty keeps the current one.
   std::string address = {};
+  /// Recovers even if the directory has no complete replica of some spread shards. Their messages are lost.
+  bool allow_missing_shards = false;
+};
+
+/// A spread shard of which a directory has no complete replica.
+struct MissingShard {
+  std::uint32_t id = 0;
+  /// The queues that have a part on it, sorted.
+  std::vector<std::string> queues = {};
 };
 
 struct RecoverySummary {
@@ -83,6 +92,8 @@ struct RecoverySummary {
   std::vector<std::string> lost_peers = {};
   /// A human-readable description of what may have been lost.
   std::string warning = {};
+  /// The shards that lost their messages because of `allow_missing_shards`.
+  std::vector<MissingShard> missing_shards = {};
 };
 
 /// Recovers from the permanent loss of a majority: makes the peer in `directory`, which must be closed, the
@@ -93,8 +104,12 @@ struct RecoverySummary {
 /// may reappear. Changes that were never committed may take effect. If several peers survive, use the most
 /// up-to-date one: the highest last term, then last index, of the shard `data` in `inspect`. As after a
 /// restore, older receipts get `stale_receipt` and message sequences skip ahead (S58).
+///
+/// The peer also takes over all spread shards. It uses the most up-to-date replica of each in the folder
+/// `shards`, into which you can first copy those of other stopped peers.
 /// **Errors** data_dir_unsupported, data_dir_locked, corrupt, storage_full, node_failed; invalid_argument:
-/// the directory does not belong to a peer, or the address is malformed.
+/// the directory does not belong to a peer, or the address is malformed; not_supported: it lacks shards,
+/// which the detail lists with their queues.
 /// **Durable** on return. **Thread** blocks on disk I/O.
 PEERQ_API Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                              const RecoveryOptions& options = {});

@@ -1,6 +1,7 @@
 #pragma once
 // The status of a cluster and its peers.
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -9,7 +10,7 @@
 
 #include "peerq/base/export.hpp"
 #include "peerq/base/time.hpp"
-#include "peerq/port/membership.hpp"
+#include "peerq/port/shard_view.hpp"
 
 namespace peerq {
 
@@ -58,6 +59,45 @@ struct PeerStatus {
   PeerProblem problem = PeerProblem::none;
 };
 
+/// Whether a replica is a `member` of its shard, or is `joining` or `leaving` in a move.
+using engine::ReplicaStage;
+
+/// One peer's copy of a spread shard.
+struct ReplicaSummary {
+  std::uint64_t id = 0;
+  std::uint64_t peer = 0;
+  ReplicaStage stage = ReplicaStage::member;
+  /// Its files are missing or unreadable. A new replica takes its place.
+  bool is_lost = false;
+  /// The size of what it has yet to receive. This and the rest are empty while the shard has no leader.
+  std::optional<std::uint64_t> lag_bytes = {};
+  std::optional<bool> reachable = {};
+  PeerProblem problem = PeerProblem::none;
+};
+
+/// A shard of spread queues.
+struct ShardSummary {
+  std::uint32_t id = 0;
+  /// The peer that leads it; 0 if none has answered. The size and load are then 0 too.
+  std::uint64_t leader = 0;
+  std::vector<ReplicaSummary> replicas = {};
+  /// How many queues have a part on it.
+  std::uint64_t queues = 0;
+  /// The size of one replica's files.
+  std::uint64_t bytes = 0;
+  /// The messages that were sent, received or settled per second, over the last seconds.
+  std::uint64_t operations_per_second = 0;
+  /// It has had no request for some seconds, and runs on slow timers.
+  bool is_idle = false;
+
+  bool is_moving() const noexcept {
+    for (const ReplicaSummary& replica : replicas) {
+      if (replica.stage != ReplicaStage::member) return true;
+    }
+    return false;
+  }
+};
+
 /// The cluster as one peer sees it.
 struct ClusterStatus {
   /// The Raft term, which rises with each election.
@@ -74,9 +114,28 @@ struct ClusterStatus {
   /// There is a leader, and a majority of the voters is reachable and can store entries, so requests can be
   /// committed. True for a single node.
   bool has_quorum = true;
+  /// The shards of spread queues, also on a single node. The fields above are about the other queues.
+  std::vector<ShardSummary> shards = {};
+  ShardOptions shard_options = {};
 
-  /// Returns true if no peer is joining or leaving, in either the data shard or the catalog.
+  /// Whether the shard has fewer replicas on members than the voters alone could store. It then survives
+  /// fewer failures than it should, until the cluster has added some.
+  bool lacks_replicas(const ShardSummary& shard) const noexcept {
+    std::size_t voters = 0;
+    std::size_t replicas = 0;
+    for (const PeerStatus& peer : peers) {
+      voters += peer.votes && peer.stage == PeerStage::member ? 1 : 0;
+      for (const ReplicaSummary& replica : shard.replicas)
+        replicas += replica.peer == peer.id && !replica.is_lost ? 1 : 0;
+    }
+    return replicas < voters && replicas < shard_options.replicas;
+  }
+
+  /// Returns true if no peer is joining or leaving, and no replica is moving or missing.
   bool is_settled() const noexcept {
+    for (const ShardSummary& shard : shards) {
+      if (shard.is_moving() || lacks_replicas(shard)) return false;
+    }
     for (const PeerStatus& peer : peers) {
       if (peer.stage != PeerStage::member && peer.stage != PeerStage::damaged) return false;
     }
@@ -87,6 +146,9 @@ struct ClusterStatus {
 struct AddPeerOptions {
   /// If true, the peer becomes a voter once it has caught up. Otherwise it is a learner until it is promoted.
   bool votes = true;
+  /// Whether a learner stores replicas of spread shards; a voter always does. Peers beyond the first three or
+  /// five should be such learners.
+  bool holds_shards = false;
 };
 
 }  // namespace peerq

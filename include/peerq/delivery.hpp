@@ -120,6 +120,13 @@ struct Extended {
   Milliseconds granted{0};
 };
 
+/// An item of `Queue::extend_receipts_async`.
+struct Extension {
+  std::string receipt = {};
+  /// The lease ends this long from now (S35). With 0 the message is ready at once, and its receive counts.
+  Milliseconds duration{0};
+};
+
 struct NackOptions {
   /// Time until redelivery: 0 to 10 years. Defaults to the queue's retry policy.
   std::optional<Milliseconds> delay = {};

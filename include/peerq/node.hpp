@@ -12,6 +12,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/host_executor.hpp"
+#include "peerq/metrics.hpp"
 #include "peerq/observer.hpp"
 #include "peerq/queue_service.hpp"
 
@@ -61,13 +62,21 @@ class PEERQ_API Node : public QueueService {
   /// resume (S64).
   void confirm_clock();
 
+  /// Returns this peer's figures for monitoring. It asks no other peer, so it also answers without a quorum.
+  /// **Errors** closed, timeout. **Thread** blocks while the shards are read, but not for a commit.
+  Result<Metrics> metrics(const MetricsOptions& options = {}) const;
+  /// Returns whether requests can be served now, or why not. Never blocks.
+  Readiness readiness() const;
+
   /// Writes a backup to `directory` while the node keeps running; senders and receivers do not wait for it.
-  /// The backup is a snapshot taken after the call began, so it contains everything that `sync` and
-  /// `interval` queues acknowledged before the call. `restore` turns it into a data directory.
+  /// It contains everything acknowledged before the call, except in `memory` queues and in `interval` queues
+  /// whose home is not the leader. Spread shards are read from their leaders, each as of its own moment.
+  /// `restore` turns the backup into a data directory.
   /// **Errors** invalid_argument: `directory` is not empty; data_dir_unsupported; storage_full: the target
   /// has no space, or the node's own files grew too much during the backup; corrupt: the copied data is
-  /// corrupt; not_supported: this peer is not the active leader (`cluster_status` shows which one is);
-  /// cancelled, closed, timeout, node_failed. After an error the partial copy is removed.
+  /// corrupt; not_supported: the cluster has no spread shards and this peer is not the active leader;
+  /// no_quorum: a shard has no leader, or keeps changing it; cancelled, closed, timeout, node_failed. After
+  /// an error the partial copy is removed.
   /// **Durable** on return. **Thread** blocks on disk I/O; do not call it from a handler.
   Result<BackupSummary> backup(const std::string& directory, const BackupOptions& options = {});
 

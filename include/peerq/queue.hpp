@@ -47,9 +47,8 @@ class PEERQ_API Queue {
  public:
   const std::string& name() const noexcept;
   /// Returns a handle for one session request (S18). A mutating call on it (send, receive, settling by
-  /// receipt or in a batch, cancel, kick, purge, a group operation) is applied once, however often it is
-  /// repeated. Its deliveries are settled as usual. `pause` and `resume` are idempotent and ignore the
-  /// request.
+  /// receipt or in a batch, cancel, kick, purge, a group operation) is applied once, even if it is repeated.
+  /// Its deliveries are settled as usual. `pause` and `resume` are idempotent and ignore the request.
   Queue in(const RequestId& request) const;
   /// Returns a handle whose calls and deliveries have this timeout (at least 1 ms), unless their options give
   /// one. A receive gets it in addition to its `wait`. Calls that read several pages (`list`, `peek`,
@@ -70,9 +69,8 @@ class PEERQ_API Queue {
                                          const BatchOptions& options = {}) const;
 
   /// Sends a message and waits for its outcome (S77). To get the id at once, call `send_request` and then
-  /// `outcome`. **Errors** as `send`; cancelled: stopped before the send; outcome_unknown: it was sent, but
-  /// the call timed out, was stopped or the node closed before there was an outcome; ask again with
-  /// `outcome`.
+  /// `outcome`. **Errors** as `send`; cancelled: stopped before the send; outcome_unknown: it was sent, but a
+  /// timeout, a stop or the node's closing came before the outcome; ask again with `outcome`.
   Result<RequestOutcome> request(std::string_view body, const RequestOptions& options = {}) const;
   /// Sends a request without waiting for its outcome. The outcome is kept for `options.timeout`, and
   /// `outcome` can read it any number of times, even after a restart. **Errors** as `send`; cancelled.
@@ -158,8 +156,7 @@ class PEERQ_API Queue {
   /// Stops the running redrive at once.
   Result<void> stop_redrive() const;
 
-  // Recurring schedules (S79). They are deleted with the queue, and durable unless it is a `memory` queue
-  // (S82).
+  // Recurring schedules (S79). They are deleted with the queue, and durable except in a `memory` queue (S82).
 
   /// Creates the schedule, or replaces a different one of this name.
   /// **Errors** invalid_name, invalid_argument, limit_exceeded, message_too_large, storage_full.
@@ -232,6 +229,14 @@ class PEERQ_API Queue {
   void extend_async(std::span<const Delivery> deliveries, Milliseconds duration,
                     UniqueFunction<void(Result<std::vector<Result<Extended>>>)> answer,
                     RunOn where = RunOn::callback_lane) const;
+  /// Settles 1 to 1,000 receipts together, with a result for each, in order. An invalid receipt or duration
+  /// fails only its item. An empty batch is invalid_argument.
+  void erase_receipts_async(std::span<const std::string> receipts,
+                            UniqueFunction<void(Result<std::vector<Result<Deleted>>>)> answer,
+                            RunOn where = RunOn::callback_lane) const;
+  void extend_receipts_async(std::span<const Extension> extensions,
+                             UniqueFunction<void(Result<std::vector<Result<Extended>>>)> answer,
+                             RunOn where = RunOn::callback_lane) const;
   void statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer,
                         RunOn where = RunOn::callback_lane) const;
 

@@ -40,6 +40,10 @@ struct QueueDescription {
   std::string name = {};
   QueueOptions options = {};
   bool paused = false;
+  /// Equal for spread queues that are `beside` each other; 0 if the queue is not spread.
+  std::uint64_t family = 0;
+  /// When the queue was created. It is the epoch if the server or the leader is too old to report it.
+  std::chrono::system_clock::time_point created = {};
 };
 
 struct ListQueuesOptions {
@@ -87,6 +91,8 @@ class PEERQ_API QueueService {
   Result<Queue> create_or_update_queue(std::string_view name, const QueueOptions& options);
   /// Opens an existing queue. **Errors** queue_not_found, invalid_name.
   Result<Queue> open_queue(std::string_view name, const OpenQueueOptions& options = {});
+  /// Describes a queue. Any right on it is enough. **Errors** queue_not_found, invalid_name.
+  Result<QueueDescription> describe_queue(std::string_view name);
   /// Lists queues by name.
   Result<std::vector<QueueDescription>> list_queues(const ListQueuesOptions& options = {});
   /// Replaces all options (S9), including any that another caller has just changed; `edit_queue` changes only
@@ -145,6 +151,13 @@ class PEERQ_API QueueService {
   Result<void> update_user(std::string_view name, const UserChanges& changes);
   /// Removes a user, whose later requests are refused. **Errors** user_not_found.
   Result<void> remove_user(std::string_view name);
+  /// Gives a user an access key. No other call returns its secret. Adding the same key again changes nothing.
+  /// **Errors** user_not_found, invalid_argument, limit_exceeded (4 per user), storage_full; in_use: the id
+  /// has another user or secret; not_supported: a server or peer is too old; config_insecure: the secret
+  /// would leave this machine unencrypted (see `Credentials::insecure`). **Durable** on return.
+  Result<AccessKey> add_access_key(std::string_view user, const AccessKeyOptions& options = {});
+  /// **Errors** user_not_found, not_supported; invalid_argument: the user has no access key with this id.
+  Result<void> remove_access_key(std::string_view user, std::string_view id);
   /// Lists users by name.
   Result<std::vector<UserDescription>> list_users(const ListUsersOptions& options = {});
   /// Grants rights on the queues that match `pattern`, whether or not they exist yet. A pattern is a name
@@ -165,6 +178,11 @@ class PEERQ_API QueueService {
 
   /// Returns the cluster as the local or connected peer sees it now. For a single node, `peers` is empty.
   Result<ClusterStatus> cluster_status();
+
+  /// Changes the settings for spread queues, which `cluster_status` shows. Over a connection it needs an
+  /// administrator. **Durable** on return.
+  /// **Errors** invalid_argument; not_supported: a peer has an older version; no_quorum, outcome_unknown.
+  Result<void> configure_shards(const ShardOptions& options);
 
   // Cluster membership. Any peer accepts these calls; over a connection they need an administrator. A call
   // returns when the change is committed. The active leader then carries it out, even after a restart, and
@@ -194,7 +212,8 @@ class PEERQ_API QueueService {
   /// **Errors** also invalid_argument: the peer is a learner, drained or corrupt; timeout: the transfer did
   /// not complete (after 5 s if the peer is unreachable).
   Result<void> transfer_leadership(std::uint64_t peer);
-  /// Prepares a peer for maintenance: until called with `drained` false, it leads only if no other peer can.
+  /// Prepares a peer for maintenance: until called with `drained` false, it leads only if no other peer can,
+  /// and its replicas of spread shards move to other peers that have none of the same shard.
   /// **Errors** also no_quorum: the other reachable, undrained peers are not a majority.
   Result<void> drain_peer(std::uint64_t peer, bool drained = true);
 

@@ -37,6 +37,15 @@ struct RedriveStatus {
   errc last_error = errc::ok;
   bool finished = false;
   std::chrono::system_clock::time_point started = {};
+  /// As in `RedriveOptions`. It is also empty if the target was deleted or the server is too old to name it.
+  std::string target = {};
+  /// As in `RedriveOptions`; for a spread queue it is rounded up to a multiple of the parts that take part.
+  std::uint32_t rate = 0;
+  /// The messages to move, including those already moved. It is exact once the redrive has run to its end.
+  /// Otherwise it is estimated from the messages that are ready now.
+  std::uint64_t total = 0;
+  /// It is `finished` because `Queue::stop_redrive` ended it early.
+  bool stopped = false;
 };
 
 }  // namespace peerq

@@ -40,6 +40,22 @@ struct UserDescription {
   std::vector<std::string> keys = {};
   /// The granted rights, by queue name pattern.
   std::map<std::string, Rights> rights = {};
+  /// The ids of the user's access keys, oldest first.
+  std::vector<std::string> access_keys = {};
+};
+
+/// The credential with which an SQS client signs its requests as a user.
+struct AccessKey {
+  std::string id = {};
+  std::string secret = {};
+};
+
+struct AccessKeyOptions {
+  /// Up to 128 letters, digits and `-_.@+`. If empty, 20 upper-case letters and digits are generated.
+  std::string id = {};
+  /// Up to 128 printable ASCII characters without spaces. If empty, 40 letters and digits are generated.
+  /// Signatures cannot be checked with a hash, so the secret is stored as it is, in backups too.
+  std::string secret = {};
 };
 
 struct ListUsersOptions {

@@ -6,10 +6,12 @@
 #include <system_error>
 #include <thread>
 
+#include "api/acting_user.hpp"
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 #include "api/ending_nodes.hpp"
 #include "node/completion.hpp"
+#include "node/monitoring/meters.hpp"
 #include "os/process_id.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/signals.hpp"
@@ -22,7 +24,20 @@ constexpr auto abandon_time = std::chrono::milliseconds(80);
 
 }  // namespace
 
-NodeState::NodeState(NodeStateDependencies parts) : parts_(std::move(parts)), owner_(os::process_id()) {}
+NodeState::NodeState(NodeStateDependencies parts)
+    : meter_(node::meter_of(parts.core->environment().meters.get(), PrincipalId())),
+      root_(*this),
+      parts_(std::move(parts)),
+      owner_(os::process_id()),
+      send_pool_(std::make_unique<node::SendPool>()) {}
+
+// A fork must not take the lock of the meters.
+NodeState::NodeState(std::shared_ptr<NodeState> node, PrincipalId user)
+    : node_(std::move(node)),
+      user_(user),
+      meter_(node_->forked() ? nullptr : node::meter_of(node_->core().environment().meters.get(), user)),
+      root_(*node_),
+      owner_(node_->owner_) {}
 
 NodeState::~NodeState() {
   // A forked child has neither the threads nor the locks of its parent, so it leaks what it cannot stop.
@@ -36,7 +51,7 @@ bool NodeState::forked() const noexcept { return os::process_id() != owner_; }
 void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds timeout) {
   request->error = check_request(*request);
   if (request->error.code != errc::ok) return;
-  request->deadline = deadline_after(core().clock().steady(), timeout);
+  prepare(*request, timeout);
   core().call(request);
 }
 
@@ -51,13 +66,23 @@ void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds time
     };
     return call_at(SteadyTime{}, std::move(answer), where);
   }
-  request->deadline = deadline_after(core().clock().steady(), timeout);
+  prepare(*request, timeout);
   core().submit(std::move(request));
 }
 
-/// Rejects a call from a forked child, and one with an invalid session request number.
+void NodeState::prepare(node::Request& request, Milliseconds timeout) const {
+  const SteadyTime now = core().clock().steady();
+  request.deadline = deadline_after(now, timeout);
+  node::start_metering(request, meter_, now);
+  if (user_ != PrincipalId()) act_as(user_, sealer(), request);
+}
+
+/// Rejects a call from a forked child, a user's call at a peer whose copy of the rights is no longer updated,
+/// and a call with an invalid session request number.
 Error NodeState::check_request(const node::Request& request) const {
   if (forked()) return errc::forked;
+  if (user_ != PrincipalId() && request.kind != node::Kind::timer && !ended() && core().is_outsider())
+    return not_a_member();
   const auto& origin = request.origin;
   if (origin.session.value == 0 && origin.sequence == 0) return {};
   if (origin.session.value == 0)
@@ -67,9 +92,9 @@ Error NodeState::check_request(const node::Request& request) const {
 }
 
 SessionId NodeState::new_session_id() {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(root_.mutex_);
   std::uint64_t id = 0;
-  while (id == 0 || id == ~std::uint64_t{0}) id = parts_.entropy->number();
+  while (id == 0 || id == ~std::uint64_t{0}) id = root_.parts_.entropy->number();
   return SessionId(id);
 }
 
@@ -89,9 +114,9 @@ void NodeState::confirm_clock() {
 }
 
 void NodeState::add(const std::shared_ptr<ConsumerState>& consumer) {
-  const std::lock_guard lock(mutex_);
-  std::erase_if(consumers_, [](const auto& weak) { return weak.expired(); });
-  consumers_.push_back(consumer);
+  const std::lock_guard lock(root_.mutex_);
+  std::erase_if(root_.consumers_, [](const auto& weak) { return weak.expired(); });
+  root_.consumers_.push_back(consumer);
 }
 
 void NodeState::stop_consumers(SteadyTime until) {
@@ -125,6 +150,7 @@ void NodeState::await_file_uses(SteadyTime until) {
 
 Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   if (forked()) return errc::forked;
+  if (node_ != nullptr) return Error(errc::not_supported, "a UserHandle cannot close its node");
   if (parts_.executor->runs_caller() || node::completes_here(*parts_.executor)) {
     return Error(
         errc::invalid_argument,
@@ -207,7 +233,7 @@ void NodeState::shut() {
 }
 
 void NodeState::abandon() noexcept {
-  if (forked() || ended_.exchange(true)) return;
+  if (node_ != nullptr || forked() || ended_.exchange(true)) return;
   core().abandon();
   const SteadyTime until = core().clock().steady() + abandon_time;
   await_file_uses(until);

@@ -21,12 +21,15 @@
 #include "peerq/consumer.hpp"
 #include "peerq/delivery.hpp"
 #include "peerq/node.hpp"
+#include "peerq/node_access.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/receipt.hpp"
 #include "peerq/port/store.hpp"
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
+
+class NodeMonitor;
 
 /// Supplied by the composition roots (open/node.cpp, open/client.cpp) and by the test kit.
 struct NodeStateDependencies {
@@ -43,22 +46,31 @@ struct NodeStateDependencies {
   std::optional<port::Identity> identity = {};
   /// The timeout of calls that specify none.
   Milliseconds call_timeout = limits::timeout_default;
+  /// Collects the node's metrics; null for a client.
+  std::shared_ptr<NodeMonitor> monitor = nullptr;
 };
 
 /// Shared by all handles of a node. The node stops when the `Node` is destroyed; this object lives until the
-/// last handle is.
+/// last handle is. A `UserHandle` has a state of its own, which borrows everything from that of its node.
 /// **Thread** any.
 class NodeState : public std::enable_shared_from_this<NodeState> {
  public:
   explicit NodeState(NodeStateDependencies parts);
+  /// Makes every request as `user`. It can neither close nor stop `node`.
+  NodeState(std::shared_ptr<NodeState> node, PrincipalId user);
   ~NodeState();
 
-  node::Service& core() const noexcept { return *parts_.core; }
-  const std::shared_ptr<node::Service>& service() const noexcept { return parts_.core; }
+  node::Service& core() const noexcept { return *root_.parts_.core; }
+  const std::shared_ptr<node::Service>& service() const noexcept { return root_.parts_.core; }
   /// Null for a client.
-  const port::Identity* identity() const noexcept { return parts_.identity ? &*parts_.identity : nullptr; }
-  Milliseconds call_timeout() const noexcept { return parts_.call_timeout; }
-  const port::ReceiptSealer& sealer() const noexcept { return *parts_.sealer; }
+  const port::Identity* identity() const noexcept {
+    return root_.parts_.identity ? &*root_.parts_.identity : nullptr;
+  }
+  NodeMonitor* monitor() const noexcept { return root_.parts_.monitor.get(); }
+  Milliseconds call_timeout() const noexcept { return root_.parts_.call_timeout; }
+  const port::ReceiptSealer& sealer() const noexcept { return *root_.parts_.sealer; }
+  /// The user of a `UserHandle`; otherwise 0.
+  PrincipalId acting_user() const noexcept { return user_; }
 
   /// Blocks until the request is finished; `request->error` is the outcome.
   void call(const std::shared_ptr<node::Request>& request, Milliseconds timeout);
@@ -80,9 +92,9 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void confirm_clock();
   /// Returns a random session id, which is never 0 or the maximum.
   SessionId new_session_id();
-  ReceiveShares& shares() noexcept { return shares_; }
-  IssuedReceipts& receipts() noexcept { return receipts_; }
-  node::SendPool& send_pool() noexcept { return *send_pool_; }
+  ReceiveShares& shares() noexcept { return root_.shares_; }
+  IssuedReceipts& receipts() noexcept { return root_.receipts_; }
+  node::SendPool& send_pool() noexcept { return *root_.send_pool_; }
 
   Result<void> close(std::chrono::milliseconds timeout);
   /// Shuts down after a failed recovery, when no request has run yet.
@@ -105,7 +117,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
     NodeState* state_;
   };
   /// The node is closed, or about to be.
-  bool ended() const noexcept { return ended_.load(std::memory_order_relaxed); }
+  bool ended() const noexcept { return root_.ended_.load(std::memory_order_relaxed); }
 
   /// Whether this process is a fork of the one that opened the node. A fork has neither its threads nor its
   /// locks.
@@ -113,6 +125,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
 
  private:
   Error check_request(const node::Request& request) const;
+  void prepare(node::Request& request, Milliseconds timeout) const;
   void stop_consumers(SteadyTime until);
   void count_file_uses(int change);
   void await_file_uses(SteadyTime until);
@@ -121,12 +134,19 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void end_inline() noexcept;
   void shut();
 
+  /// Of a `UserHandle`: its node, and its user.
+  const std::shared_ptr<NodeState> node_;
+  const PrincipalId user_{};
+  /// Counts the requests of `user_`; null for a client.
+  node::UserMeter* const meter_;
+  /// The state that owns the fields from `parts_` on: that of `node_`, or else this one.
+  NodeState& root_;
   NodeStateDependencies parts_;
   const pid_t owner_;
   std::atomic<bool> ended_{false};
   ReceiveShares shares_;
   IssuedReceipts receipts_;
-  std::unique_ptr<node::SendPool> send_pool_ = std::make_unique<node::SendPool>();
+  std::unique_ptr<node::SendPool> send_pool_;
   /// Guards `consumers_`, `file_uses_` and the use of `entropy`. No other code is called while it is held.
   std::mutex mutex_;
   std::vector<std::weak_ptr<ConsumerState>> consumers_;
@@ -155,6 +175,8 @@ struct QueueHandle {
   std::uint64_t max_message_size = 0;
   std::optional<std::uint64_t> max_messages;
   std::optional<std::uint64_t> max_bytes;
+  /// The queue is spread and has several partitions, so each of its parts has a share of those limits (S84).
+  bool divides_limits = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.
@@ -261,6 +283,7 @@ struct Access {
     return service.state_;
   }
   static Client client(std::shared_ptr<NodeState> state) { return Client(std::move(state)); }
+  static UserHandle user_handle(std::shared_ptr<NodeState> state) { return UserHandle(std::move(state)); }
 };
 
 Queue handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config);
@@ -268,6 +291,7 @@ Attributes attributes_of(const port::MessageView& message);
 Failure failure_of(const engine::NoteRow& note);
 /// Fills in only the counters.
 QueueStatistics statistics_of(const engine::QueueRow& row);
+QueueStatistics statistics_of(const engine::QueueFacts& facts, WallTime now);
 MessageStatus status_of(engine::MessageState state) noexcept;
 
 inline std::chrono::system_clock::time_point to_time_point(WallTime time) noexcept {

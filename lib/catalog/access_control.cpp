@@ -22,7 +22,7 @@ Error AccessControl::check_right(PrincipalId principal, Right right, std::string
   if (current().find(principal) != nullptr) {
     if (right == Right::send) return {};
     const auto session = session_of_reply_queue(queue);
-    const SessionInfo* const open = session ? view_[data_shard].sessions.find(*session) : nullptr;
+    const SessionInfo* const open = session ? view_.sessions().find(*session) : nullptr;
     if (open != nullptr && open->principal == principal) return {};
   }
   return port::Permissions::denied(right, queue);
@@ -48,7 +48,7 @@ Error AccessControl::check(port::QueueMachine& shard, const Request& request) co
   }
   const auto* redrive = command_if<engine::StartRedrive>(request);
   if (redrive == nullptr || error != errc::ok) return error;
-  const QueuePlace* const target = view_.catalog().queues.find(redrive->target);
+  const QueuePlace* const target = view_.catalog().queues.find(engine::queue_of(redrive->target));
   return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
 }
 

@@ -38,7 +38,7 @@ std::optional<engine::QueueConfig> CatalogHost::find_equal(const engine::CreateQ
   auto found = context_.catalog().find(command.name);
   if (!found) return std::nullopt;
   const QueueOptions wanted = engine::at_home(found->options, command.options, command.any_home);
-  if (!engine::first_difference(found->options, wanted).empty() || !placement_.is_configured(*found))
+  if (!engine::first_difference(found->options, wanted).empty() || !configurator_.is_configured(*found))
     found.reset();
   return found;
 }
@@ -50,11 +50,12 @@ void CatalogHost::find_queue(const RequestPointer& request) {
   auto found = context_.catalog().find(query.ask.name);
   if (!found) return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
   const Error& stopped = catalog_.view[shard_of(*found)].stopped;
-  if (!placement_.is_remote(home_of(*found)) && stopped != errc::ok)
+  if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
-  const bool is_configured = placement_.is_configured(*found);
+  const bool is_configured = configurator_.is_configured(*found);
   if (!is_configured && !catalog_.view.serves_both())
     return catalog_.finish_read(request, engine::no_such_queue(query.ask.name));
+  query.answer.created.push_back(context_.catalog().created(query.ask.name));
   const engine::QueueConfig& queue = query.answer.configs.emplace_back(std::move(*found));
   is_configured ? catalog_.finish_read(request, {}) : configurator_.finish_when_configured(request, queue);
 }
@@ -76,7 +77,9 @@ void CatalogHost::list_queues(QueryRequest& query) const {
     if (!shows_own && after.starts_with(own)) after = "_sys/";  // after the last of them
     for (auto& config : page) {
       if (!shows_own && config.name.starts_with(own)) continue;
-      if (is_administrator || !user->rights(config.name).empty()) listed.push_back(std::move(config));
+      if (!is_administrator && user->rights(config.name).empty()) continue;
+      query.answer.created.push_back(context_.catalog().created(config.name));
+      listed.push_back(std::move(config));
     }
     if (is_administrator || !user->rights(after).empty()) continue;
     const auto next = user->next(after);
@@ -96,7 +99,8 @@ void CatalogHost::admit_users(const RequestPointer& request) {
     return results.finish(request);
   }
   const auto* put = command_if<engine::PutUser>(*request);
-  const bool grows = holds<engine::GrantRights>(*request) || (put != nullptr && put->create);
+  const bool grows =
+      holds<engine::GrantRights, engine::AddAccessKey>(*request) || (put != nullptr && put->create);
   if (!grows || !results.refuse(request, catalog_.replica.check_room(0)))
     catalog_.intake.push(request, change_bytes);
 }
@@ -117,6 +121,7 @@ void CatalogHost::list_users(QueryRequest& query) const {
                       .has_password = !user.row.password.empty(),
                       .keys = user.row.keys,
                       .rights = user.rights});
+    for (const auto& key : user.row.access_keys) listed.back().access_keys.push_back(key.id);
   }
 }
 

@@ -10,7 +10,8 @@ namespace peerq::node {
 namespace {
 
 QueuePlace place_of(const engine::QueueConfig& queue) {
-  return {queue.name, shard_of(queue), home_of(queue)};
+  return {queue.name, shard_of(queue), home_of(queue),
+          queue.shards.empty() ? nullptr : std::make_shared<const engine::QueueConfig>(queue)};
 }
 
 void set_permissions(CatalogView& view, port::Permissions permissions, port::Freshness freshness) {
@@ -34,6 +35,7 @@ void CatalogPublisher::load(port::Freshness freshness) {
   if (catalog.damage() == errc::ok) set_permissions(next, std::move(permissions), freshness);
   ++next.users_version;
   next.next_queue = catalog.next_queue();
+  next.shards = std::make_shared<const engine::ShardMap>(catalog.shards());
   next.queues = {};
   for (std::string after;;) {
     const auto page = catalog.list("", after, limits::page_max);
@@ -55,6 +57,7 @@ void CatalogPublisher::note_applied(const engine::Effects& effects) {
   }
   if (const QueueId id = context_.catalog().next_queue(); id > view_.catalog().next_queue)
     edited().next_queue = id;
+  if (effects.shards) edited().shards = std::make_shared<const engine::ShardMap>(context_.catalog().shards());
   for (const std::string& name : effects.users) {
     const port::Permissions& former = *edited().permissions;
     set_permissions(*next, former.with(name, context_.catalog().user(name)), former.freshness());

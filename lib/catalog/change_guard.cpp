@@ -32,6 +32,12 @@ bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
            (!put->password || *put->password == row.password) &&
            (!put->keys || std::ranges::equal(*put->keys, row.keys));
   }
+  if (const auto* add = command_if<engine::AddAccessKey>(request)) {
+    const engine::StoredAccessKey* const key = user->row.find_access_key(add->id);
+    return key != nullptr && key->secret == add->secret;
+  }
+  if (const auto* remove = command_if<engine::RemoveAccessKey>(request))
+    return user->row.find_access_key(remove->id) == nullptr;
   const auto held_on = [&user](std::string_view pattern) {
     const auto is_it = [pattern](const auto& granted) { return granted.first == pattern; };
     const auto found = std::find_if(user->rights.begin(), user->rights.end(), is_it);

@@ -41,11 +41,12 @@ bool Placement::is_remote(PeerId home) const {
 }
 
 bool Placement::is_configured(const engine::QueueConfig& queue) const {
-  return is_remote(home_of(queue)) || view_[shard_of(queue)].queues.contains(queue.id);
+  return !queue.shards.empty() || is_remote(home_of(queue)) ||
+         view_[shard_of(queue)].queues.contains(queue.id);
 }
 
 bool Placement::has_heard_of(QueueId queue) const {
-  return !context_.is_clustered() || queue < view_.catalog().next_queue;
+  return !context_.is_clustered() || engine::is_assigned(queue, view_.catalog().next_queue);
 }
 
 bool Placement::reaches(const Replica& from, const QueuePlace& target) const {

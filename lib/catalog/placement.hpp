@@ -24,7 +24,8 @@ class Placement {
   bool is_member(PeerId peer) const;
   /// Whether a queue with this home is stored on another peer only.
   bool is_remote(PeerId home) const;
-  /// Whether the queue's shard knows it. A remote queue counts as known, because its home sees to that.
+  /// Whether the queue's shard knows it. A remote queue counts as known, because its home sees to that. So
+  /// does a spread queue; see `QueueConfigurator::is_configured`.
   bool is_configured(const engine::QueueConfig& queue) const;
   /// False if the queue may be in a part of the catalog that this peer has not applied yet.
   bool has_heard_of(QueueId queue) const;

@@ -5,59 +5,24 @@
 #include <string>
 
 #include "catalog/reply_queues.hpp"
-#include "node/replies.hpp"
 
 namespace peerq::node {
 namespace {
-
-/// Gets the result of a `Configure`. It runs on the catalog's strand.
-using OnConfigured = std::function<void(const Error&)>;
 
 void note_configured(ShardRunner& catalog, QueueId queue, std::uint64_t version) {
   if (!catalog.replica.is_stopped())
     catalog.intake.push(make_command(engine::Configured{queue, version}), 64);
 }
 
-void answer_catalog(ShardRunner& shard, const OnConfigured& done, const Error& error) {
-  if (done) shard.tell(catalog_shard, [done, error](ShardRunner&) { done(error); });
-}
-
-void after_configure(ShardRunner& shard, const engine::QueueConfig& queue, const OnConfigured& done) {
-  Replica& replica = shard.replica;
-  shard.tell(catalog_shard, [id = queue.id, version = queue.version](ShardRunner& catalog) {
-    note_configured(catalog, id, version);
-  });
-  if (replica.persistence == Persistence::interval)
-    replica.sync_intervals.update(queue.id, replica.queues->config(queue.id));
-  shard.senders.wake(queue.id);  // its limits may have changed
-  // Options take effect at once (S9), so the caller also waits for the delivery windows.
-  const auto windows = done ? shard.resolver.take_windows(queue.id) : nullptr;
-  if (windows == nullptr) return answer_catalog(shard, done, {});
-  windows->on_outcome = [&shard, done](const CommandRequest& ended) {
-    answer_catalog(shard, done, was_applied(ended) ? Error() : ended.error);
+/// Runs on the strand of the queue's shard. `done` runs on the catalog's, and is empty if nobody waits.
+void configure_for_catalog(ShardRunner& shard, const engine::Configure& command, const OnConfigured& done) {
+  const auto applied = [&shard, id = command.config.id, version = command.config.version] {
+    shard.tell(catalog_shard, [id, version](ShardRunner& catalog) { note_configured(catalog, id, version); });
   };
-  shard.intake.push(windows, 256);
-}
-
-/// Runs on the strand of the queue's shard. `done` is empty if nobody waits.
-void configure_shard(ShardRunner& shard, const engine::Configure& command, const OnConfigured& done) {
-  if (shard.replica.is_stopped()) return answer_catalog(shard, done, shard.replica.stopped);
-  const auto request = make_command(command);
-  request->on_outcome = [&shard, done](const CommandRequest& ended) {
-    if (ended.error != errc::ok) return answer_catalog(shard, done, ended.error);
-    after_configure(shard, std::get<engine::Configure>(ended.body).config, done);
+  const auto answer = [&shard, done](const Error& error) {
+    shard.tell(catalog_shard, [done, error](ShardRunner&) { done(error); });
   };
-  shard.intake.push(request, 1024);
-}
-
-/// A corrupt catalog proves nothing.
-void drop_deleted_queues(ShardRunner& shard) {
-  if (shard.stop_if_damaged() || shard.view.is_stopped(catalog_shard)) return;
-  const CatalogView& catalog = shard.view.catalog();
-  for (const auto& [queue, version] : shard.replica.queues->queues()) {
-    if (queue >= catalog.next_queue || catalog.queues.contains(queue)) continue;
-    if (const auto* config = shard.replica.queues->config(queue)) configure_shard(shard, {*config, true}, {});
-  }
+  configure_shard(shard, command, applied, done ? answer : OnConfigured());
 }
 
 }  // namespace
@@ -68,7 +33,7 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   const auto is_it = [&queue](const engine::Configure& target) { return target.config.id == queue.id; };
   // The queue may exist already while its first creator is still at this point.
   if (!holds<engine::DeleteQueue>(*request) && std::none_of(targets.begin(), targets.end(), is_it) &&
-      !placement_.is_configured(queue))
+      !is_configured(queue))
     targets.push_back({queue, false});
   if (targets.empty()) return context_.results.finish(request);
   changes_[++last_change_] = {request, targets.size()};
@@ -90,8 +55,12 @@ void QueueConfigurator::configure(const engine::Configure& command, std::uint64_
   OnConfigured done;
   if (change != 0)
     done = [this, change](const Error& error) { error == errc::ok ? confirm(change) : fail(change, error); };
+  if (!command.config.shards.empty()) {
+    if (catalog_.replica.serves || done) parts_.configure(command, std::move(done));
+    return;
+  }
   catalog_.tell(shard_of(command.config),
-                [command, done](ShardRunner& shard) { configure_shard(shard, command, done); });
+                [command, done](ShardRunner& shard) { configure_for_catalog(shard, command, done); });
 }
 
 void QueueConfigurator::confirm(std::uint64_t change) {

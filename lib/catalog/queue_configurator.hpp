@@ -8,6 +8,7 @@
 #include <map>
 #include <vector>
 
+#include "catalog/part_configurator.hpp"
 #include "catalog/placement.hpp"
 #include "shard/shard_runner.hpp"
 
@@ -17,7 +18,15 @@ namespace peerq::node {
 class QueueConfigurator {
  public:
   explicit QueueConfigurator(ShardRunner& catalog) noexcept
-      : context_(catalog.services.context), catalog_(catalog), placement_(context_, catalog.view) {}
+      : context_(catalog.services.context),
+        catalog_(catalog),
+        placement_(context_, catalog.view),
+        parts_(catalog) {}
+
+  /// Whether a handle of the queue can be used. For a spread queue only the leader can tell.
+  bool is_configured(const engine::QueueConfig& queue) const {
+    return placement_.is_configured(queue) && !parts_.is_pending(queue.id);
+  }
 
   /// The catalog has applied this change of a queue. It is finished once the shards have it too.
   void changed(const RequestPointer& request);
@@ -33,6 +42,8 @@ class QueueConfigurator {
   /// Deletes the reply queues of the sessions that ended before this peer led (S77).
   void resume_reply_queues();
 
+  void poll() { parts_.poll(); }
+  SteadyTime next_deadline() const noexcept { return parts_.next_deadline(); }
   /// Ends the changes whose deadline has passed. Their queues are still configured.
   void expire();
   void end_all(const Error& error);
@@ -52,6 +63,7 @@ class QueueConfigurator {
   Context& context_;
   ShardRunner& catalog_;
   const Placement placement_;
+  PartConfigurator parts_;
   std::map<std::uint64_t, Change> changes_;
   std::uint64_t last_change_ = 0;
 };

@@ -7,6 +7,7 @@
 #include "cluster/heartbeat_timer.hpp"
 #include "cluster/membership_reconciler.hpp"
 #include "cluster/quarantine.hpp"
+#include "cluster/spread_admission.hpp"
 
 namespace peerq::node {
 
@@ -17,12 +18,13 @@ class ClusterManager {
 
   /// Tells the network the members of the catalog's log.
   void connect();
-  /// For an `engine::ChangeMembers`.
+  /// For an `engine::ChangeMembers` or `engine::ChangeShards`.
   void admit(const std::shared_ptr<CommandRequest>& request);
   void poll();
   SteadyTime next_deadline() const;
 
   LeaderPlacement& leadership() noexcept { return leadership_; }
+  SpreadAdmission& spread_admission() noexcept { return spread_admission_; }
 
  private:
   bool leads_any() const;
@@ -34,6 +36,7 @@ class ClusterManager {
   MembershipReconciler reconciler_;
   Quarantine quarantine_;
   HeartbeatTimer heartbeat_;
+  SpreadAdmission spread_admission_;
 };
 
 }  // namespace peerq::node

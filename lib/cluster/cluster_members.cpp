@@ -23,9 +23,28 @@ std::vector<port::Server> desired_servers(const std::vector<engine::MemberInfo>&
   return out;
 }
 
+bool holds_shards(const std::vector<engine::MemberInfo>& desired, PeerId peer) {
+  return desired.empty() || std::ranges::any_of(desired, [peer](const engine::MemberInfo& member) {
+           return member.row.peer == peer && (member.row.votes || member.row.holds_shards);
+         });
+}
+
+const std::vector<engine::MemberInfo>& ClusterMembers::desired() const noexcept {
+  static const std::vector<engine::MemberInfo> none;
+  return context_.is_spread() ? none : view_.catalog().members;
+}
+
+/// A replica that is leaving should not lead either.
 bool ClusterMembers::is_drained(PeerId peer) const {
-  return std::ranges::any_of(
-      desired(), [peer](const auto& member) { return member.row.peer == peer && member.row.drained; });
+  if (context_.is_spread()) {
+    const engine::ReplicaPlace* const replica =
+        view_.place() != nullptr ? view_.place()->find(ReplicaId(peer.value)) : nullptr;
+    if (replica == nullptr || !replica->stays()) return replica != nullptr;
+    peer = replica->peer;
+  }
+  return std::ranges::any_of(view_.catalog().members, [peer](const auto& member) {
+    return member.row.peer == peer && member.row.drained;
+  });
 }
 
 bool ClusterMembers::votes_on(ShardId shard, PeerId peer) const {
@@ -34,13 +53,13 @@ bool ClusterMembers::votes_on(ShardId shard, PeerId peer) const {
 }
 
 bool ClusterMembers::votes_on_all(PeerId peer) const {
-  return std::ranges::all_of(leader_shards,
+  return std::ranges::all_of(view_.led_together(),
                              [&](ShardId shard) { return view_.is_stopped(shard) || votes_on(shard, peer); });
 }
 
 bool ClusterMembers::has_lost_shard(PeerId peer) const {
   if (peer == context_.self) return !view_.can_lead();
-  return std::ranges::any_of(leader_shards, [&](ShardId shard) {
+  return std::ranges::any_of(view_.led_together(), [&](ShardId shard) {
     const PeerReport* const report = recent_report(shard, peer);
     return report != nullptr && !report->status.may_lead;
   });
@@ -52,7 +71,7 @@ port::PeerStage ClusterMembers::stage_of(const port::Server& member) const {
   const auto servers = desired_servers(desired());
   const port::Server* const wanted = find_server(servers, member.id);
   if (wanted == nullptr) return port::PeerStage::leaving;
-  for (const ShardId shard : leader_shards) {
+  for (const ShardId shard : view_.led_together()) {
     if (view_.is_stopped(shard)) continue;
     const port::Server* const in_log = find_server(view_.raft(shard).members, member.id);
     if (in_log == nullptr) return port::PeerStage::joining;

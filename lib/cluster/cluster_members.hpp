@@ -22,14 +22,18 @@ inline bool is_voter(const port::Server& server) noexcept { return server.role =
 /// replaces still is.
 std::vector<port::Server> desired_servers(const std::vector<engine::MemberInfo>& members);
 
-/// Answers from the shards' statuses. It only reads. **Thread** the strand of its view.
+/// Whether a member of the root is to store replicas of spread shards. `desired` is the catalog's list.
+bool holds_shards(const std::vector<engine::MemberInfo>& desired, PeerId peer);
+
+/// Answers from the shards' statuses. In a spread shard the members are replicas. It only reads.
+/// **Thread** the strand of its view.
 class ClusterMembers {
  public:
   ClusterMembers(const Context& context, const NodeView& view, const PeerContacts& contacts) noexcept
       : context_(context), view_(view), contacts_(contacts) {}
 
-  /// Empty if the membership was never changed.
-  const std::vector<engine::MemberInfo>& desired() const noexcept { return view_.catalog().members; }
+  /// Empty if the membership was never changed, and in a spread shard.
+  const std::vector<engine::MemberInfo>& desired() const noexcept;
   bool is_drained(PeerId peer) const;
   /// Whether the shard's newest configuration makes the peer a voter.
   bool votes_on(ShardId shard, PeerId peer) const;

@@ -14,10 +14,16 @@ class HeartbeatTimer {
   /// Six heartbeats per election timeout, but at least two a second: followers learn from them what is
   /// committed.
   explicit HeartbeatTimer(Milliseconds election_timeout) noexcept
-      : interval_(std::min(election_timeout / 6, Milliseconds(500))) {}
+      : normal_(std::min(election_timeout / 6, Milliseconds(500))) {}
 
   std::chrono::nanoseconds interval() const noexcept { return interval_; }
   SteadyTime next_at() const noexcept { return next_at_; }
+  /// Makes the interval `factor` times its normal length. After a return to 1, a heartbeat is due at once.
+  void slow_down(SteadyTime now, unsigned factor) noexcept {
+    interval_ = normal_ * factor;
+    next_at_ = {};
+    if (factor > 1) take_due(now);
+  }
   /// Whether a heartbeat is due. The next one is due after `now`.
   bool take_due(SteadyTime now) noexcept {
     if (now < next_at_) return false;
@@ -26,7 +32,8 @@ class HeartbeatTimer {
   }
 
  private:
-  std::chrono::nanoseconds interval_;
+  std::chrono::nanoseconds normal_;
+  std::chrono::nanoseconds interval_ = normal_;
   SteadyTime next_at_;
 };
 

@@ -42,10 +42,10 @@ PeerId LeaderPlacement::find_target(Candidates candidates) const {
 
 void LeaderPlacement::transfer_to(PeerId target) {
   if (target == PeerId(0) || target == context_.self) return;
-  for (const ShardId shard : leader_shards) {
+  for (const ShardId shard : view_.led_together()) {
     if (view_.raft(shard).takes_entries && !can_take_over(shard, target)) return;
   }
-  for (const ShardId shard : leader_shards) {
+  for (const ShardId shard : view_.led_together()) {
     // If it fails, the next heartbeat tries again.
     if (view_.raft(shard).takes_entries)
       catalog_.tell(shard, [target](ShardRunner& led) { led.replica.transfer_leadership(target); });

@@ -11,7 +11,8 @@
 
 namespace peerq::node {
 
-/// **Thread** the catalog's strand.
+/// A spread shard has its own, and uses only `find_target`, `transfer_to` and `leave_if_unfit`.
+/// **Thread** the strand of the runner, which in a root is the catalog's.
 class LeaderPlacement {
  public:
   /// The peers that may be chosen as the next leader. Each value includes those before it.

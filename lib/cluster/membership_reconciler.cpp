@@ -56,6 +56,24 @@ Result<port::MemberStep> pursue_members(ShardRunner& shard, const std::vector<po
       [&](auto& update) { return replica.group->pursue(shard.services.context.now, desired, update); });
 }
 
+/// Whether a leaving peer must stay until its replicas have moved. An unreachable one blocks other changes
+/// of the members, so it stays only if one of its shards has no majority without it.
+bool is_needed_by_shards(const port::Server& server, const engine::ShardMap& map,
+                         const ClusterMembers& members) {
+  if (members.is_heard(server.id)) return map.names(server.id);
+  if (is_replaced_in_place(server, members.desired())) return false;
+  return std::ranges::any_of(map.shards, [&](const engine::ShardPlace& shard) {
+    std::size_t voters = 0;
+    std::size_t able = 0;
+    for (const engine::ReplicaPlace& replica : shard.replicas) {
+      if (replica.stage == engine::ReplicaStage::joining) continue;
+      ++voters;
+      if (!replica.is_lost && members.is_heard(replica.peer)) ++able;
+    }
+    return shard.on(server.id) != nullptr && able <= voters / 2;
+  });
+}
+
 }  // namespace
 
 void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request) {
@@ -138,8 +156,16 @@ void MembershipReconciler::poll() {
 
 void MembershipReconciler::reconcile() {
   Servers desired = desired_servers(members_.desired());
+  // A peer that has left is not let in, and could not hand over its replicas of spread shards.
+  const std::size_t staying = desired.size();
+  for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
+    if (find_server(desired, server.id) == nullptr &&
+        is_needed_by_shards(server, *catalog_.view.catalog().shards, members_))
+      desired.push_back(server);
+  }
   const bool is_catalog_done = !data_goes_first(catalog_.view, desired, context_.self) &&
-                               note_step(catalog_shard, pursue_members(catalog_, desired), desired);
+                               note_step(catalog_shard, pursue_members(catalog_, desired), desired) &&
+                               desired.size() == staying;
   // Otherwise the data shard alone would transfer its leadership to any of its voters.
   if (find_server(desired, context_.self) == nullptr &&
       std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))

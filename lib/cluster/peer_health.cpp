@@ -61,7 +61,7 @@ void PeerHealth::poll() {
 }
 
 PeerProblem PeerHealth::own_problem() const {
-  const Role catalog = view_.role(catalog_shard);
+  const Role catalog = view_.role(view_.led_together().front());
   const Role data = view_.role(data_shard);
   if (catalog.stopped == errc::version_mismatch || data.stopped == errc::version_mismatch)
     return PeerProblem::version_too_old;
@@ -77,6 +77,7 @@ PeerProblem PeerHealth::own_problem() const {
 
 void PeerHealth::log_change(PeerId peer, PeerProblem problem) {
   const Context& context = services_.context;
+  if (context.is_spread()) return;  // the root reports the problems of peers, and a shard logs why it stops
   Logged& logged = logged_[peer];
   if (problem == logged.problem || context.now < logged.quiet_until) return;
   logged = {problem, context.now + problem_log_pause};
@@ -118,7 +119,7 @@ void PeerHealth::track_progress(const port::PeerView& peer) {
 /// By the peer's newest report on any shard.
 PeerProblem PeerHealth::reported_by(PeerId peer) const {
   const PeerReport* newest = nullptr;
-  for (const ShardId shard : leader_shards) {
+  for (const ShardId shard : view_.led_together()) {
     const PeerReport* const found = members_.recent_report(shard, peer);
     if (found != nullptr && (newest == nullptr || found->at >= newest->at)) newest = found;
   }
@@ -136,7 +137,7 @@ PeerProblem PeerHealth::problem_of(PeerId peer) const {
   const Context& context = services_.context;
   if (peer == context.self) return own_problem();
   if (const PeerProblem reported = reported_by(peer); reported != PeerProblem::none) return reported;
-  for (const ShardId shard : leader_shards) {
+  for (const ShardId shard : view_.led_together()) {
     if (view_.raft(shard).peers.receiving.contains(peer)) return PeerProblem::receiving_snapshot;
   }
   const auto progress = progress_.find(peer);
@@ -186,7 +187,7 @@ void PeerHealth::list_members(port::ClusterView& view) const {
     const auto stage = row.peer == PeerId(0) ? port::PeerStage::awaited : port::PeerStage::joining;
     add({row.peer, address, port::ServerRole::standby}, stage, row.drained);
   }
-  if (view_.is_stopped(catalog_shard)) return;  // it learns of no changes
+  if (services_.context.is_spread() || view_.is_stopped(catalog_shard)) return;  // it learns of no changes
   for (const port::Server& server : view_.raft(catalog_shard).members) {
     if (find_server(actual, server.id) == nullptr && members_.stage_of(server) == port::PeerStage::leaving)
       add(server, port::PeerStage::leaving, false);

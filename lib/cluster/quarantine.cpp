@@ -20,16 +20,16 @@ bool note_quarantined(ShardRunner& shard) {
 }  // namespace
 
 SteadyTime Quarantine::next_deadline() const {
-  const auto waits = [this](ShardId shard) { return catalog_.view.role(shard).needs_quarantine; };
-  const bool is_needed =
-      unanswered_ == 0 && context_.life.is_running() && std::ranges::any_of(leader_shards, waits);
+  const auto waits = [this](ShardId shard) { return shard_.view.role(shard).needs_quarantine; };
+  const bool is_needed = unanswered_ == 0 && context_.life.is_running() &&
+                         std::ranges::any_of(shard_.view.led_together(), waits);
   return is_needed ? start_at_ : SteadyTime::never();
 }
 
 void Quarantine::poll() {
   if (context_.now < next_deadline()) return;
   start_at_ = SteadyTime::never();
-  catalog_.services.strand.offload(
+  shard_.services.strand.offload(
       port::Lane::helper,
       [store = context_.store.get(), &life = context_.life] {
         return store->set_aside(
@@ -49,9 +49,9 @@ void Quarantine::copied(const Result<std::string>& directory) {
   }
   if (!directory->empty())
     observer.log(LogLevel::warning, "the corrupt files were copied for inspection to " + *directory);
-  unanswered_ = leader_shards.size();
-  for (const ShardId shard : leader_shards)
-    catalog_.ask(shard, note_quarantined, [this](bool) { --unanswered_; });
+  unanswered_ = shard_.view.led_together().size();
+  for (const ShardId shard : shard_.view.led_together())
+    shard_.ask(shard, note_quarantined, [this](bool) { --unanswered_; });
 }
 
 }  // namespace peerq::node

@@ -7,11 +7,10 @@
 
 namespace peerq::node {
 
-/// **Thread** the catalog's strand.
+/// **Thread** the strand of the runner: the catalog, or a spread shard.
 class Quarantine {
  public:
-  explicit Quarantine(ShardRunner& catalog) noexcept
-      : catalog_(catalog), context_(catalog.services.context) {}
+  explicit Quarantine(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
 
   /// Starts a copy if a shard waits for one.
   void poll();
@@ -20,7 +19,7 @@ class Quarantine {
  private:
   void copied(const Result<std::string>& directory);
 
-  ShardRunner& catalog_;
+  ShardRunner& shard_;
   const Context& context_;
   /// When the next copy may start; never while one is running.
   SteadyTime start_at_;

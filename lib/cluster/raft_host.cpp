@@ -41,38 +41,48 @@ ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted
 RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits,
                    PeerOutbox& outbox, ReopenShard reopen)
     : members(shard.services.context, shard.view, contacts),
+      heartbeat(shard.services.context.election_timeout),
       sender(shard, members, snapshot_limits),
       receiver(shard),
       health(shard, members),
       status(shard, contacts, health),
+      idle(shard.services.context, shard.replica, heartbeat),
       shard_(shard),
       replica_(shard.replica),
       context_(shard.services.context),
       outbox_(outbox),
-      repair_(shard, receiver, std::move(reopen)),
-      heartbeat_(context_.election_timeout) {}
+      repair_(shard, receiver, std::move(reopen)) {}
 
 void RaftHost::receive(PeerFrame& frame) {
   // This step may have spent a long time applying entries. An election timer must not count that as silence.
   const SteadyTime now = context_.clock->steady();
   if (frame.is_partial && replica_.takes_part()) {
-    auto heartbeat =
-        contact_.on_partial_frame(frame.from, replica_.group->term(), now, heartbeat_.interval());
-    if (heartbeat) receive_raft(std::move(*heartbeat), now);
+    auto missing = contact_.on_partial_frame(frame.from, replica_.group->term(), now, heartbeat.interval());
+    if (missing) receive_raft(std::move(*missing), now);
   }
   if (context_.life.abandoned || context_.life.has_left) return;
   for (unsigned i = 0; i < frame.other_reports; ++i) contact_.on_report(frame.from);
   for (auto& message : frame.messages) dispatch(frame.from, message, now);
 }
 
+/// The regular question for a shard's status wakes only a replica that it finds without a leader.
+void RaftHost::note_request(const Request& request) {
+  const bool needs_leader = request.scope != Scope::node && !request.stale_ok;
+  if (!context_.is_spread() || !needs_leader) return;
+  const bool knows_leader = replica_.takes_part() && replica_.group->leader() != PeerId();
+  if (!knows_leader || !asks(request, port::Question::shard)) idle.wake();
+}
+
 void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
   const auto* report = std::get_if<port::Standing>(&message.what);
+  if (report != nullptr && report->problem != port::PeerProblem::none) idle.wake();
   if (replica_.is_stopped()) {
     if (report != nullptr) status.on_report_while_stopped(from, *report);
     return repair_.on_message(from, message);
   }
   if (report != nullptr) {
     contact_.on_report(from);
+    if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
     return status.on_report(from, *report);
   }
   if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver.on_chunk(from, *chunk);
@@ -86,6 +96,7 @@ void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
     if (is_overloaded()) append->records.clear();
     if (raft.term >= replica_.group->term()) contact_.on_append(from, raft.term, now);
   }
+  if (std::holds_alternative<port::RequestVote>(raft.body)) idle.wake();
   // The leader did not know that this peer cannot serve.
   if (std::holds_alternative<port::TakeOver>(raft.body) && !may_campaign()) return;
   raft.peer = from;
@@ -97,14 +108,14 @@ void RaftHost::receive_raft(port::PeerMessage&& message, SteadyTime now) {
   const auto received =
       replica_.drive([&](auto& update) { return replica_.group->receive(now, std::move(message), update); });
   if (received) return;
-  context_.observer->log(LogLevel::error, replica_.name + " shard: rejected a message from peer " +
-                                              std::to_string(from.value) + ": " + received.error().text());
+  context_.observer->log(LogLevel::error, replica_.name + " shard: rejected a message from " +
+                                              context_.name_of_member(from) + ": " + received.error().text());
 }
 
 /// A follower whose disk does not keep up drops new entries and takes the message as a heartbeat; the leader
 /// sends them again later. It must accept them if its own entries only wait to be committed.
 bool RaftHost::is_overloaded() const {
-  if (replica_.log.bytes().value() <= limits::unapplied_shard_bytes_max) return false;
+  if (!replica_.has_too_much_unapplied()) return false;
   return shard_.services.writer.has_writes_of(replica_.id) ||
          replica_.log.entries().front().index <= replica_.committed;
 }
@@ -124,19 +135,33 @@ void RaftHost::note_step(SteadyTime previous) {
     replica_.raft.read_barrier = next(replica_.group->last());
 }
 
+/// A follower that is down needs no heartbeats. When it returns, its vote request wakes the others.
+bool RaftHost::has_nothing_to_do() const {
+  const port::Consensus& group = *replica_.group;
+  if (!idle.may_idle() || !replica_.serves || !shard_.idle() || !group.takes_entries()) return false;
+  return std::ranges::all_of(group.members(), [&](const port::Server& server) {
+    return server.id == context_.self || group.match(server.id) == group.last() ||
+           !members.is_heard(server.id);
+  });
+}
+
 bool RaftHost::poll() {
-  const bool is_due = heartbeat_.take_due(context_.now);
+  if (!replica_.takes_part() || context_.life.is_closing() || replica_.group->leader() == PeerId())
+    idle.wake();
+  const bool is_due = heartbeat.take_due(context_.now);
   if (replica_.takes_part()) {
     port::Consensus& group = *replica_.group;
     replica_.drive([&](port::ReplicatorUpdate& update) {
       if (group.wake_at() <= context_.now) group.wake(context_.now, update);
       if (group.leading() && is_due) group.beat(context_.now, update);
     });
+    if (group.leading() && is_due && has_nothing_to_do()) idle.set_idle(true);
     if (group.leading() && is_due) status.send_reports();
   }
   // `Shutdown` chooses the next leader from the status.
   if (context_.life.is_closing()) replica_.raft.has_news = true;
   sender.poll();
+  trimmer_.poll();
   const bool is_replaced = repair_.poll();
   if (is_replaced) sender.reset();
   replica_.raft.repair.is_receiving = receiver.is_receiving();
@@ -190,7 +215,7 @@ SteadyTime RaftHost::next_deadline() const {
   if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
     at = std::min(at, until);
   if (!replica_.takes_part()) return at;
-  return std::min({at, replica_.group->wake_at(), replica_.group->leading() ? heartbeat_.next_at() : at});
+  return std::min({at, replica_.group->wake_at(), replica_.group->leading() ? heartbeat.next_at() : at});
 }
 
 void RaftHost::shut_down() {

@@ -5,8 +5,10 @@
 #include <vector>
 
 #include "cluster/heartbeat_timer.hpp"
+#include "cluster/idle_timers.hpp"
 #include "cluster/leader_contact.hpp"
 #include "cluster/peer_outbox.hpp"
+#include "cluster/quiet_trimmer.hpp"
 #include "cluster/shard_repair.hpp"
 #include "cluster/snapshot_sender.hpp"
 #include "cluster/status_exchange.hpp"
@@ -30,6 +32,8 @@ class RaftHost {
            ReopenShard reopen);
 
   void receive(PeerFrame& frame);
+  /// A request has reached the shard, whether or not this peer serves it.
+  void note_request(const Request& request);
 
   // In each step, in this order.
 
@@ -45,16 +49,19 @@ class RaftHost {
   void shut_down();
 
   ClusterMembers members;
+  HeartbeatTimer heartbeat;
   SnapshotSender sender;
   SnapshotReceiver receiver;
   PeerHealth health;
   StatusExchange status;
+  IdleTimers idle;
 
  private:
   void dispatch(PeerId from, port::PeerWord& message, SteadyTime now);
   void receive_raft(port::PeerMessage&& message, SteadyTime now);
   bool is_overloaded() const;
   bool may_campaign();
+  bool has_nothing_to_do() const;
   void read_records(const port::RecordsWanted& wanted);
   void filter_votes(std::vector<port::PeerWord>& messages);
 
@@ -64,7 +71,7 @@ class RaftHost {
   PeerOutbox& outbox_;
   ShardRepair repair_;
   LeaderContact contact_;
-  HeartbeatTimer heartbeat_;
+  QuietTrimmer trimmer_{shard_, sender};
 };
 
 }  // namespace peerq::node

@@ -13,8 +13,8 @@
 
 namespace peerq::node {
 
-/// **Thread** any.
-class SnapshotLimits {
+/// One for the whole node. **Thread** any.
+class SnapshotRate {
  public:
   /// Counts a chunk as sent, or returns when the next one may be.
   std::optional<SteadyTime> pace(SteadyTime now, std::size_t bytes) {
@@ -25,6 +25,17 @@ class SnapshotLimits {
     return std::nullopt;
   }
 
+ private:
+  /// This much of a late timer is made up for.
+  static constexpr std::chrono::milliseconds pace_slack{10};
+
+  std::mutex mutex_;
+  SteadyTime next_chunk_at_;
+};
+
+/// One for the root, and one for each replica of a spread shard. **Thread** any.
+class SnapshotLimits {
+ public:
   /// Starts or extends a follower's turn to be rebuilt. False while another follower has its turn.
   bool take_rebuild_turn(SteadyTime now, PeerId follower) {
     const std::lock_guard lock(mutex_);
@@ -35,13 +46,10 @@ class SnapshotLimits {
   }
 
  private:
-  /// This much of a late timer is made up for.
-  static constexpr std::chrono::milliseconds pace_slack{10};
   /// A turn lasts this long after the follower's last request.
   static constexpr std::chrono::seconds rebuild_turn{5};
 
   std::mutex mutex_;
-  SteadyTime next_chunk_at_;
   PeerId rebuilding_;
   SteadyTime rebuilding_until_;
 };

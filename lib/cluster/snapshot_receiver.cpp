@@ -67,10 +67,11 @@ void SnapshotReceiver::on_offer(PeerId from, const port::StateOffer& offer) {
   if (!tables) return failed(tables.error());
   // The `TableCollector` must first remove earlier staging tables. The offer comes again.
   if (*tables == nullptr) return context.life.wake_all();
-  incoming = Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables)};
+  incoming =
+      Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables), offer.meta.index};
   context.observer->log(LogLevel::info, replica_.name + " shard: receiving a snapshot up to entry " +
-                                            std::to_string(offer.meta.index.value) + " from peer " +
-                                            std::to_string(from.value));
+                                            std::to_string(offer.meta.index.value) + " from " +
+                                            context.name_of_member(from));
   request_chunks(*incoming);
 }
 
@@ -96,8 +97,9 @@ void SnapshotReceiver::on_chunk(PeerId from, port::StateChunk& chunk) {
 void SnapshotReceiver::poll() {
   auto& incoming = current();
   if (!incoming || replica_.raft.installing) return;
-  // The leader of an earlier term sends nothing more.
-  const bool is_current = replica_.is_stopped() || incoming->term == replica_.group->term();
+  // The leader sends nothing more if it is of an earlier term, or this peer has caught up from the log.
+  const bool is_current = replica_.is_stopped() ||
+                          (incoming->term == replica_.group->term() && incoming->index > replica_.committed);
   if (!is_current || services_.context.life.is_closing()) return incoming.reset();
   const bool has_work = !incoming->chunks.empty() || incoming->has_all;
   if (has_work && !incoming->is_storing && services_.tables.try_lock(replica_.id)) store(*incoming);

@@ -34,7 +34,8 @@ class SnapshotReceiver {
     bool is_rebuild = false;
     /// Shared with the task that stores chunks.
     std::shared_ptr<port::StateReceiver> tables;
-    bool is_storing = false;
+    /// The last entry that the snapshot includes.
+    LogIndex index;
     /// Arrived and not yet passed to `tables`.
     std::vector<SharedBytes> chunks = {};
     /// How many chunks have arrived, were stored, and were requested.
@@ -42,6 +43,7 @@ class SnapshotReceiver {
     std::uint64_t stored = 0;
     std::uint64_t requested = 0;
     bool has_all = false;
+    bool is_storing = false;
   };
 
   std::optional<Incoming>& current();

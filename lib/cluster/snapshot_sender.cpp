@@ -73,9 +73,8 @@ void SnapshotSender::start() {
     snapshot.index = index;
     snapshot.stream = replica_.machine->stream(limits::state_chunk_size);
     snapshot.progress_at = context.now;
-    context.observer->log(LogLevel::info, replica_.name + " shard: sending peer " +
-                                              std::to_string(peer.value) + " a snapshot up to entry " +
-                                              std::to_string(index.value));
+    context.observer->log(LogLevel::info, replica_.name + " shard: sending " + context.name_of_member(peer) +
+                                              " a snapshot up to entry " + std::to_string(index.value));
     offer(peer, snapshot);
   }
 }
@@ -114,8 +113,8 @@ void SnapshotSender::send_chunks(PeerId peer, OutgoingSnapshot& snapshot) {
     const auto unsent = context.network->unsent_bytes(peer);
     if (!unsent) return;  // the follower asks again when it is back
     const SharedBytes& chunk = snapshot.chunks[snapshot.next_chunk - snapshot.first_chunk];
-    const auto later =
-        *unsent > unsent_max ? context.now + unsent_pause : limits_.pace(context.now, chunk.size());
+    const auto later = *unsent > unsent_max ? context.now + unsent_pause
+                                            : context.budgets.snapshot_rate->pace(context.now, chunk.size());
     if (later) {
       poll_at_ = std::min(poll_at_, *later);
       return;

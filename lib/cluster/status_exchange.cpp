@@ -37,14 +37,18 @@ void rebuild_catalog(ShardRunner& catalog) {
 
 port::Standing StatusExchange::own_report() const {
   const DigestCheck& check = replica_.raft.digest_check;
-  port::Standing own{.may_lead = shard_.view.can_lead(),
+  // Otherwise the next leader of a spread shard would hand it back to its preferred peer.
+  const bool is_leaving = context_.is_spread() && context_.life.is_closing();
+  port::Standing own{.may_lead = shard_.view.can_lead() && !is_leaving,
                      .entry_version = context_.entry_versions.newest,
                      .compared_at = check.digest ? check.index : LogIndex(),
                      .digest = check.digest.value_or(StateDigest()),
                      .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
                      .wall = context_.clock->wall(),
                      .problem = health_.own_problem()};
-  if (replica_.id == data_shard) own.view.emplace().progress = replica_.progress();
+  // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
+  if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
+    own.view.emplace().progress = replica_.progress();
   return own;
 }
 
@@ -99,9 +103,15 @@ void StatusExchange::send_reports() {
   own.is_agreed = agreed.has_value();
   own.term = replica_.group->term();
   own.last = replica_.group->last();
-  if (own.view) health_.view_for_followers(*own.view);
+  own.is_idle = replica_.raft.is_idle;
+  const auto servers = replica_.group->members();
+  own.is_replicated = std::ranges::all_of(servers, [&](const port::Server& server) {
+    return server.id == context_.self || replica_.group->match(server.id) == own.last;
+  });
+  if (own.is_replicated) replica_.raft.replicated = own.last;
+  if (replica_.id == data_shard) health_.view_for_followers(*own.view);
   std::uint16_t common_version = context_.entry_versions.newest;
-  for (const port::Server& server : replica_.group->members()) {
+  for (const port::Server& server : servers) {
     if (server.id == context_.self) continue;
     own.acknowledged = replica_.group->match(server.id);
     context_.send(server.id, {replica_.id, own});
@@ -118,6 +128,7 @@ void StatusExchange::on_report(PeerId from, const port::Standing& report) {
   if (from != replica_.group->leader()) return;
   health_.take_view(report);
   if (detect_old_copy(report)) return;
+  if (report.is_replicated) replica_.raft.replicated = report.last;
   // If this peer leads next, it knows from the start which peers it can count on.
   for (std::size_t i = 0; report.view && i < report.view->peers.size(); ++i) {
     const port::PeerView& peer = report.view->peers[i];
@@ -153,7 +164,7 @@ bool StatusExchange::detect_old_copy(const port::Standing& report) {
                  "the log ends at entry " + std::to_string(group.last().value) + " instead of " +
                      std::to_string(acknowledged.value));
   // An older leader would never get the catalog going again either, and does not say what it lacks.
-  if (report.term == Term(0)) shard_.tell(catalog_shard, rebuild_catalog);
+  if (report.term == Term(0) && !context_.is_spread()) shard_.tell(catalog_shard, rebuild_catalog);
   return true;
 }
 

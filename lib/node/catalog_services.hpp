@@ -1,6 +1,7 @@
 #pragma once
 // The components that only the catalog's strand has. Each refers only to those above it.
 
+#include "catalog/access_barrier.hpp"
 #include "catalog/catalog_host.hpp"
 #include "catalog/catalog_publisher.hpp"
 #include "catalog/queue_configurator.hpp"
@@ -15,6 +16,7 @@ struct CatalogServices {
         publisher(catalog.services.context, catalog.view),
         configurator(catalog),
         host(catalog, configurator),
+        barrier(catalog, contacts),
         cluster(catalog, contacts),
         collector(catalog.services) {}
 
@@ -22,6 +24,7 @@ struct CatalogServices {
   CatalogPublisher publisher;
   QueueConfigurator configurator;
   CatalogHost host;
+  AccessBarrier barrier;
   ClusterManager cluster;
   TableCollector collector;
 };

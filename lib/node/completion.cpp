@@ -4,6 +4,7 @@
 
 #include "node/certain_task.hpp"
 #include "node/completion_batch.hpp"
+#include "node/monitoring/meters.hpp"
 #include "node/send_pool.hpp"
 
 namespace peerq::node {
@@ -34,7 +35,8 @@ class HandlerScope {
 
 }  // namespace
 
-void complete(port::Executor& executor, Done& done) {
+void complete(port::Executor& executor, Done& done, SteadyTime now) {
+  count_finished(done, now);
   CompletionBatch batch;
   Done callbacks;
   for (auto& request : done) {

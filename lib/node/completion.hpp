@@ -13,7 +13,8 @@ using Done = std::vector<RequestPointer>;
 
 /// Completes requests whose result is set, and empties `done`. Handlers that may block run on the callback
 /// lane, exactly once, even if the lane was stopped. Must not be called under a lock or on a strand.
-void complete(port::Executor& executor, Done& done);
+/// `now` is when they ended, or 0 if the caller has not read the clock.
+void complete(port::Executor& executor, Done& done, SteadyTime now = {});
 
 /// Whether the calling thread is inside a completion handler of this executor's requests.
 bool completes_here(const port::Executor& executor) noexcept;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "node/lifecycle.hpp"
@@ -20,6 +21,11 @@ struct Context : NodeResources {
       : NodeResources(std::move(resources)), life(lifecycle), self(store->identity().peer) {}
 
   bool is_clustered() const noexcept { return network != nullptr; }
+  bool is_spread() const noexcept { return spread != nullptr; }
+  /// For the log: "peer 7", or "replica 7" in a spread shard.
+  std::string name_of_member(PeerId id) const {
+    return (is_spread() ? "replica " : "peer ") + std::to_string(id.value);
+  }
   /// Only for the catalog's strand. Other shards read the `CatalogView`.
   port::CatalogMachine& catalog() const noexcept { return store->catalog(); }
   /// A peer that has been silent for three election timeouts is not counted on.

@@ -47,6 +47,8 @@ struct Lifecycle {
   Error failure;
   /// See `wake_all`.
   std::atomic<bool> wants_steps{false};
+  /// A backup is pinning the shards, so no message may leave for another one; see `BackupSource`.
+  std::atomic<bool> are_moves_paused{false};
 
  private:
   std::once_flag failing_;

@@ -1,6 +1,7 @@
 #include "node/local_node.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <thread>
 
@@ -11,7 +12,8 @@ namespace peerq::node {
 
 struct LocalNode::Parts {
   Parts(NodeResources resources, std::vector<ShardParts>&& shards, const ReopenShard& reopen)
-      : shared(std::move(resources), shards.size()),
+      : first(resources.spread != nullptr ? data_shard : catalog_shard),
+        shared(std::move(resources), first.value + shards.size()),
         outbox(shared.scheduler, shared.resources.network.get()),
         loops(make_loops(std::move(shards), reopen)),
         shutdown(shared, loops) {}
@@ -19,18 +21,29 @@ struct LocalNode::Parts {
   std::vector<std::unique_ptr<ShardLoop>> make_loops(std::vector<ShardParts>&& shards,
                                                      const ReopenShard& reopen) {
     std::vector<std::unique_ptr<ShardLoop>> made;
+    runners.resize(first.value);
     for (ShardParts& shard : shards) {
-      const ShardId id(static_cast<std::uint32_t>(made.size()));
+      const ShardId id(static_cast<std::uint32_t>(runners.size()));
       made.push_back(std::make_unique<ShardLoop>(id, std::move(shard), shared, runners, outbox, reopen));
       runners.push_back(&made.back()->parts.runner);
     }
     return made;
   }
-  ShardComponents& shard(ShardId id) const { return loops[id.value]->parts; }
+  ShardComponents& shard(ShardId id) const { return loops[id.value - first.value]->parts; }
+  /// One thread serves all connections, so it must not do the work of every spread shard.
+  void poke_from_network(std::span<Strand* const> strands) {
+    first == catalog_shard ? shared.scheduler.poke(strands) : shared.scheduler.poke_on_lane(strands);
+  }
+  Runners own_runners() const { return Runners(runners).subspan(first.value); }
 
+  /// The lowest shard id.
+  const ShardId first;
   SharedParts shared;
+  const PeerId self = shared.resources.store->identity().peer;
+  /// When `check_health` may next look for disk space.
+  std::atomic<SteadyTime> next_space_check{SteadyTime()};
   PeerOutbox outbox;
-  /// By shard id.
+  /// By shard id; null below `first`.
   std::vector<ShardRunner*> runners;
   const std::vector<std::unique_ptr<ShardLoop>> loops;
   Shutdown shutdown;
@@ -45,18 +58,25 @@ void LocalNode::set_forwarder(std::weak_ptr<Forwarder> forwarder) {
   parts_->shared.forwards.connect(std::move(forwarder));
 }
 
+void LocalNode::set_front(std::weak_ptr<Service> front) {
+  parts_->shared.forwards.connect_front(std::move(front));
+}
+
+std::shared_ptr<StatusBoard> LocalNode::board() { return {shared_from_this(), &parts_->shared.board}; }
+
 Result<void> LocalNode::recover() {
   Scheduler& scheduler = parts_->shared.scheduler;
   scheduler.set_owner(weak_from_this());
-  if (auto recovered = recover_shards(parts_->runners); !recovered) return recovered;
+  if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
   parts_->shared.storage.refresh();
   // The links to other peers request timers as soon as they have the members' addresses.
   scheduler.hold_all();
   for (const auto& loop : parts_->loops) loop->open();
   for (const auto& loop : parts_->loops) loop->start();
-  observer().event(NodeEvent::recovered, "", 1);
+  const bool is_root = parts_->first == catalog_shard;
+  if (is_root) observer().event(NodeEvent::recovered, "", 1);
   scheduler.start();
-  observer().event(NodeEvent::opened, "", 1);
+  if (is_root) observer().event(NodeEvent::opened, "", 1);
   return {};
 }
 
@@ -72,7 +92,18 @@ void LocalNode::submit_all(std::span<RequestPointer> requests) {
     strand->mailbox().push(std::move(request));
     if (std::ranges::find(strands, strand) == strands.end()) strands.push_back(strand);
   }
-  parts_->shared.scheduler.poke(strands);
+  parts_->poke_from_network(strands);
+}
+
+void LocalNode::begin_call(const RequestPointer& request) {
+  parts_->shared.scheduler.begin_call(parts_->shard(strand_of(*request)).strand, request);
+}
+
+void LocalNode::flush(Task then) {
+  ShardComponents& data = parts_->shard(data_shard);
+  data.strand.post(Task([&data, then = std::move(then)]() mutable {
+    if (then) data.context.forwards.emplace_back(std::move(then));
+  }));
 }
 
 void LocalNode::call(const RequestPointer& request) {
@@ -88,8 +119,10 @@ void LocalNode::cancel(Cancellation cancellation) {
   }));
 }
 
+void LocalNode::begin_close() { parts_->shared.scheduler.begin_closing(); }
+
 Result<void> LocalNode::close(SteadyTime deadline) {
-  parts_->shared.scheduler.begin_closing();
+  begin_close();
   return quiet(deadline) ? parts_->shutdown.result() : errc::timeout;
 }
 
@@ -113,7 +146,7 @@ std::shared_ptr<const port::Permissions> LocalNode::permissions() const {
 
 void LocalNode::confirm_clock() {
   std::vector<Strand*> strands;
-  for (ShardRunner* runner : parts_->runners) {
+  for (ShardRunner* runner : parts_->own_runners()) {
     strands.push_back(&runner->services.strand);
     strands.back()->mailbox().push(Task([runner] { runner->replica.stamper->confirm(); }));
   }
@@ -145,7 +178,27 @@ void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
     strands.back()->mailbox().push(
         Task([raft, frame = std::move(frame)]() mutable { raft->receive(frame); }));
   }
-  parts_->shared.scheduler.poke(strands);
+  parts_->poke_from_network(strands);
+}
+
+void LocalNode::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor) {
+  ShardRunner& runner = parts_->shard(shard).runner;
+  runner.services.strand.post(Task([&runner, visitor = std::move(visitor)]() mutable { visitor(runner); }));
+}
+
+/// Otherwise only a refused send would look for space, and a node that is not ready gets no sends.
+Health LocalNode::check_health() {
+  constexpr auto space_check_pause = std::chrono::milliseconds(250);
+  const Health health = health_of(parts_->shared, parts_->self);
+  if (health != Health::disk_full) return health;
+  const SteadyTime now = clock().steady();
+  if (now < parts_->next_space_check.load()) return health;
+  parts_->next_space_check.store(now + space_check_pause);
+  Strand* const strand = &parts_->shard(data_shard).strand;
+  strand->mailbox().push(
+      Task([&storage = parts_->shared.storage] { (void)storage.check_room(healthy_room_min); }));
+  parts_->shared.scheduler.poke_on_lane(std::span(&strand, 1));
+  return health;
 }
 
 bool LocalNode::serves_queues() const noexcept {

@@ -6,10 +6,23 @@
 #include <memory>
 #include <string>
 
+#include "node/node_budgets.hpp"
 #include "node/service.hpp"
 #include "peerq/port/consensus.hpp"
 
 namespace peerq::node {
+
+class StatusBoard;
+
+/// What a node knows that runs one replica of a spread shard. Such a node has only the data shard, and its
+/// own id and those of its peers are replica ids.
+struct SpreadReplica {
+  ShardId shard;
+  /// The peer that has the replica.
+  PeerId peer;
+  /// The statuses of that peer's root.
+  std::shared_ptr<const StatusBoard> root;
+};
 
 /// The settings and resources of a node, apart from its shards.
 struct NodeResources : Environment {
@@ -19,6 +32,11 @@ struct NodeResources : Environment {
   Milliseconds election_timeout{300};
   engine::EntryVersions entry_versions = {};
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+  /// Null for a root.
+  std::shared_ptr<const SpreadReplica> spread = nullptr;
+  /// Of a root: its peer can store replicas of spread shards.
+  bool has_replica_stores = false;
+  NodeBudgets budgets = {};
 };
 
 /// When a shard's entries become durable.

@@ -102,7 +102,7 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
 }  // namespace
 
 Result<void> recover_shards(Runners shards) {
-  std::vector<LastRecord> last(shards.size());
+  std::vector<LastRecord> last(shard_count);
   for (ShardRunner* shard : shards) {
     Replica& replica = shard->replica;
     Context& context = shard->services.context;

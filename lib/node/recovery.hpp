@@ -7,7 +7,7 @@
 
 namespace peerq::node {
 
-/// By shard id.
+/// In the order of their ids.
 using Runners = std::span<ShardRunner* const>;
 
 /// A shard that only this peer has applies what its log holds beyond its tables. A replicated one loads those

@@ -38,6 +38,10 @@ Error explain_reply(errc code, const std::string& detail) {
     return {code, "a message is too large: the queue's " + detail};
   if (code == errc::limit_exceeded && detail.ends_with(" schedules"))
     return engine::limit_reached(limits::schedules_max, "schedules");
+  if (detail.starts_with("content_based_deduplication is ") && detail.ends_with("after the queue is created"))
+    return {
+        code,
+        detail + ", because the queue lies on several shards and this option decides which gets a message"};
   return {code, detail};
 }
 

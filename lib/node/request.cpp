@@ -50,12 +50,18 @@ class ViewCopier {
   void operator()(OneOf<engine::GrantRights, engine::RevokeRights> auto& command) {
     copy_all(command.user, command.pattern);
   }
-  void operator()(OneOf<engine::CreateQueue, engine::UpdateQueue, engine::PauseQueue, engine::DeleteQueue,
-                        engine::RemoveSchedule, engine::RemoveUser> auto& command) {
+  void operator()(engine::AddAccessKey& command) { copy_all(command.user, command.id, command.secret); }
+  void operator()(engine::RemoveAccessKey& command) { copy_all(command.user, command.id); }
+  void operator()(engine::CreateQueue& command) {
+    copy(command.name);
+    command.holders = {};  // the leader sets it
+  }
+  void operator()(OneOf<engine::UpdateQueue, engine::PauseQueue, engine::DeleteQueue, engine::RemoveSchedule,
+                        engine::RemoveUser> auto& command) {
     copy(command.name);
   }
   void operator()(OneOf<engine::Tick, engine::Purge, engine::StopRedrive, engine::Moved, engine::Configure,
-                        engine::Configured, engine::NewEpoch> auto&) {}
+                        engine::Configured, engine::NewEpoch, engine::ChangeShards> auto&) {}
   void operator()(OneOf<engine::Send, engine::Receive, engine::ReceiveSeveral, engine::Settle,
                         engine::Transact, engine::OpenSession, engine::CloseSession> auto&) {
     PEERQ_ASSERT(false);  // these have request classes of their own
@@ -86,8 +92,9 @@ Scope scope_of(const engine::CommandBody& body) {
   using namespace engine;
   const auto of = []<class Command>(const Command&) {
     if (OneOf<Command, CreateQueue, UpdateQueue, PauseQueue, DeleteQueue>) return Scope::catalog;
-    if (OneOf<Command, PutUser, RemoveUser, GrantRights, RevokeRights>) return Scope::users;
-    if (OneOf<Command, ChangeMembers>) return Scope::members;
+    if (OneOf<Command, PutUser, RemoveUser, GrantRights, RevokeRights, AddAccessKey, RemoveAccessKey>)
+      return Scope::users;
+    if (OneOf<Command, ChangeMembers, ChangeShards>) return Scope::members;
     if (OneOf<Command, Tick, Arrive, Moved, SetWindow, ExtendSchedule, Configure, Configured, NewEpoch>)
       return Scope::internal;
     return Scope::queue;
@@ -95,8 +102,8 @@ Scope scope_of(const engine::CommandBody& body) {
   return std::visit(of, body);
 }
 
-CommandRequest::CommandRequest(engine::CommandBody command)
-    : Request(own_kind, scope_of(command)), body(std::move(command)) {
+CommandRequest::CommandRequest(Scope own_scope, engine::CommandBody&& command)
+    : Request(own_kind, own_scope), body(std::move(command)) {
   const auto adopt = [this](auto& held) {
     ViewCopier (*this)(held);
     if constexpr (requires { held.queue; }) queue = held.queue;
@@ -141,9 +148,27 @@ bool is_answered_by_state(const Request& request) noexcept {
   return query != nullptr && query->ask.question <= port::Question::schedules;
 }
 
+bool involves_spread(const Request& request) {
+  if (request.scope != Scope::queue) return false;
+  if (engine::is_spread(request.queue) || request.spread_shard.load(std::memory_order_relaxed) != ShardId())
+    return true;
+  const auto names_spread = [](const auto& one) { return engine::is_spread(one.queue); };
+  if (const auto* receive = request.as<ReceiveRequest>())
+    return std::ranges::any_of(receive->several, names_spread);
+  if (const auto* transact = request.as<TransactRequest>())
+    return std::ranges::any_of(transact->parts, names_spread);
+  const auto* redrive = command_if<engine::StartRedrive>(request);
+  return redrive != nullptr && engine::is_spread(redrive->target);
+}
+
 bool is_repeatable(const Request& request) {
   const auto* receive = request.as<ReceiveRequest>();
   return receive != nullptr && (request.origin.session.value != 0 || !receive->attempt_id.empty());
+}
+
+std::string scoped_attempt_id(PrincipalId user, std::string_view attempt_id) {
+  if (user == PrincipalId() || attempt_id.empty()) return std::string(attempt_id);
+  return std::to_string(user.value) + ' ' + std::string(attempt_id);
 }
 
 bool is_partly_applied(const Request& request) {

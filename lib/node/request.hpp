@@ -30,6 +30,8 @@ enum class Scope : std::uint8_t {
   internal,  ///< A command that a node proposes for itself. It is never forwarded.
 };
 
+Scope scope_of(const engine::CommandBody& body);
+
 /// Where a request is. Only the strand of its shard reads or writes it.
 enum class Stage : std::uint8_t {
   fresh,
@@ -41,6 +43,9 @@ enum class Stage : std::uint8_t {
   forwarded,  ///< The `Forwarder` has it.
   held,       ///< Waits in a `ReorderBuffer`.
 };
+
+/// The answer to `Question::available` from a part that has the result of an earlier attempt.
+inline constexpr std::uint64_t receive_is_remembered = ~std::uint64_t{0};
 
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
@@ -76,6 +81,7 @@ struct ChangeCondition {
 
 struct Request;
 class SendPool;
+struct UserMeter;
 
 /// An item of a `Mailbox`: a request or a task.
 struct Mail {
@@ -128,6 +134,7 @@ struct Request {
   // Set by the caller.
 
   QueueId queue;
+  /// A shard of the root. It is `data_shard` for a spread queue, as that is its id in its replica's store.
   ShardId shard;
   engine::Origin origin;
   SteadyTime deadline = SteadyTime::never();
@@ -144,10 +151,21 @@ struct Request {
   UniqueFunction<void(Request&)> on_done;
   /// The pool that receives the request after `on_done`, or null. `on_done` must keep it alive.
   SendPool* pool = nullptr;
+  /// The user for whom it counts when it ends, and when it reached this peer. Null for a forwarded request
+  /// and for those that the node makes itself.
+  UserMeter* meter = nullptr;
+  SteadyTime arrived_at;
+
+  // Set by the `ShardRouter`, or by a caller inside the node.
+
+  /// The spread shard that the request is for; 0 = none. `queue` is then the id of a part.
+  std::atomic<ShardId> spread_shard{ShardId()};
+  /// The router has the request, and may change `queue`.
+  std::atomic<bool> is_routed{false};
 
   // Set by a server or a client.
 
-  /// Another peer forwarded it, so it is not forwarded again.
+  /// Another peer forwarded it, so it is not forwarded again. Not set if this peer relays for that one.
   bool is_forwarded = false;
   /// It came back unanswered from another peer, which may have applied it.
   bool may_have_happened = false;
@@ -286,6 +304,8 @@ struct ReceiveRequest final : Request {
   std::string attempt_id;
   /// Until when to wait for a first message; never later than `deadline`.
   SteadyTime wait_until;
+  /// No shard can have seen its attempt id.
+  bool is_first_try = false;
 
   /// Its position among the waiters. It keeps it if it was proposed and got nothing.
   std::uint64_t ticket = 0;
@@ -362,7 +382,9 @@ struct SessionRequest final : Request {
 struct CommandRequest final : Request {
   static constexpr Kind own_kind = Kind::command;
   /// Copies what the command's views point to. Takes `queue` from the command.
-  explicit CommandRequest(engine::CommandBody command);
+  explicit CommandRequest(engine::CommandBody command)
+      : CommandRequest(scope_of(command), std::move(command)) {}
+  CommandRequest(Scope own_scope, engine::CommandBody&& command);
 
   engine::CommandBody command() const override { return body; }
   /// Stores a value for as long as the request lives, so that `body` can point into it.
@@ -425,6 +447,13 @@ struct Cancellation {
 inline std::shared_ptr<CommandRequest> make_command(engine::CommandBody command) {
   return std::make_shared<CommandRequest>(std::move(command));
 }
+/// For `Configure` and `Arrive` on their way to another shard's leader. They are routed like a call for a
+/// queue.
+inline std::shared_ptr<CommandRequest> make_routed_command(engine::CommandBody command) {
+  auto request = std::make_shared<CommandRequest>(Scope::queue, std::move(command));
+  request->shard = data_shard;
+  return request;
+}
 inline std::shared_ptr<QueryRequest> make_query(const port::Ask& ask) {
   return std::make_shared<QueryRequest>(ask);
 }
@@ -444,7 +473,12 @@ inline bool asks(const Request& request, port::Question question) noexcept {
   return query != nullptr && query->ask.question == question;
 }
 
-Scope scope_of(const engine::CommandBody& body);
+/// Whether it is a query whose answer may take long although nothing is wrong.
+inline bool is_waiting_query(const Request& request) noexcept {
+  return asks(request, port::Question::outcome) || asks(request, port::Question::available);
+}
+/// Whether it names a spread queue or shard.
+bool involves_spread(const Request& request);
 /// Whether the request goes to the catalog shard or to the node, not to a shard of queues.
 inline bool is_for_node(const Request& request) noexcept { return request.scope != Scope::queue; }
 /// Whether it is a query that reads a shard's tables and answers at once.
@@ -452,6 +486,9 @@ bool is_answered_by_state(const Request& request) noexcept;
 /// Whether it is a receive whose caller may ask for the same messages again, by its session number (S18) or
 /// its attempt id (S21). Its grants then stay leased, or others would get what the caller works on.
 bool is_repeatable(const Request& request);
+/// Prefixes a receive's attempt id with its user, so that two users who choose the same id never get each
+/// other's leases. The owner's ids, and an empty id, are unchanged.
+std::string scoped_attempt_id(PrincipalId user, std::string_view attempt_id);
 /// Whether a part of a batch was applied already.
 bool is_partly_applied(const Request& request);
 /// The name of the queue or user that a request of the scope `catalog` or `users` is about.

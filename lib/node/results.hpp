@@ -18,6 +18,7 @@ class Results {
   /// What the router must do with a request that is handed back.
   enum class Next : std::uint8_t {
     forward,  ///< Its shard is not served here any more, and none of it was applied.
+    route,    ///< It has waited before its admission, and starts again.
     applied,  ///< Its entry was applied and `reply` is set.
     notify,   ///< It is a finished command with an `on_outcome`.
   };

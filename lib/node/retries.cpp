@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "node/routing/reorder_buffer.hpp"
+
 namespace peerq::node {
 
 bool may_change(const Request& request) {
@@ -51,6 +53,9 @@ Error result_of_both_attempts(const Request& request, Error error) {
     case errc::corrupt:
     case errc::version_mismatch:
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
+    // A session does not remember this refusal, so a first attempt that is still on its way may yet be
+    // stored.
+    case errc::storage_full: return sends_messages(request) ? unknown() : error;
     // What was to be removed is gone.
     case errc::queue_deleted:
     case errc::queue_not_found: return holds<engine::DeleteQueue>(request) ? Error() : error;
@@ -60,9 +65,10 @@ Error result_of_both_attempts(const Request& request, Error error) {
     // The retry was refused by the `ChangeGuard`, or by a server that has none.
     case errc::in_use:
     case errc::not_supported: return has_change_id(request) ? unknown() : error;
-    // Nothing is left to revoke, or the peer has left.
+    // Nothing is left to revoke or remove, or the peer has left.
     case errc::invalid_argument:
-      return holds<engine::RevokeRights, engine::ChangeMembers>(request) ? unknown() : error;
+      return holds<engine::RevokeRights, engine::RemoveAccessKey, engine::ChangeMembers>(request) ? unknown()
+                                                                                                  : error;
     default: return error;
   }
 }

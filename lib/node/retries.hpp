@@ -18,4 +18,9 @@ bool has_change_id(const Request& request);
 /// The result of both attempts, given that of the retry: the first attempt may have caused its error (S57).
 Error result_of_both_attempts(const Request& request, Error error);
 
+/// Whether the error says only that no leader answered in time.
+inline bool is_unanswered(const Error& error) noexcept {
+  return error == errc::no_quorum || error == errc::timeout || error == errc::outcome_unknown;
+}
+
 }  // namespace peerq::node

@@ -41,6 +41,10 @@ void Scheduler::poke(std::span<Strand* const> strands) {
   if (finish(Runner::submitter, round)) post_commit();
 }
 
+void Scheduler::poke_on_lane(std::span<Strand* const> strands) {
+  for (Strand* strand : strands) run(Runner::poster, {strand}, nullptr);
+}
+
 /// A step costs more than admitting a small send, and cannot propose it before its shard is woken, so only
 /// every few sends cause one. No deadline is missed, because the strand's timer causes a step too.
 void Scheduler::submit(Strand& strand, RequestPointer request) {
@@ -56,12 +60,15 @@ void Scheduler::submit(Strand& strand, RequestPointer request) {
     poke(strand);
 }
 
-void Scheduler::call(Strand& strand, const RequestPointer& request) {
+void Scheduler::begin_call(Strand& strand, const RequestPointer& request) {
   request->holds_caller = true;
   strand.mailbox_.push(request);
-  const auto poll = [&] { run(Runner::caller, {&strand}, request.get()); };
-  poll();
-  await_end(executor_, *request, poll);
+  run(Runner::caller, {&strand}, request.get());
+}
+
+void Scheduler::call(Strand& strand, const RequestPointer& request) {
+  begin_call(strand, request);
+  await_end(executor_, *request, [&] { run(Runner::caller, {&strand}, request.get()); });
 }
 
 void Scheduler::await_word(std::atomic<std::uint32_t>& word) {
@@ -131,7 +138,7 @@ bool Scheduler::finish(Runner runner, Round& round) {
   }
   if (round.steps == 0 && runner != Runner::lane) return false;  // the strands' holders do the rest
   const bool must_commit = start_commit();
-  complete(executor_, round.done);
+  complete(executor_, round.done, round.now);
   if (forwards_.has_published()) forwards_.flush(executor_, keep_alive());
   return must_commit;
 }
@@ -161,7 +168,7 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
 /// A strand that stays busy must not delay the commit that its last step has asked for.
 bool Scheduler::may_step(Runner runner, const Round& round, Round::Turn turn) const {
   if (runner == Runner::stopped) return true;
-  if (runner != Runner::lane && !executor_.callers_may_run()) return false;
+  if (runner == Runner::poster || (runner != Runner::lane && !executor_.callers_may_run())) return false;
   return round.steps < strands_.size() + extra_steps_max &&
          !(turn.is_repeat && writer_.due_at() == LogWriter::at_once);
 }

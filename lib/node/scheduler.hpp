@@ -48,10 +48,14 @@ class Scheduler {
   void poke(Strand& strand) { run(Runner::submitter, {&strand}, nullptr); }
   /// Causes a step of each strand, in one round.
   void poke(std::span<Strand* const> strands);
+  /// The same, but the core lane runs the steps.
+  void poke_on_lane(std::span<Strand* const> strands);
   /// Posts a request and causes a step, now or when the commit in progress has ended.
   void submit(Strand& strand, RequestPointer request);
   /// Posts a request and blocks until it is finished.
   void call(Strand& strand, const RequestPointer& request);
+  /// As `call`, but returns as soon as this thread has nothing to do for the request.
+  void begin_call(Strand& strand, const RequestPointer& request);
   /// Blocks until `word` is not 0.
   void await_word(std::atomic<std::uint32_t>& word);
 
@@ -78,7 +82,7 @@ class Scheduler {
 
  private:
   /// The kind of thread that runs a round.
-  enum class Runner : std::uint8_t { caller, submitter, lane, stopped };
+  enum class Runner : std::uint8_t { caller, submitter, poster, lane, stopped };
 
   void run(Runner runner, Round::Turn first, const Request* own);
   bool finish(Runner runner, Round& round);

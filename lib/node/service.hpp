@@ -16,6 +16,8 @@
 
 namespace peerq::node {
 
+class Meters;
+
 /// The ports that every service uses.
 struct Environment {
   std::shared_ptr<port::Clock> clock;
@@ -24,6 +26,8 @@ struct Environment {
   std::shared_ptr<const port::Digest> digest;
   std::shared_ptr<const port::Calendar> calendar;
   std::shared_ptr<Observer> observer;
+  /// Null at a client.
+  std::shared_ptr<Meters> meters = nullptr;
 };
 
 /// **Thread** any.
@@ -47,6 +51,8 @@ class Service {
   /// The request ends soon: with `cancelled`, or with its result if that comes first.
   virtual void cancel(Cancellation cancellation) = 0;
 
+  /// Before `close`: sends the clients of this peer to the others.
+  virtual void retire() {}
   /// Refuses new requests, ends waiting ones with `closed`, and lets those in flight complete.
   /// **Errors** timeout if that takes until after `deadline`; node_failed.
   virtual Result<void> close(SteadyTime deadline) = 0;
@@ -70,8 +76,14 @@ class Service {
   virtual bool was_member() const { return false; }
   /// The peer to which this one forwards requests; none if it is the leader or knows of none.
   virtual std::optional<port::Server> leader() const { return std::nullopt; }
+  /// The same for a spread shard.
+  virtual std::optional<port::Server> leader_of(ShardId) { return std::nullopt; }
   /// Whether requests can be served now, here or by a leader that this peer is connected to.
   virtual bool reaches_leader() const { return true; }
+  /// Another peer has connected to forward calls for a spread shard. Returns until when they may be forwarded
+  /// once more, because that peer seems unable to reach the shard's leader; a time in the past if they may
+  /// not.
+  virtual SteadyTime admit_relay(PeerId, ShardId) { return {}; }
   /// Accepts a jump of the wall clock (S64).
   virtual void confirm_clock() = 0;
   /// A delivered message is corrupt, so its shard stops (S55).

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "peerq/base/plant.hpp"
+#include "shard/configure_shard.hpp"
 
 namespace peerq::node {
 namespace {
@@ -29,12 +30,16 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
                : nullptr),
       catalog(guard != nullptr ? std::make_unique<CatalogServices>(runner, *guard, shared.contacts)
                                : nullptr),
+      spread(context.is_spread() ? std::make_unique<SpreadServices>(runner, raft.get()) : nullptr),
       mover(runner),
       checkpointer(runner, raft != nullptr ? &raft->sender : nullptr),
+      shrinker(id == data_shard ? std::make_unique<Shrinker>(runner.services) : nullptr),
+      backups(id == data_shard ? std::make_unique<BackupSource>(runner) : nullptr),
       sequencer(runner, shared.forwards),
       sessions(runner),
       admission(runner, sessions, sequencer),
-      router(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get()}) {}
+      router(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get(),
+                      spread.get(), backups.get()}) {}
 
 void ShardLoop::open() {
   load_state(context_.is_clustered() ? port::Freshness::unknown : port::Freshness::current);
@@ -65,6 +70,10 @@ void ShardLoop::start() {
 void ShardLoop::resume() {
   runner_.resolver.resume();
   parts.mover.resume();
+  if (parts.spread != nullptr && replica_.serves) {
+    parts.spread->sessions.resume();
+    drop_deleted_queues(runner_);
+  }
   if (parts.catalog == nullptr) return;
   parts.catalog->configurator.resume();
   if (runner_.view.serves_both()) parts.catalog->configurator.resume_reply_queues();
@@ -86,11 +95,15 @@ void ShardLoop::step(Round& round) {
   take_mail(mail);
   expire();
   if (raft != nullptr && raft->poll()) snapshot_installed();
-  if (raft != nullptr && parts.catalog != nullptr) parts.catalog->cluster.poll();
+  poll_services();
   poll_clock();
   make_progress();
+  runner_.watchers.poll();
   parts.checkpointer.poll();
+  if (parts.shrinker != nullptr) parts.shrinker->poll();
+  if (parts.backups != nullptr) parts.backups->poll();
   if (parts.catalog != nullptr) parts.catalog->collector.poll();
+  if (parts.spread != nullptr) parts.spread->collector.poll();
   if (raft != nullptr) {
     parts.catalog != nullptr ? parts.catalog->publisher.set_freshness(raft->status.freshness())
                              : raft->health.poll();
@@ -101,6 +114,7 @@ void ShardLoop::step(Round& round) {
   arm_timer();
   if (replica_.queues != nullptr) replica_.queues->trim();
   runner_.services.tables.end_step(replica_.id);
+  runner_.services.storage.update_claim();
   // In this order: a status may cause a change of leader, which must follow the forwarded requests.
   forwards_.publish(context_.forwards);
   runner_.view.publish();
@@ -108,6 +122,7 @@ void ShardLoop::step(Round& round) {
 }
 
 void ShardLoop::pass_on_finished(Round& round) {
+  round.now = context_.now;
   SendPacer& pacer = runner_.pacer;
   pacer.end_step(context_.now, context_.results.finished(), round.done);
   if (context_.life.is_closing()) pacer.release_all(round.done);
@@ -179,11 +194,22 @@ void ShardLoop::snapshot_installed() {
   runner_.services.storage.refresh();
 }
 
+void ShardLoop::poll_services() {
+  if (CatalogServices* const catalog = parts.catalog.get()) {
+    if (parts.raft != nullptr) catalog->cluster.poll();
+    catalog->configurator.poll();
+    catalog->barrier.poll();
+  } else if (SpreadServices* const spread = parts.spread.get()) {
+    if (spread->manager != nullptr) spread->manager->poll();
+    spread->sessions.poll();
+  }
+}
+
 /// The change of a shard's status makes the others read their clocks too.
 void ShardLoop::poll_clock() {
   const bool is_suspect = replica_.stamper->suspect();
   if (std::exchange(context_.clock_suspect, is_suspect) != is_suspect) {
-    if (replica_.id == data_shard)
+    if (replica_.id == data_shard && !context_.is_spread())
       context_.observer->event(is_suspect ? NodeEvent::clock_suspect : NodeEvent::clock_confirmed, "", 1);
     runner_.ticker.invalidate();
     runner_.ticker.wants_tick = true;  // the engine learns of it from the next entry
@@ -210,7 +236,8 @@ void ShardLoop::make_progress() {
 
 /// Returns whether anything was applied.
 bool ShardLoop::apply() {
-  if (parts.raft != nullptr && runner_.view[interval_shard].role.keeps_close_mark) return false;
+  if (parts.raft != nullptr && !context_.is_spread() && runner_.view[interval_shard].role.keeps_close_mark)
+    return false;
   bool has_applied = false;
   for (; replica_.can_apply(); has_applied = true) {
     const port::EntryType type = runner_.apply_next();
@@ -237,6 +264,10 @@ void ShardLoop::entry_applied(port::EntryType type) {
   if (replica_.serves) parts.mover.note(effects.moving);
   if (replica_.id != data_shard) return;
   for (const SessionId session : effects.sessions) {
+    if (parts.spread != nullptr) {
+      parts.spread->sessions.note_ended(session);
+      continue;
+    }
     if (context_.is_clustered()) parts.sessions.close_at_home(session);
     if (replica_.serves)
       runner_.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
@@ -252,6 +283,7 @@ void ShardLoop::update_role() {
   if (replica_.serves && !leads) {
     runner_.stop_serving();
     parts.sequencer.stepped_down();
+    if (parts.spread != nullptr) parts.spread->sessions.reset();
     parts.router.drain();
     parts.mover.reset();
     resumed_in_ = {};
@@ -262,7 +294,7 @@ void ShardLoop::update_role() {
     parts.strand.run_again();  // for its first entry
   }
   const auto term_of = [&](ShardId id) { return id == replica_.id ? group.term() : view[id].role.term; };
-  const std::pair terms(term_of(catalog_shard), term_of(data_shard));
+  const std::pair terms(term_of(view.led_together().front()), term_of(data_shard));
   if (view.serves_both() && std::exchange(resumed_in_, terms) != terms) {
     resume();
     if (parts.catalog != nullptr) parts.catalog->publisher.load_members();
@@ -275,6 +307,7 @@ void ShardLoop::end_waiting() {
   const Lifecycle& life = context_.life;
   life.abandoned ? runner_.end_all(errc::closed) : runner_.end_waiting(errc::closed);
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
+  if (parts.spread != nullptr) parts.spread->sessions.reset();
   // Timers go last: the links to the other peers need theirs for the leadership transfer.
   if (life.has_left || life.abandoned || life.has_failed()) timers_.clear();
 }
@@ -283,11 +316,19 @@ void ShardLoop::arm_timer() {
   SteadyTime at = std::min({context_.next_deadline, parts.checkpointer.next_deadline(),
                             parts.mover.next_deadline(), runner_.next_deadline()});
   if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
+  if (parts.shrinker != nullptr) at = std::min(at, parts.shrinker->next_deadline());
+  if (parts.backups != nullptr) at = std::min(at, parts.backups->next_deadline());
   if (parts.raft != nullptr) at = std::min(at, parts.raft->next_deadline());
   if (parts.catalog != nullptr && parts.raft != nullptr)
     at = std::min(at, parts.catalog->cluster.next_deadline());
   if (parts.catalog != nullptr && context_.life.is_running())
-    at = std::min(at, parts.catalog->collector.next_deadline());
+    at =
+        std::min({at, parts.catalog->collector.next_deadline(), parts.catalog->configurator.next_deadline()});
+  if (const SpreadServices* const spread = parts.spread.get();
+      spread != nullptr && context_.life.is_running()) {
+    at = std::min({at, spread->collector.next_deadline(), spread->sessions.next_deadline()});
+    if (spread->manager != nullptr) at = std::min(at, spread->manager->next_deadline());
+  }
   parts.strand.arm(at);
 }
 
@@ -295,14 +336,18 @@ void ShardLoop::shut_down() {
   runner_.end_all(errc::closed);
   replica_.effects.clear();  // a grant keeps a read snapshot of the tables
   parts.sequencer.end_all(errc::closed);
+  if (parts.spread != nullptr) parts.spread->sessions.reset();
   if (parts.raft != nullptr) parts.raft->shut_down();
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
   parts.router.drain();
   if (parts.catalog != nullptr) parts.catalog->configurator.end_all(errc::closed);
+  if (parts.catalog != nullptr) parts.catalog->barrier.end_all();
+  if (parts.catalog != nullptr) parts.catalog->cluster.spread_admission().end_all();
   forwards_.publish(context_.forwards);
   timers_.clear();
   // These can own parts of the store.
   parts.mover.reset();
+  if (parts.backups != nullptr) parts.backups->reset();
   parts.strand.drop_unsent();
   context_.store.reset();
 }

@@ -9,7 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "node/disk/backup_source.hpp"
 #include "node/disk/checkpointer.hpp"
+#include "node/disk/shrinker.hpp"
 #include "node/routing/router.hpp"
 #include "node/shared_parts.hpp"
 #include "shard/message_mover.hpp"
@@ -29,8 +31,13 @@ struct ShardComponents {
   /// Null if no other peer has the shard.
   const std::unique_ptr<RaftHost> raft;
   const std::unique_ptr<CatalogServices> catalog;
+  /// Null in a root.
+  const std::unique_ptr<SpreadServices> spread;
   MessageMover mover;
   Checkpointer checkpointer;
+  /// These two are null except for the data shard.
+  const std::unique_ptr<Shrinker> shrinker;
+  const std::unique_ptr<BackupSource> backups;
   SendSequencer sequencer;
   SessionKeeper sessions;
   Admission admission;
@@ -65,6 +72,7 @@ class ShardLoop final : Stepper {
   void load_state(port::Freshness freshness);
   void snapshot_installed();
   void poll_clock();
+  void poll_services();
   void make_progress();
   bool apply();
   void entry_applied(port::EntryType type);

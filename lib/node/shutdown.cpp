@@ -44,7 +44,7 @@ void Shutdown::advance(bool is_quiet) {
   shared_.writer.halt();
   if (!shared_.writer.idle()) return;
   life_.closed.store(true, std::memory_order_release);
-  shared_.resources.observer->event(NodeEvent::closed, "", 1);
+  if (!first().context.is_spread()) shared_.resources.observer->event(NodeEvent::closed, "", 1);
   shared_.scheduler.note_progress();
 }
 
@@ -53,21 +53,23 @@ void Shutdown::advance(bool is_quiet) {
 bool Shutdown::resign() {
   if (life_.has_left) return true;
   // All shards are transferred at once, or they could go to different peers.
-  for (const ShardId id : leader_shards) {
+  const auto led = first().runner.view.led_together();
+  for (const ShardId id : led) {
     if (shard(id).runner.replica.is_raft_leader() && !shard(id).runner.idle()) return false;
   }
-  ShardComponents& catalog = shard(catalog_shard);
-  catalog.runner.view.refresh();
+  first().runner.view.refresh();
   bool awaits_successor = false;
-  for (const ShardId id : leader_shards) {
+  for (const ShardId id : led) {
     Replica& replica = shard(id).runner.replica;
     if (!replica.is_raft_leader()) continue;
-    const PeerId target = catalog.catalog->cluster.leadership().find_target(LeaderPlacement::Candidates::any);
+    LeaderPlacement& leadership = first().spread != nullptr ? first().spread->manager->leadership()
+                                                            : first().catalog->cluster.leadership();
+    const PeerId target = leadership.find_target(LeaderPlacement::Candidates::any);
     if (replica.transfer_leadership(target)) strand_.run_again();
     awaits_successor = awaits_successor || !replica.group->takes_entries();
   }
-  const SteadyTime now = catalog.context.now;
-  if (awaits_successor) resign_by_ = std::min(resign_by_, now + catalog.context.election_timeout);
+  const SteadyTime now = first().context.now;
+  if (awaits_successor) resign_by_ = std::min(resign_by_, now + first().context.election_timeout);
   life_.has_left = !awaits_successor || now >= resign_by_;
   if (life_.has_left) strand_.run_again();
   return false;
@@ -99,6 +101,7 @@ bool Shutdown::save_and_mark() {
   }
   for (const auto& loop : loops_) loop->parts.checkpointer.disable();
   is_marked_ = true;
+  if (first().context.is_spread()) return false;
   ShardRunner& interval = shard(interval_shard).runner;
   if (interval.replica.is_stopped()) return false;
   const auto highest = [this](ShardId id) {

@@ -16,7 +16,7 @@ namespace peerq::node {
 /// **Thread** any.
 class Shutdown final : Stepper {
  public:
-  /// `loops` is indexed by shard id. All other strands must exist.
+  /// `loops` is in the order of the shard ids, which have no gaps. All other strands must exist.
   Shutdown(SharedParts& shared, const std::vector<std::unique_ptr<ShardLoop>>& loops)
       : shared_(shared), life_(shared.life), loops_(loops), strand_(shared.scheduler, *this) {}
 
@@ -32,7 +32,11 @@ class Shutdown final : Stepper {
   bool resign();
   bool is_drained() const;
   bool save_and_mark();
-  ShardComponents& shard(ShardId id) const { return loops_[id.value]->parts; }
+  ShardComponents& shard(ShardId id) const {
+    return loops_[id.value - first().runner.replica.id.value]->parts;
+  }
+  /// The catalog, or the only shard of a spread replica.
+  ShardComponents& first() const { return loops_.front()->parts; }
 
   SharedParts& shared_;
   Lifecycle& life_;

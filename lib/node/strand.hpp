@@ -42,6 +42,8 @@ class Round {
 
   /// Finished requests. They are completed when the thread holds no strand any more.
   Done done;
+  /// When the last step of a shard began.
+  SteadyTime now;
   std::size_t steps = 0;
 
  private:

@@ -56,7 +56,20 @@ class Libraft {
 
   /// Moves the clock forward to `now`. It never goes back.
   void advance(SteadyTime now) noexcept {
-    now_ms_ = std::max(now_ms_, static_cast<std::uint64_t>(std::max<std::int64_t>(now.ns, 0)) / 1'000'000);
+    const auto real_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(now.ns, 0)) / 1'000'000;
+    pace_.real_ms = std::max(pace_.real_ms, real_ms);
+    now_ms_ = pace_.since_ms + (pace_.real_ms - pace_.since_real_ms) / pace_.slowdown;
+  }
+  /// See `port::Consensus::slow_down`.
+  void slow_down(SteadyTime now, unsigned factor) noexcept {
+    advance(now);
+    pace_ = {
+        .real_ms = pace_.real_ms, .since_real_ms = pace_.real_ms, .since_ms = now_ms_, .slowdown = factor};
+  }
+  /// When `now_ms()` reaches this later value, at the current pace.
+  SteadyTime time_of(std::uint64_t ms) const noexcept {
+    const std::uint64_t real_ms = pace_.since_real_ms + (ms - pace_.since_ms) * pace_.slowdown;
+    return {static_cast<std::int64_t>(real_ms) * 1'000'000};
   }
   std::uint64_t now_ms() const noexcept { return now_ms_; }
   /// Whether an election timeout has passed since this earlier value of `now_ms()`.
@@ -86,8 +99,18 @@ class Libraft {
   LogIndex match(PeerId peer) const noexcept { return find_match(peer).value_or(LogIndex()); }
 
  private:
+  /// How libraft's clock follows the real one.
+  struct Pace {
+    std::uint64_t real_ms = 0;
+    /// Both clocks when the pace was last changed.
+    std::uint64_t since_real_ms = 0;
+    std::uint64_t since_ms = 0;
+    unsigned slowdown = 1;
+  };
+
   std::uint64_t election_timeout_ms_;
   std::unique_ptr<RaftEngine, decltype(&raft_engine_close)> engine_;
+  Pace pace_;
   std::uint64_t now_ms_ = 0;
   Error stopped_;
 };

@@ -42,8 +42,7 @@ class PendingWrites {
         write.records.push_back(offered[index.value - offered.front().index.value]);
       }
       log_.append(write.records.back());
-      while (log_.cache_bytes() > options_.cache_bytes_max && log_.first_cached() <= stable())
-        log_.evict_oldest();
+      while (log_.cache_bytes() > cache_limit() && log_.first_cached() <= stable()) log_.evict_oldest();
     }
     writes_.push_back({write.cut_from, write.records.empty() ? std::nullopt : std::optional(log_.last())});
     if (step.hard_changed) hard_state_write_ = completed_ + writes_.size();
@@ -115,6 +114,11 @@ class PendingWrites {
     std::uint64_t write = 0;
     port::PeerMessage message;
   };
+
+  std::size_t cache_limit() const {
+    return options_.cache_share ? std::min(options_.cache_share(), options_.cache_bytes_max)
+                                : options_.cache_bytes_max;
+  }
 
   const RaftOptions& options_;
   const Libraft& raft_;

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "peerq/base/ids.hpp"
@@ -29,6 +30,9 @@ struct RaftOptions {
   bool announces_commits = false;
   /// The last entry in the shard's tables at open. It is committed, whether or not a leader says so again.
   LogIndex applied = {};
+  /// If set, it returns this group's share of a cache that several groups divide. The records beyond it, up
+  /// to `cache_bytes_max`, are kept only in the log.
+  std::function<std::size_t()> cache_share = nullptr;
 };
 
 struct OpenedRaft {

@@ -189,8 +189,7 @@ void RaftReplicator::provide(SteadyTime now, const RecordsWanted& wanted,
 
 SteadyTime RaftReplicator::wake_at() const noexcept {
   if (leading() || raft_.has_stopped()) return SteadyTime::never();
-  const std::uint64_t due = std::max(raft_.election_deadline_ms(), raft_.now_ms() + 1);
-  return SteadyTime{static_cast<std::int64_t>(due) * 1'000'000};
+  return raft_.time_of(std::max(raft_.election_deadline_ms(), raft_.now_ms() + 1));
 }
 
 void RaftReplicator::wake(SteadyTime now, RaftUpdate& update) {
@@ -206,8 +205,17 @@ void RaftReplicator::beat(SteadyTime now, RaftUpdate& update) {
   process(raft_.step("heartbeat", raft_engine_timeout), update);
 }
 
+void RaftReplicator::drop_cache(LogIndex index) {
+  dropped_ = std::min(index, writes_.stable());
+  while (!log_.cache().empty() && log_.first_cached() <= dropped_) log_.evict_oldest();
+}
+
 void RaftReplicator::trim(SteadyTime now, const port::SnapshotMeta& checkpoint, RaftUpdate& update) {
-  const LogIndex limit = log_.cache().empty() ? checkpoint.index : LogIndex(log_.first_cached().value - 1);
+  LogIndex limit = log_.cache().empty() ? checkpoint.index : LogIndex(log_.first_cached().value - 1);
+  // A small share of the cache must not cost a follower that is slightly behind a snapshot.
+  while (options_.cache_share && limit > std::max(log_.checkpoint(), dropped_) &&
+         bytes_behind(limit) < options_.cache_bytes_max)
+    --limit.value;
   trim(now, std::min(checkpoint.index, limit), update);
 }
 

@@ -42,6 +42,7 @@ class RaftReplicator final : public port::Consensus {
   bool takes_entries() const noexcept override {
     return leading() && !transfer_.in_progress() && !raft_.has_stopped();
   }
+  void slow_down(SteadyTime now, unsigned factor) override { raft_.slow_down(now, factor); }
   bool leading() const noexcept override { return raft_.is_leader(); }
   Term term() const noexcept override { return raft_.term(); }
   PeerId leader() const noexcept override { return raft_.leader(); }
@@ -59,6 +60,7 @@ class RaftReplicator final : public port::Consensus {
   void wake(SteadyTime now, RaftUpdate& update) override;
   void beat(SteadyTime now, RaftUpdate& update) override;
 
+  void drop_cache(LogIndex index) override;
   /// Keeps the cached entries, for followers that are slightly behind.
   void trim(SteadyTime now, const port::SnapshotMeta& checkpoint, RaftUpdate& update) override;
   /// Forgets the entries up to `index`, even if a follower still needs them.
@@ -106,6 +108,8 @@ class RaftReplicator final : public port::Consensus {
   std::optional<port::SnapshotMeta> installing_;
   /// The commit index last given to the caller, which may apply the entries up to it.
   LogIndex published_commit_;
+  /// No entry up to this one is kept for followers; see `drop_cache`.
+  LogIndex dropped_;
   /// When this peer last received an AppendEntries from a current leader.
   std::uint64_t leader_contact_ms_ = 0;
 };

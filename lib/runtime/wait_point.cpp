@@ -23,7 +23,10 @@ void WaitPoint::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, Steady
   // Counted before the kernel compares the word, so that a waker who changed it sees either the count or
   // nobody.
   sleepers_.fetch_add(1);
-  futex_wait(word, old, deadline);
+  // A signal ends a futex wait too, and so does a late wake-up for an earlier word at the same address.
+  do {
+    futex_wait(word, old, deadline);
+  } while (word.load(std::memory_order_acquire) == old && steady_now() < deadline);
   sleepers_.fetch_sub(1, std::memory_order_relaxed);
 }
 

@@ -1,16 +1,17 @@
 #include "security/authenticator.hpp"
 
+#include <algorithm>
 #include <array>
-#include <condition_variable>
 #include <deque>
 #include <mutex>
-#include <stop_token>
+#include <optional>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 
+#include "os/threads.hpp"
 #include "peerq/base/limits.hpp"
-#include "peerq/port/signals.hpp"
 
 namespace peerq::security {
 
@@ -27,75 +28,89 @@ Result<PrincipalId> outcome(bool good, const port::User* user) {
   return errc::auth_failed;
 }
 
-/// What the threads work on. They hold it themselves: the authenticator may end in one of their answers.
-class PasswordChecks {
+/// Runs the checks on threads that exist only while there are any. The threads share ownership, because the
+/// authenticator may be destroyed in one of their answers.
+class PasswordChecks : public std::enable_shared_from_this<PasswordChecks> {
  public:
   explicit PasswordChecks(std::shared_ptr<const port::Credentials> credentials)
       : credentials_(std::move(credentials)) {}
 
-  /// False when too many wait: `check` is as it was.
+  /// Returns false and leaves `check` unchanged if too many are waiting, or no thread can be started.
   bool add(PasswordCheck& check) {
     const std::lock_guard lock(mutex_);
     if (open_ >= limits::password_checks_max + limits::password_checks_waiting_max) return false;
+    start_worker();
+    if (std::ranges::none_of(workers_, &Worker::is_running)) return false;
     ++open_;
     waiting_.push_back(std::move(check));
-    changed_.notify_one();
     return true;
   }
 
-  void work(const std::stop_token& end) {
-    for (;;) {
-      PasswordCheck check;
-      {
-        std::unique_lock lock(mutex_);
-        if (!changed_.wait(lock, end, [this] { return !waiting_.empty(); }) || end.stop_requested()) return;
-        check = std::move(waiting_.front());
-        waiting_.pop_front();
-      }
-      const std::string hash = check.user != nullptr ? check.user->info().row.password : std::string();
-      const bool good = credentials_->is_password(check.password, hash);
+  /// Waits for the running checks, and ends the others with `closed`. No `add` may follow.
+  void stop() {
+    std::unique_lock lock(mutex_);
+    auto waiting = std::exchange(waiting_, {});
+    lock.unlock();
+    for (Worker& worker : workers_) {
+      if (!worker.thread.joinable()) continue;
+      worker.thread.get_id() == std::this_thread::get_id() ? worker.thread.detach() : worker.thread.join();
+    }
+    for (PasswordCheck& check : waiting) check.answer(errc::closed);
+  }
+
+ private:
+  struct Worker {
+    std::thread thread;
+    bool is_running = false;
+  };
+
+  void start_worker() {
+    const auto worker = std::ranges::find(workers_, false, &Worker::is_running);
+    if (worker == workers_.end()) return;
+    if (worker->thread.joinable()) worker->thread.join();  // it has left `work`
+    try {
+      worker->thread =
+          os::start_thread("peerq-login", [self = shared_from_this(), worker] { self->work(*worker); });
+      worker->is_running = true;
+    } catch (const std::system_error&) {
+      worker->is_running = false;
+    }
+  }
+
+  std::optional<PasswordCheck> take_next(Worker& worker) {
+    const std::lock_guard lock(mutex_);
+    worker.is_running = !waiting_.empty();
+    if (waiting_.empty()) return std::nullopt;
+    PasswordCheck check = std::move(waiting_.front());
+    waiting_.pop_front();
+    return check;
+  }
+
+  void work(Worker& worker) {
+    while (auto check = take_next(worker)) {
+      const std::string hash = check->user != nullptr ? check->user->info().row.password : std::string();
+      const bool good = credentials_->is_password(check->password, hash);
       {
         const std::lock_guard lock(mutex_);
         --open_;
       }
-      check.answer(outcome(good, check.user.get()));
+      check->answer(outcome(good, check->user.get()));
     }
   }
 
-  std::deque<PasswordCheck> take_waiting() {
-    const std::lock_guard lock(mutex_);
-    return std::exchange(waiting_, {});
-  }
-
- private:
   const std::shared_ptr<const port::Credentials> credentials_;
   std::mutex mutex_;
-  std::condition_variable_any changed_;
+  std::array<Worker, limits::password_checks_max> workers_;
   std::deque<PasswordCheck> waiting_;
-  /// Waiting and under way.
+  /// How many checks are waiting or running.
   std::size_t open_ = 0;
 };
 
 class ThreadAuthenticator final : public port::Authenticator {
  public:
   explicit ThreadAuthenticator(std::shared_ptr<const port::Credentials> credentials)
-      : credentials_(std::move(credentials)), checks_(std::make_shared<PasswordChecks>(credentials_)) {
-    const port::SignalsBlocked blocked;
-    for (auto& thread : threads_)
-      thread = std::jthread([checks = checks_](const std::stop_token& end) { checks->work(end); });
-  }
-
-  ~ThreadAuthenticator() override {
-    for (auto& thread : threads_) thread.request_stop();
-    for (auto& thread : threads_) {
-      if (thread.get_id() == std::this_thread::get_id()) {
-        thread.detach();
-      } else {
-        thread.join();
-      }
-    }
-    for (auto& check : checks_->take_waiting()) check.answer(errc::closed);
-  }
+      : credentials_(std::move(credentials)), checks_(std::make_shared<PasswordChecks>(credentials_)) {}
+  ~ThreadAuthenticator() override { checks_->stop(); }
 
   void identify(std::shared_ptr<const port::User> user, const port::Login& login,
                 const port::LoginFacts& facts, Answer answer) override {
@@ -116,7 +131,6 @@ class ThreadAuthenticator final : public port::Authenticator {
  private:
   const std::shared_ptr<const port::Credentials> credentials_;
   const std::shared_ptr<PasswordChecks> checks_;
-  std::array<std::jthread, limits::password_checks_max> threads_;
 };
 
 }  // namespace

@@ -8,8 +8,6 @@ namespace {
 
 /// The most entries that a leader has in flight. More would only make them smaller.
 constexpr std::size_t entries_in_flight_max = 4;
-/// How often a shard checks whether the others have applied their entries.
-constexpr auto unapplied_pause = std::chrono::milliseconds(10);
 
 }  // namespace
 
@@ -19,11 +17,7 @@ bool Batcher::may_propose() const {
   if (intake_.pending.empty() && !ticker_.wants_tick && !receivers_.has_woken()) return false;
   if (replica_.persistence == Persistence::memory) return true;
   if (services_.writer.is_retrying() || replica_.machine->over_budget()) return false;
-  if (replica_.log.bytes().value() > limits::unapplied_shard_bytes_max) return false;
-  if (services_.storage.unapplied_bytes.value() > limits::unapplied_node_bytes_max) {
-    services_.strand.arm(services_.context.now + unapplied_pause);
-    return false;
-  }
+  if (replica_.has_too_much_unapplied()) return false;
   if (replica_.persistence == Persistence::interval)
     return !replica_.is_opening() && !replica_.unsaved.holds_entries;
   const port::Consensus* group = replica_.group;

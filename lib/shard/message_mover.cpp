@@ -1,6 +1,7 @@
 #include "shard/message_mover.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,6 +17,7 @@ namespace {
 
 /// The approximate size of a move in an entry, without its payload.
 constexpr std::size_t move_bytes = 512;
+constexpr auto arrive_timeout = std::chrono::seconds(5);
 
 /// How many of the first messages the target takes now. A redrive obeys its limits (S39); dead letters do not
 /// (S38).
@@ -52,24 +54,26 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
 }
 
 /// `after`: the transfer number of the message before it in its batch; 0 for the first.
-std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after) {
+std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
+                                            Scope scope) {
   std::string note;
   engine::encode_row(message.row.note, note);
-  return make_command(engine::Arrive{.queue = message.key.target,
-                                     .id = message.row.id,
-                                     .from = message.key.queue,
-                                     .transfer = message.key.transfer,
-                                     .after = after,
-                                     .payload = message.payload.bytes.bytes(),
-                                     .own = &message.payload.bytes,
-                                     .counted_bytes = message.row.counted_bytes,
-                                     .priority = message.row.priority,
-                                     .attempt = message.row.attempt,
-                                     .first_sent = message.row.first_sent,
-                                     .time_to_live_ms = message.row.time_to_live_ms,
-                                     .redriven = message.row.redriven,
-                                     .group_id = as_bytes(message.row.group),
-                                     .note = as_bytes(note)});
+  return std::make_shared<CommandRequest>(scope,
+                                          engine::Arrive{.queue = message.key.target,
+                                                         .id = message.row.id,
+                                                         .from = message.key.queue,
+                                                         .transfer = message.key.transfer,
+                                                         .after = after,
+                                                         .payload = message.payload.bytes.bytes(),
+                                                         .own = &message.payload.bytes,
+                                                         .counted_bytes = message.row.counted_bytes,
+                                                         .priority = message.row.priority,
+                                                         .attempt = message.row.attempt,
+                                                         .first_sent = message.row.first_sent,
+                                                         .time_to_live_ms = message.row.time_to_live_ms,
+                                                         .redriven = message.row.redriven,
+                                                         .group_id = as_bytes(message.row.group),
+                                                         .note = as_bytes(note)});
 }
 
 bool takes_moves(const ShardRunner& target) {
@@ -96,7 +100,7 @@ void propose_arrivals(ShardRunner& target, ShardId source, const std::vector<eng
       reply(message.key, std::nullopt);
       continue;
     }
-    const auto arrive = make_arrive(message, std::exchange(previous, message.key.transfer));
+    const auto arrive = make_arrive(message, std::exchange(previous, message.key.transfer), Scope::internal);
     arrive->on_outcome = [reply, key = message.key](const CommandRequest& ended) {
       reply(key, was_applied(ended) ? std::optional(ended.reply.code) : std::nullopt);
     };
@@ -142,8 +146,9 @@ void MessageMover::prepare(MoveChain chain) {
   Messages messages = replica_.queues->moving(chain.queue, chain.target, limits::moves_max);
   if (shard_.stop_if_damaged()) return;
   if (messages.empty()) return chains_.remove(chain);
+  if (context_.life.are_moves_paused) return chains_.put_off(chain, context_.now + limits::redrive_pause);
   const Placement placement(context_, shard_.view);
-  const QueuePlace* const place = shard_.view.catalog().queues.find(chain.target);
+  const QueuePlace* const place = shard_.view.catalog().queues.find(engine::queue_of(chain.target));
   // A catalog that is corrupt or behind does not prove that the target was deleted.
   const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target);
   chains_.put_off(chain, is_unknown ? context_.now + limits::redrive_pause : context_.now);
@@ -151,7 +156,18 @@ void MessageMover::prepare(MoveChain chain) {
   if (place == nullptr) return refuse(messages, errc::queue_deleted);
   if (!placement.reaches(replica_, *place)) return refuse(messages, errc::not_supported);
 
-  batch_ = {.held = {}, .target = place->shard, .held_until = {}, .in_flight = 1, .returning = {}};
+  const bool is_routed = context_.is_spread() || place->spread != nullptr;
+  batch_ = {.held = {},
+            .target = place->shard,
+            .is_routed = is_routed,
+            .held_until = {},
+            .in_flight = 1,
+            .returning = {}};
+  if (is_routed) {  // the target's replies tell what fits
+    const std::size_t offered =
+        is_of_stopped_redrive(*replica_.queues, messages.front()) ? 0 : messages.size();
+    return hold(chain, std::move(messages), offered);
+  }
   const auto count = [messages](ShardRunner& target) {
     return takes_moves(target) ? std::optional(count_fitting(*target.replica.queues, messages))
                                : std::nullopt;
@@ -200,7 +216,31 @@ void MessageMover::fetch_and_offer() {
       }));
 }
 
+/// The first message of a batch goes alone. A target that has nothing of the chain yet would accept a later
+/// one in its place, and then take the first for a duplicate. `after` is its number, once it has arrived.
+void MessageMover::offer_routed(Messages messages, std::uint64_t after) {
+  Messages later;
+  if (after == 0) later.assign(messages.begin() + 1, messages.end());
+  messages.resize(messages.size() - later.size());
+  for (const auto& message : messages) {
+    const auto arrive = make_arrive(message, std::exchange(after, message.key.transfer), Scope::queue);
+    arrive->shard = batch_.target;
+    arrive->deadline = context_.now + arrive_timeout;
+    shard_.call(arrive, unless_reset([this, key = message.key, later](const Request& ended) {
+                  // A target that does not know the queue may not have been told of it yet. The catalog
+                  // decides.
+                  const errc code = ended.error.code;
+                  const bool is_final =
+                      code == errc::ok || code == errc::queue_full || code == errc::not_supported;
+                  answered(key, is_final ? std::optional(code) : std::nullopt);
+                  if (code == errc::ok && !later.empty()) return offer_routed(later, key.transfer);
+                  batch_.in_flight -= later.size();
+                }));
+  }
+}
+
 void MessageMover::offer(Messages messages) {
+  if (batch_.is_routed) return offer_routed(std::move(messages), 0);
   OnArrived arrived = unless_reset(
       [this](const engine::MovingRow::Key& key, std::optional<errc> code) { answered(key, code); });
   shard_.tell(batch_.target,
@@ -209,6 +249,8 @@ void MessageMover::offer(Messages messages) {
 }
 
 void MessageMover::answered(const engine::MovingRow::Key& key, std::optional<errc> code) {
+  if (context_.life.are_moves_paused)
+    code.reset();  // a backup may have pinned the target without the message
   const auto returning = code ? std::exchange(batch_.returning, std::nullopt) : std::nullopt;
   if (returning && code == errc::queue_full) {
     confirm(key, *code);

@@ -2,6 +2,9 @@
 // Moves messages between shards (S41). What a shard has set aside is proposed to the target as `Arrive`, and
 // the answer to the source as `Moved`. Both can be repeated, so a crash in between does no harm.
 //
+// Between the shards of a root these are messages from strand to strand. To or from a spread shard they are
+// calls.
+//
 // Each shard has one batch of one chain in flight, and the chains take turns. The messages of a stopped
 // redrive return only after the target has said that it does not have them: after a crash it might.
 
@@ -37,6 +40,8 @@ class MessageMover {
     /// They are offered to `target` once the source's entry `held_until` is durable.
     Messages held;
     ShardId target;
+    /// The target is reached by calls.
+    bool is_routed = false;
     LogIndex held_until;
     /// How many questions to the target, or offered messages, have not ended.
     std::size_t in_flight = 0;
@@ -53,6 +58,7 @@ class MessageMover {
   void hold(MoveChain chain, Messages messages, std::optional<std::size_t> fitting);
   void fetch_and_offer();
   void offer(Messages messages);
+  void offer_routed(Messages messages, std::uint64_t after);
   void answered(const engine::MovingRow::Key& key, std::optional<errc> code);
   void refuse(const Messages& messages, errc code);
   void confirm(const engine::MovingRow::Key& key, errc code);

@@ -5,15 +5,20 @@
 namespace peerq::node {
 
 bool NodeView::refresh() {
-  const std::uint64_t version = board_.version();
+  const StatusBoard* const root = context_.is_spread() ? context_.spread->root.get() : nullptr;
+  const std::uint64_t version = board_.version() + (root != nullptr ? root->version() : 0);
   if (std::exchange(version_, version) == version) return false;
   others_ = board_.all();
+  if (root == nullptr) return true;
+  others_[catalog_shard.value] = root->get(catalog_shard);
+  root_data_ = root->get(data_shard);
   return true;
 }
 
 void NodeView::publish() {
   if (const Role role = own_role(); role != own_.role) {
     if (role.serves_both && !own_.role.serves_both) ++own_.activations;
+    if (role.leader != PeerId() && std::exchange(own_.led_term, role.term) != role.term) ++own_.elections;
     edit().role = role;
     own_.stopped = replica_.stopped;
   }
@@ -21,7 +26,9 @@ void NodeView::publish() {
   if (!is_edited_ && !has_new_raft_) return;
   board_.publish(replica_.id, own_);
   has_new_raft_ = false;
-  if (std::exchange(is_edited_, false)) context_.life.wake_all();
+  if (!std::exchange(is_edited_, false)) return;
+  context_.life.wake_all();
+  board_.notify();
 }
 
 Role NodeView::own_role() const {
@@ -65,7 +72,7 @@ void NodeView::update_raft() {
 /// A stopped shard does not learn of new leaders, so the other shard's is used.
 PeerId NodeView::active_leader() const {
   if (serves_both()) return context_.self;
-  const Role informed = role(is_stopped(data_shard) ? catalog_shard : data_shard);
+  const Role informed = role(is_stopped(data_shard) ? led_together().front() : data_shard);
   return informed.is_stopped() || informed.leader == context_.self ? PeerId() : informed.leader;
 }
 

@@ -4,6 +4,8 @@
 // A shard publishes at the end of a step, before its messages are delivered and its requests are completed.
 // It reads the others' after it has emptied its mailbox. So a request or a message never meets a status that
 // is older than what caused it.
+//
+// A spread shard sees the catalog of its peer's root in place of one of its own.
 
 #include <array>
 #include <cstdint>
@@ -47,6 +49,17 @@ class NodeView {
   Role role(ShardId shard) const { return shard == replica_.id ? own_role() : (*this)[shard].role; }
   const RaftStatus& raft(ShardId shard) const noexcept { return *(*this)[shard].raft; }
   const CatalogView& catalog() const noexcept { return *(*this)[catalog_shard].catalog; }
+  /// The data shard of the root, which has the open sessions.
+  const ShardStatus& root_data() const noexcept {
+    return context_.is_spread() ? *root_data_ : (*this)[data_shard];
+  }
+  const SharedMap<SessionId, SessionInfo>& sessions() const noexcept { return root_data().sessions; }
+  /// For a spread shard: its row in the shard map, or null.
+  const engine::ShardPlace* place() const noexcept { return catalog().shards->find(context_.spread->shard); }
+  /// The replicated shards that have one leader, including this one.
+  std::span<const ShardId> led_together() const noexcept {
+    return std::span(leader_shards).last(context_.is_spread() ? 1 : leader_shards.size());
+  }
 
   bool serves(ShardId shard) const noexcept {
     return shard == replica_.id ? replica_.serves : (*this)[shard].role.serves;
@@ -54,7 +67,10 @@ class NodeView {
   bool is_stopped(ShardId shard) const noexcept {
     return shard == replica_.id ? replica_.is_stopped() : (*this)[shard].role.is_stopped();
   }
-  bool serves_both() const noexcept { return serves(catalog_shard) && serves(data_shard); }
+  /// Whether this peer serves all shards of `led_together`.
+  bool serves_both() const noexcept {
+    return (context_.is_spread() || serves(catalog_shard)) && serves(data_shard);
+  }
   bool can_lead() const noexcept { return !is_stopped(catalog_shard) && !is_stopped(data_shard); }
   /// Whether logins and rights can be checked here.
   bool knows_access() const { return role(catalog_shard).covers_access; }
@@ -72,6 +88,7 @@ class NodeView {
   ShardStatus own_;
   /// By shard id, and the version of the board that they have at least.
   StatusBoard::Statuses others_ = board_.all();
+  std::shared_ptr<const ShardStatus> root_data_ = std::make_shared<const ShardStatus>();
   std::uint64_t version_ = 0;
   bool is_edited_ = true;
   bool has_new_raft_ = false;

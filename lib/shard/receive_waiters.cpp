@@ -46,7 +46,7 @@ std::optional<Error> ReceiveWaiters::admit(const Receive& receive) {
   });
   if (!is_single && (!are_known || replica_.machine->damage() != errc::ok)) return Error(errc::queue_deleted);
   const bool may_be_stale = !may_wait && !replica_.may_read_for(*receive);
-  if (can_get_some || may_be_stale || (is_single && is_repeated(*receive))) {
+  if (can_get_some || may_be_stale || (is_single && is_repeated(receive->queue, receive->attempt_id))) {
     propose(receive);
   } else if (may_wait) {
     receive->visit_queues([this](QueueId queue) { wake(queue); });
@@ -65,11 +65,16 @@ bool ReceiveWaiters::can_get(QueueId queue) {
   return available(queue, {}, ahead + 1).groups > ahead;
 }
 
-/// Whether its attempt id has leases, or may have once the entries in flight are applied (S21).
-bool ReceiveWaiters::is_repeated(const ReceiveRequest& receive) const {
-  if (receive.attempt_id.empty()) return false;
-  return replica_.queues->remembers(receive.queue, receive.attempt_id) ||
-         intake_.attempts.has(receive.queue, receive.attempt_id);
+std::uint64_t ReceiveWaiters::unclaimed(QueueId queue, bool counts_due) {
+  constexpr std::size_t groups_counted_max = 64;
+  const Available left = available(queue, {}, groups_counted_max);
+  const std::uint64_t count = is_fifo(queue) ? std::min(left.messages, left.groups) : left.messages;
+  return count == 0 && counts_due && ticker_.due_at() <= context_.now ? 1 : count;
+}
+
+bool ReceiveWaiters::is_repeated(QueueId queue, std::string_view attempt_id) const {
+  return !attempt_id.empty() && (replica_.queues->remembers(queue, attempt_id) ||
+                                 intake_.attempts.has(queue, std::string(attempt_id)));
 }
 
 void ReceiveWaiters::propose(const Receive& receive) {

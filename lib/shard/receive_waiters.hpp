@@ -32,6 +32,12 @@ class ReceiveWaiters {
   /// it.
   std::optional<Error> admit(const Receive& receive);
 
+  /// How many messages, or groups of a FIFO queue, are deliverable and not promised to a waiter. With
+  /// `counts_due` it is at least 1 if the next entry may make some deliverable.
+  std::uint64_t unclaimed(QueueId queue, bool counts_due);
+  /// Whether the attempt id has leases, or may have once the entries in flight are applied (S21).
+  bool is_repeated(QueueId queue, std::string_view attempt_id) const;
+
   /// The queue may have messages for its waiters.
   void wake(QueueId queue);
   bool has_woken() const noexcept { return !woken_.empty(); }
@@ -58,7 +64,6 @@ class ReceiveWaiters {
 
  private:
   bool can_get(QueueId queue);
-  bool is_repeated(const ReceiveRequest& receive) const;
   bool is_fifo(QueueId queue) const;
   Available promised_on(QueueId queue) const;
   Available available(QueueId queue, Available sent, std::size_t receivers) const;

@@ -126,6 +126,14 @@ bool Replica::can_apply() const {
   return group == nullptr || serves || !machine->over_budget();
 }
 
+/// Shards without a majority may hold the node's whole limit for long, so every shard can have a little.
+bool Replica::has_too_much_unapplied() const {
+  const std::uint64_t own = log.bytes().value();
+  if (own > limits::unapplied_shard_bytes_max) return true;
+  return own > limits::unapplied_node_bytes_max / limits::shards_max &&
+         services_.storage.unapplied_bytes.value() > limits::unapplied_node_bytes_max;
+}
+
 Result<engine::EntryView> Replica::decode(const SharedBytes& bytes) { return decoder_->decode(bytes); }
 
 Result<void> Replica::apply(const InFlightEntry& entry, const engine::EntryView* view) {

@@ -99,6 +99,10 @@ struct RaftState {
   PeerTable peers;
   /// The shard's `RaftStatus` is to be published at the end of the step.
   bool has_news = false;
+  /// See `IdleTimers`.
+  bool is_idle = false;
+  /// An entry that every member is known to have.
+  LogIndex replicated;
   /// The newest entry version that all peers read. It only rises.
   std::uint16_t entry_version = 0;
   /// Records to read from the log for followers.
@@ -153,6 +157,8 @@ class Replica {
 
   /// Whether the next entry is committed and nothing holds it back.
   bool can_apply() const;
+  /// Whether the shard should take no more entries until it has applied some.
+  bool has_too_much_unapplied() const;
   /// Decodes an entry of commands. The view is valid until the next call.
   Result<engine::EntryView> decode(const SharedBytes& bytes);
   /// Applies an entry of commands, or passes another one if `view` is null. Sets `effects`.

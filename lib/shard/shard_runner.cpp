@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "node/certain_task.hpp"
+#include "node/monitoring/meters.hpp"
 #include "node/replies.hpp"
 #include "shard/cold_payloads.hpp"
 
@@ -50,6 +51,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       receivers(services.context, access, replica, intake, ticker),
       senders(services.context, replica, intake),
       outcomes(services.context, replica),
+      watchers(services.context, replica, receivers),
       batcher(services, replica, intake, ticker, receivers, guard),
       resolver(services.context, replica, intake),
       pacer(*services.context.clock),
@@ -62,6 +64,17 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
   }
   services.storage.waiting_bytes.watch(intake.pending.bytes());
   services.storage.waiting_bytes.watch(senders.bytes());
+}
+
+void ShardRunner::call(const RequestPointer& request, UniqueFunction<void(const Request&)> then) {
+  Strand& strand = services.strand;
+  request->inline_done = true;
+  request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), request,
+                      then = std::move(then)](Request&) mutable {
+    if (const auto alive = weak.lock())
+      strand.post(Task([request, then = std::move(then)]() mutable { then(*request); }));
+  };
+  context_.forwards.emplace_back(OutboundCall{request});
 }
 
 port::EntryType ShardRunner::apply_next() {
@@ -80,6 +93,8 @@ port::EntryType ShardRunner::apply_next() {
     return entry.type;
   }
   if (entry.type != port::EntryType::command) return entry.type;
+  if (replica.persistence == Persistence::durable && !entry.requests.empty() && context_.meters != nullptr)
+    context_.meters->commit_latency.observe(context_.now - entry.stamped_at);
 
   engine::Effects& effects = replica.effects;
   PEERQ_ASSERT(entry.requests.empty() || effects.replies.size() == entry.requests.size());
@@ -117,17 +132,20 @@ Result<void> ShardRunner::apply(const InFlightEntry& entry) {
 
 void ShardRunner::wake_after_entry() {
   const engine::Effects& effects = replica.effects;
+  for (const QueueId queue : effects.ready) watchers.wake(queue);
   for (const QueueId queue : effects.room) senders.wake(queue);
   for (const MessageId message : effects.outcomes) outcomes.wake(message);
   for (const QueueId queue : effects.deleted) {
     receivers.queue_deleted(queue);
     senders.queue_deleted(queue);
+    watchers.queue_deleted(queue);
   }
   resolver.note_applied();
   report_events(replica, *context_.observer);
 }
 
 void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
+  operations += reply.items.size() + reply.grants.size();
   if (auto* send = request->as<SendRequest>()) senders.release(*send);
   // Its deadline has passed, and another thread may be reading it. Nobody reads the reply of a failed
   // receive.
@@ -216,7 +234,8 @@ void ShardRunner::cancel(const RequestPointer& request) {
   if (request->stage == Stage::pending) return remove_pending(request, errc::cancelled);
   if (const auto* receive = request->as<ReceiveRequest>()) return receivers.cancel(*receive);
   if (const auto* send = request->as<SendRequest>()) return senders.end(*send, errc::cancelled);
-  outcomes.end(request->get<QueryRequest>(), errc::cancelled);
+  const auto& query = request->get<QueryRequest>();
+  asks(query, port::Question::outcome) ? outcomes.end(query, errc::cancelled) : watchers.cancel(query);
 }
 
 void ShardRunner::remove_pending(const RequestPointer& request, errc code) {
@@ -255,7 +274,7 @@ std::size_t ShardRunner::expire_admitted() {
 SteadyTime ShardRunner::next_deadline() {
   if (replica.is_stopped() || !replica.serves) return SteadyTime::never();
   return std::min({receivers.next_deadline(), senders.next_deadline(), outcomes.next_deadline(),
-                   ticker.next_deadline(), resolver.next_deadline()});
+                   watchers.next_deadline(), ticker.next_deadline(), resolver.next_deadline()});
 }
 
 void ShardRunner::begin_serving() {
@@ -306,6 +325,7 @@ std::vector<RequestPointer> ShardRunner::take_waiting() {
   std::vector<RequestPointer> all;
   for (auto& receive : receivers.take_all()) all.push_back(std::move(receive));
   for (auto& query : outcomes.take_all()) all.push_back(std::move(query));
+  for (auto& query : watchers.take_all()) all.push_back(std::move(query));
   for (auto& send : senders.take_all()) all.push_back(std::move(send));
   return all;
 }

@@ -2,14 +2,15 @@
 // Runs one shard: its replica, the requests that wait on it, and the replies of its entries.
 //
 // A runner has its own strand. It reads other shards only through its `NodeView`, and acts on them only by
-// `tell` and `ask`. What it cannot finish by itself it hands back through `Results`. Each of its requests is
-// in exactly one place: pending, waiting, or in an unapplied entry.
+// `tell`, `ask` and `call`. What it cannot finish by itself it hands back through `Results`. Each of its
+// requests is in exactly one place: pending, waiting, or in an unapplied entry.
 
 #include <map>
 #include <memory>
 #include <utility>
 #include <vector>
 
+#include "shard/availability_watchers.hpp"
 #include "shard/batcher.hpp"
 #include "shard/blocked_senders.hpp"
 #include "shard/outcome_waiters.hpp"
@@ -52,6 +53,10 @@ class ShardRunner {
     });
   }
 
+  /// After this step, submits the request like any caller of this peer, so that it reaches the leader of any
+  /// shard. Then calls `then` on this strand, unless the node has ended.
+  void call(const RequestPointer& request, UniqueFunction<void(const Request&)> then);
+
   /// Applies the next entry, which `Replica::can_apply` must allow, and answers its requests. Returns its
   /// type.
   port::EntryType apply_next();
@@ -92,10 +97,13 @@ class ShardRunner {
   ReceiveWaiters receivers;
   BlockedSenders senders;
   OutcomeWaiters outcomes;
+  AvailabilityWatchers watchers;
   Batcher batcher;
   ScheduleResolver resolver;
   SendPacer pacer;
   std::map<SessionId, SessionUse> sessions;
+  /// How many messages the requests that this peer has answered have sent, received or settled.
+  std::uint64_t operations = 0;
 
  private:
   Result<void> apply(const InFlightEntry& entry);

@@ -4,10 +4,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -94,12 +96,21 @@ struct QueuePlace {
   ShardId shard;
   /// 0 = all peers.
   PeerId home;
+  /// Of a spread queue: some version of its configuration. Only its fixed fields may be used.
+  std::shared_ptr<const engine::QueueConfig> spread = nullptr;
+
+  std::size_t parts() const noexcept { return spread != nullptr ? spread->shards.size() : 1; }
 };
 
 /// The queues, users and desired members, as of one entry of the catalog.
 struct CatalogView {
+  /// Whether the queue, or that of which it is a part, has been created and deleted.
+  bool has_deleted(QueueId queue) const noexcept {
+    return engine::is_assigned(queue, next_queue) && !queues.contains(engine::queue_of(queue));
+  }
+
   SharedMap<QueueId, QueuePlace> queues;
-  /// No queue has this id or a greater one yet.
+  /// See `engine::is_assigned`.
   QueueId next_queue;
   std::shared_ptr<const port::Permissions> permissions = std::make_shared<port::Permissions>();
   /// Rises whenever a user may have lost a right.
@@ -108,6 +119,7 @@ struct CatalogView {
   std::vector<engine::MemberInfo> members;
   /// Rises whenever the desired or the actual members may have changed.
   std::uint64_t members_version = 0;
+  std::shared_ptr<const engine::ShardMap> shards = std::make_shared<engine::ShardMap>();
 };
 
 /// An open session (S18).
@@ -122,6 +134,9 @@ struct ShardStatus {
   Error stopped;
   /// How often `Role::serves_both` has become true, for a reader that has missed its being false.
   std::uint64_t activations = 0;
+  /// In how many terms this replica has seen a leader, and the last of them.
+  std::uint64_t elections = 0;
+  Term led_term;
   /// Null if no other peer has the shard.
   std::shared_ptr<const RaftStatus> raft;
   /// Of the catalog.
@@ -146,6 +161,12 @@ class StatusBoard {
     statuses_[shard.value].swap(published);
     version_.fetch_add(1, std::memory_order_release);
   }
+  /// `observer` is called on a shard's strand after it has published a change other than of its `RaftStatus`.
+  /// It must only post. Set it before the node starts.
+  void observe(std::function<void()> observer) { observer_ = std::move(observer); }
+  void notify() const {
+    if (observer_) observer_();
+  }
   std::shared_ptr<const ShardStatus> get(ShardId shard) const {
     const std::lock_guard lock(mutex_);
     return statuses_[shard.value];
@@ -161,6 +182,7 @@ class StatusBoard {
  private:
   mutable std::mutex mutex_;
   Statuses statuses_;
+  std::function<void()> observer_;
   std::atomic<std::uint64_t> version_{1};
 };
 

@@ -24,6 +24,13 @@ class SharedMap {
     return found == node->items.end() ? nullptr : &found->second;
   }
   bool contains(Key key) const noexcept { return find(key) != nullptr; }
+  /// True only if neither has changed since one was copied from the other.
+  bool is_copy_of(const SharedMap& other) const noexcept { return root_ == other.root_; }
+  /// Calls `visit` with each key, in no particular order.
+  template <class Visit>
+  void visit_keys(Visit visit) const {
+    visit_below(root_.get(), visit);
+  }
 
   void set(Key key, Value value) { bucket_without(key).emplace_back(key, std::move(value)); }
   void erase(Key key) {
@@ -44,6 +51,13 @@ class SharedMap {
   static std::size_t slot(Key key, int level) noexcept {
     const std::uint64_t hash = key.value * 0x9e37'79b9'7f4a'7c15;
     return (hash << (level * bits)) >> (64 - bits);
+  }
+
+  template <class Visit>
+  static void visit_below(const Node* node, Visit& visit) {
+    if (node == nullptr) return;
+    for (const auto& child : node->children) visit_below(child.get(), visit);
+    for (const Item& item : node->items) visit(item.first);
   }
 
   /// Replaces the path to the key's bucket by a copy, and removes the key from it.

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -80,6 +81,8 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system) co
   if (!found_format) return found_format.error();
   DirectoryStatus out;
   out.free_bytes = facts->free_bytes;
+  if (struct statvfs disk{}; statvfs(nearest.c_str(), &disk) == 0)
+    out.disk_size = std::uint64_t{disk.f_blocks} * disk.f_frsize;
   out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
   if (out.format > directory_format) {

@@ -28,8 +28,9 @@ struct DirectoryStatus {
   /// The number in FORMAT; 0 if there is none.
   std::uint32_t format = 0;
   bool complete() const noexcept { return format != 0; }
-  /// The free space of the file system.
+  /// The free space of the file system, and its size or 0 if that is unknown.
   std::uint64_t free_bytes = 0;
+  std::uint64_t disk_size = 0;
   bool is_on_fuse = false;
 };
 

@@ -18,6 +18,8 @@
 #include "storage/lmdb/lmdb_version.hpp"
 #include "storage/log/lmdb_log.hpp"
 #include "storage/machines/store_machines.hpp"
+#include "storage/shrink/store_shrinker.hpp"
+#include "storage/space_plan.hpp"
 #include "storage/state/lmdb_state.hpp"
 #include "storage/tables/delta_budget.hpp"
 
@@ -25,13 +27,6 @@ namespace peerq::storage {
 
 namespace {
 
-/// The log reserve is measured in pages, because a commit writes whole pages however little it changes.
-constexpr std::uint64_t log_reserve_pages_max = 1024;
-constexpr std::uint64_t log_reserve_pages_min = 64;
-/// The smallest limit that holds both reserves and some messages: 1 MiB with pages of 4 KiB.
-constexpr std::uint64_t limit_pages_min = 256;
-/// The journal may take the capacity of the directory divided by this.
-constexpr std::uint64_t journal_divisor = 16;
 /// The most quarantined copies in a directory. This many suggest that the disk is faulty.
 constexpr int damaged_copies_max = 3;
 /// Enough for an empty journal and a new FORMAT.
@@ -56,10 +51,14 @@ Result<void> reserve_upgrade_space(const DataDirectory& directory) {
 /// The port::Store over an open data directory.
 class DirectoryStore final : public port::Store {
  public:
-  DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps)
+  DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps,
+                 std::unique_ptr<DiskShare::Member> share, std::shared_ptr<DeltaShare> memory)
       : directory_(options.directory),
         maps_(std::move(maps)),
-        space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {}
+        memory_(std::move(memory)),
+        space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {
+    space_->set_share(std::move(share));
+  }
   DirectoryStore(const DirectoryStore&) = delete;
   DirectoryStore& operator=(const DirectoryStore&) = delete;
   ~DirectoryStore() override {
@@ -67,6 +66,7 @@ class DirectoryStore final : public port::Store {
     // destroyed without it must release the directory at once. The next open recovers what stays in the
     // journal.
     if (machines_ != nullptr && budget_->total() == 0) (void)journal_->close(JournalLog::Closing::quickly);
+    space_->set_share(nullptr);
   }
 
   Result<void> open(const port::StoreOptions& options, const DirectoryStatus& facts, port::Entropy& entropy,
@@ -97,8 +97,16 @@ class DirectoryStore final : public port::Store {
   Result<void> strip(ShardId shard) override { return machines_->strip(shard); }
   Result<std::string> set_aside(port::Look look) override;
 
+  port::StoreSurplus surplus() override { return shrinker_->surplus(); }
+  void begin_shrink() override { shrinker_->begin(); }
+  Result<port::ShrinkProgress> shrink() override {
+    const std::unique_lock lock(quarantining_, std::try_to_lock);
+    return lock ? shrinker_->step() : port::ShrinkProgress::blocked;
+  }
+  bool claim_room(std::uint64_t bytes) override { return space_->claim_sends(bytes); }
+
  private:
-  std::uint64_t plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
+  SpacePlan allocate_space(const port::StoreOptions& options, std::uint64_t disk_bytes, Observer& observer);
   Result<void> open_environments(std::uint32_t format, std::shared_ptr<void> lock);
   Result<void> find_identity(const port::StoreOptions& options, std::uint32_t format, port::Entropy& entropy);
   Result<void> create(const port::StoreOptions& options, port::Entropy& entropy);
@@ -107,6 +115,7 @@ class DirectoryStore final : public port::Store {
 
   DataDirectory directory_;
   MapPlan maps_;
+  const std::shared_ptr<DeltaShare> memory_;
   /// Shared with copiers, which may outlive the store.
   std::shared_ptr<DiskSpace> space_;
   /// Created once the page size is known.
@@ -117,6 +126,9 @@ class DirectoryStore final : public port::Store {
   std::unique_ptr<JournalLog> journal_;
   port::Identity identity_;
   std::unique_ptr<StoreMachines> machines_;
+  std::unique_ptr<StoreShrinker> shrinker_;
+  /// Held while corrupt files are copied as they are, which a truncation would break.
+  std::mutex quarantining_;
 };
 
 std::string DirectoryStore::capacity_limit() {
@@ -149,39 +161,22 @@ Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared
   return {};
 }
 
-/// Sizes the reserves and the checkpoints. A file keeps the page size of the machine that created it.
-/// Returns the size up to which the journal may grow.
-std::uint64_t DirectoryStore::plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
+/// Allocates the reserves and sizes the checkpoints. A file keeps the page size of the machine that created
+/// it.
+SpacePlan DirectoryStore::allocate_space(const port::StoreOptions& options, std::uint64_t disk_bytes,
                                          Observer& observer) {
-  const std::uint64_t log_page = log_->environment()->page_size();
-  const std::uint64_t state_page = state_->environment()->page_size();
-  const std::uint64_t page = std::max(log_page, state_page);
-  const std::uint64_t limit =
-      options.max_disk_bytes == 0 ? 0 : std::max(options.max_disk_bytes, limit_pages_min * page);
-  if (limit != options.max_disk_bytes) {
+  const PageSizes pages{log_->environment()->page_size(), state_->environment()->page_size()};
+  const SpacePlan plan = plan_space(options, disk_bytes, maps_, pages);
+  if (plan.space.max_bytes != options.max_disk_bytes) {
     observer.log(LogLevel::warning,
                  fmt::format("{}: max_disk_bytes raised from {} to {}, the minimum with pages of {} KiB",
-                             directory_.path(), options.max_disk_bytes, limit, page >> 10));
+                             directory_.path(), options.max_disk_bytes, plan.space.max_bytes,
+                             std::max(pages.log, pages.state) >> 10));
   }
-  std::uint64_t capacity = disk_bytes;
-  for (const std::uint64_t most : {limit, maps_.state.max_bytes}) {
-    if (most != 0) capacity = std::min(capacity, most);
-  }
-  const DeltaLimits limits = DeltaLimits::of(options.memory_budget, capacity, state_page);
-  const std::uint64_t log_reserve =
-      std::clamp(capacity / 8, log_reserve_pages_min * log_page, log_reserve_pages_max * log_page);
-  space_->allocate_reserve({.max_bytes = limit,
-                            .log_reserve = log_reserve,
-                            .state_reserve = limits.freeze_bytes,
-                            .log_max_bytes = maps_.log.max_bytes,
-                            .state_max_bytes = maps_.state.max_bytes,
-                            .log_page_size = log_page},
-                           directory_.path() + "/RESERVE");
-  budget_ =
-      std::make_unique<DeltaBudget>(limits, [this] { return space_->available_bytes(DataFile::state); });
-  // Where blocks cannot be allocated ahead, only the reserve guarantees space for the journal's records.
-  return std::min(capacity / journal_divisor,
-                  space_->is_in_place(DataFile::log) ? journal_size_max : log_reserve / 4);
+  space_->allocate_reserve(plan.space, directory_.path() + "/RESERVE");
+  budget_ = std::make_unique<DeltaBudget>(
+      plan.deltas, [this] { return space_->available_bytes(DataFile::state); }, memory_);
+  return plan;
 }
 
 Result<void> DirectoryStore::open_journal(std::uint64_t size_limit, Observer& observer) {
@@ -232,7 +227,11 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
     opened = open_environments(facts.format, *lock);
   }
   if (!opened) return opened;
-  const std::uint64_t journal_limit = plan_space(options, disk_bytes, observer);
+  const SpacePlan plan = allocate_space(options, disk_bytes, observer);
+  // Where blocks cannot be allocated ahead, only the reserve guarantees space for the journal's records.
+  const std::uint64_t journal_limit = space_->is_in_place(DataFile::log)
+                                          ? plan.journal_limit
+                                          : std::min(plan.journal_limit, plan.space.log_reserve / 4);
   if (auto found = find_identity(options, facts.format, entropy); !found) return found;
   if (auto recovered = open_journal(journal_limit, observer); !recovered) return recovered;
   auto machines = StoreMachines::open({.log = journal_.get(),
@@ -240,10 +239,18 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                        .budget = budget_.get(),
                                        .first_queue = identity_.first_queue,
                                        .opens_damaged = options.opens_damaged,
+                                       .has_only_data = options.has_only_data,
                                        .place = directory_.path()});
   if (!machines) return std::move(machines).error();
   if (auto started = journal_->start(); !started) return started;
   machines_ = std::move(*machines);
+  shrinker_ =
+      std::make_unique<StoreShrinker>(StoreShrinker::Dependencies{.state = state_->environment().get(),
+                                                                  .log = log_->environment().get(),
+                                                                  .journal = journal_.get(),
+                                                                  .space = space_.get(),
+                                                                  .budget = budget_.get(),
+                                                                  .surplus_min = plan.surplus_min});
   return {};
 }
 
@@ -286,6 +293,7 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
 /// Quarantines a copy of the corrupt files. Needs twice their size: once for the copy, and once for the state
 /// that replaces them.
 Result<std::string> DirectoryStore::set_aside(port::Look look) {
+  const std::lock_guard lock(quarantining_);
   std::string place;
   for (int number = 1; number <= damaged_copies_max && place.empty(); ++number) {
     const std::string name = fmt::format("{}/damaged-{}", directory_.path(), number);
@@ -311,11 +319,32 @@ Result<std::string> DirectoryStore::set_aside(port::Look look) {
   return place;
 }
 
+/// Claims the store's reserves in the share, before anything is written. Null without a share.
+Result<std::unique_ptr<DiskShare::Member>> join_share(std::shared_ptr<DiskShare> share,
+                                                      const port::StoreOptions& options,
+                                                      const DirectoryStatus& facts, const MapPlan& maps) {
+  if (share == nullptr) return std::unique_ptr<DiskShare::Member>();
+  const auto page = static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+  const std::uint64_t disk_bytes = facts.free_bytes + DataDirectory(options.directory).data_bytes();
+  const DiskSpace::Options space = plan_space(options, disk_bytes, maps, {page, page}).space;
+  const std::uint64_t reserves = 2 * space.log_reserve + space.state_reserve;
+  auto member = DiskShare::Member::join(std::move(share), {.reserves = reserves,
+                                                           .limit = space.max_bytes,
+                                                           .disk_free = facts.free_bytes,
+                                                           .is_new = !facts.complete()});
+  if (member != nullptr) return member;
+  return Error(errc::storage_full,
+               fmt::format("{}: a new data directory needs {} KiB, which the node's other directories do not "
+                           "leave; free disk space or delete messages, or raise max_disk_bytes if it is set",
+                           options.directory, reserves / 1024));
+}
+
 }  // namespace
 
 Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
                                                 port::FileSystem& file_system, port::Entropy& entropy,
-                                                Observer& observer) {
+                                                Observer& observer, std::shared_ptr<DiskShare> share,
+                                                std::shared_ptr<DeltaShare> memory) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
@@ -324,19 +353,25 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const DataFileSizes sizes{
       file_size(directory.log_folder() + "/data.mdb") + 2 * file_size(journal_path(directory.log_folder())),
       file_size(directory.state_folder() + "/data.mdb")};
-  auto maps = plan_maps(sizes, options.max_disk_bytes);
+  const MapBounds bounds{.max_disk_bytes = options.max_disk_bytes,
+                         .disk_size = facts->disk_size,
+                         .is_one_of_many = options.has_only_data};
+  auto maps = plan_maps(sizes, bounds);
   // When address space is scarce, stores open one at a time, so that each sees what the others have mapped.
   static std::mutex limited_open;
   std::unique_lock open_lock(limited_open, std::defer_lock);
   if (maps && maps->is_limited()) {
     open_lock.lock();
-    maps = plan_maps(sizes, options.max_disk_bytes);
+    maps = plan_maps(sizes, bounds);
   }
   if (!maps) return std::move(maps).error();
+  auto member = join_share(std::move(share), options, *facts, *maps);
+  if (!member) return std::move(member).error();
   if (!facts->complete()) {
     if (auto made = directory.make(); !made) return std::move(made).error();
   }
-  auto store = std::make_unique<DirectoryStore>(options, file_system, std::move(*maps));
+  auto store = std::make_unique<DirectoryStore>(options, file_system, std::move(*maps), std::move(*member),
+                                                std::move(memory));
   if (auto opened = store->open(options, *facts, entropy, observer); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();

@@ -8,11 +8,18 @@
 #include "peerq/port/file_system.hpp"
 #include "peerq/port/observer.hpp"
 #include "peerq/port/store.hpp"
+#include "storage/disk/disk_share.hpp"
 
 namespace peerq::storage {
 
+struct DeltaShare;
+
 /// Opens the directory, creating it if it does not exist. `file_system` and `observer` must outlive the
 /// store.
+///
+/// Stores with the same `share` must have the same `max_disk_bytes`, and stay within it together. A new one
+/// gets storage_full if the others leave no room for its reserves; an existing one opens in any case. Stores
+/// with the same `memory` keep their deltas within it together.
 ///
 /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, corrupt: nothing was written, and the
 /// detail says what to do; node_failed.
@@ -20,6 +27,8 @@ namespace peerq::storage {
 /// **Thread** blocks on the disk.
 Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
                                                 port::FileSystem& file_system, port::Entropy& entropy,
-                                                Observer& observer);
+                                                Observer& observer,
+                                                std::shared_ptr<DiskShare> share = nullptr,
+                                                std::shared_ptr<DeltaShare> memory = nullptr);
 
 }  // namespace peerq::storage

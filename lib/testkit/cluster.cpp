@@ -14,8 +14,10 @@
 #include "peerq/base/assert.hpp"
 #include "remote/peer/peer_certificate.hpp"
 #include "replication/configuration.hpp"
+#include "testkit/counting_executor.hpp"
 #include "testkit/machine_of.hpp"
 #include "testkit/sim_network.hpp"
+#include "testkit/sim_replicas.hpp"
 
 namespace peerq::testkit {
 
@@ -65,6 +67,15 @@ port::PeerIdentity certificate_of(std::string name, std::optional<PeerId> peer =
   return out;
 }
 
+/// Counts the tasks of the root's executor as `tasks.root`, and those of the router and the replicas as
+/// `tasks.spread`.
+void count_tasks(detail::NodeDependencies& parts) {
+  parts.executor = std::make_shared<CountingExecutor>(parts.executor, parts.observer, "tasks.root");
+  parts.spread->make_executor = [make = parts.spread->make_executor, observer = parts.observer] {
+    return std::make_shared<CountingExecutor>(make(), observer, "tasks.spread");
+  };
+}
+
 /// The steps of `Node::open` after the store is open. `decorate` may wrap the parts of a peer.
 Result<Node> open_full_stack(detail::NodeDependencies parts, std::size_t peer,
                              std::shared_ptr<SimTransport> transport, port::Founding entrance,
@@ -80,7 +91,8 @@ Result<Node> open_full_stack(detail::NodeDependencies parts, std::size_t peer,
   decorate(parts);
   auto node = detail::assemble(std::move(parts));
   if (!node) return node;
-  if (auto serving = opening->serve(std::make_unique<CertificatesOnly>()); !serving) return serving.error();
+  if (auto serving = opening->serve(*node, std::make_unique<CertificatesOnly>()); !serving)
+    return serving.error();
   return node;
 }
 
@@ -93,6 +105,8 @@ struct SimCluster::Machine {
   std::shared_ptr<SeededEntropy> entropy;
   std::shared_ptr<RecordingObserver> observer = std::make_shared<RecordingObserver>();
   std::shared_ptr<SimExecutor> executor;
+  /// Stays empty without `spread`.
+  std::shared_ptr<SimReplicas> replicas;
   /// Null without `full_stack`.
   std::shared_ptr<SimTransport> transport;
   std::optional<Node> node;
@@ -109,6 +123,7 @@ struct SimCluster::Machine {
   void release() {
     ended.reset();
     transport.reset();
+    replicas->release_executors();
   }
 };
 
@@ -132,6 +147,8 @@ class SimCluster::Network final : public port::PeerNetwork {
 
   void send(PeerId peer, std::vector<port::PeerWord>&& words) override {
     const std::size_t to = peer.value - 1;
+    const auto is_lost = [&](const port::PeerWord& word) { return cluster_->is_lost_(from_, to, word); };
+    if (cluster_->is_lost_ && std::erase_if(words, is_lost) != 0 && words.empty()) return;
     if (!links_) return send_directly(to, std::move(words));
     cluster_->chunk_bytes_ -= inspect(to, words);
     links_->send(peer, std::move(words));
@@ -200,6 +217,7 @@ SimCluster::SimCluster(const SimClusterOptions& options)
     : options_(options),
       scheduler_(options.seed),
       network_(std::make_unique<SimNetwork>(scheduler_, options_.links)) {
+  PEERQ_ASSERT(options.full_stack || !options.spread);
   // Of its own, so that what else the seed decides does not depend on these clocks.
   std::mt19937_64 random(options.seed ^ 0xc10c'c10c);
   for (std::size_t i = 0; i < options.peers; ++i) {
@@ -212,6 +230,8 @@ SimCluster::SimCluster(const SimClusterOptions& options)
                                        Milliseconds(drawn) - options.calendar_error);
     machine->disk = std::make_unique<SimDisk>(scheduler_, options.disk);
     machine->entropy = std::make_shared<SeededEntropy>(options.seed * 31 + i);
+    machine->replicas =
+        std::make_shared<SimReplicas>(scheduler_, options, machine->clock->time(), machine->entropy);
   }
 }
 
@@ -279,6 +299,10 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.call_timeout = options_.node.call_timeout;
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
+  if (options_.spread) {
+    parts.spread = machine.replicas->start_process();
+    count_tasks(parts);
+  }
   const auto decorate = [&](detail::NodeDependencies& own) {
     own.network = std::make_shared<Network>(*this, peer, std::move(own.network));
     own.make_service = [&machine, router = std::move(own.make_service)](
@@ -350,6 +374,20 @@ void SimCluster::set_rate(std::size_t peer, std::uint64_t bytes_per_second) {
 
 std::uint64_t SimCluster::received_bytes(std::size_t peer) const { return network_->received_bytes(peer); }
 
+std::vector<port::ReplicaName> SimCluster::replicas(std::size_t peer) const {
+  return machines_.at(peer)->replicas->names();
+}
+
+SimDisk* SimCluster::replica_disk(std::size_t peer, port::ReplicaName replica) const {
+  return machines_.at(peer)->replicas->disk(replica);
+}
+
+void SimCluster::lose_replica(std::size_t peer, port::ReplicaName replica) {
+  PEERQ_ASSERT(!runs(peer));
+  machines_[peer]->release();
+  machines_[peer]->replicas->lose(replica);
+}
+
 void SimCluster::set_versions(std::size_t peer, const engine::EntryVersions& versions) {
   machines_.at(peer)->versions = versions;
 }
@@ -384,6 +422,7 @@ void SimCluster::lose(std::size_t peer) {
 void SimCluster::end(Machine& machine, bool loses_power) {
   // First, so that the calls that fail with the process are not answered over the network.
   if (machine.transport) machine.transport->crash(loses_power);
+  machine.replicas->end_process(loses_power);
   machine.executor->stop();
   ++machine.life;
   machine.ended = std::exchange(machine.node, std::nullopt);
@@ -394,6 +433,7 @@ void SimCluster::end(Machine& machine, bool loses_power) {
 void SimCluster::set_paused(std::size_t peer, bool paused) {
   if (!runs(peer)) return;
   machines_[peer]->executor->set_paused(paused);
+  machines_[peer]->replicas->set_paused(paused);
   if (machines_[peer]->transport) machines_[peer]->transport->set_frozen(paused);
 }
 

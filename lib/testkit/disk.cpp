@@ -135,12 +135,13 @@ class SimStore final : public port::Store {
     if (disk_->life == life_) disk_->open = false;
   }
 
-  Result<void> make_machines(bool opens_damaged) {
+  Result<void> make_machines(const port::StoreOptions& options) {
     auto machines = storage::StoreMachines::open({.log = &log_,
                                                   .state = &tables_,
                                                   .budget = &budget_,
                                                   .first_queue = identity().first_queue,
-                                                  .opens_damaged = opens_damaged,
+                                                  .opens_damaged = options.opens_damaged,
+                                                  .has_only_data = options.has_only_data,
                                                   .place = "the simulated disk"});
     if (!machines) return std::move(machines).error();
     machines_ = std::move(*machines);
@@ -220,7 +221,7 @@ Result<std::unique_ptr<port::Store>> SimDisk::open(const port::StoreOptions& opt
   if (state_->open) return Error(errc::data_dir_locked, "the simulated disk is already open");
   if (!state_->identity) create(*state_, options, entropy);
   auto store = std::make_unique<SimStore>(state_, options.memory_budget);
-  if (auto made = store->make_machines(options.opens_damaged); !made) return std::move(made).error();
+  if (auto made = store->make_machines(options); !made) return std::move(made).error();
   state_->open = true;
   return std::unique_ptr<port::Store>(std::move(store));
 }

@@ -59,6 +59,11 @@ struct Command {
     # openSession, with an idle time that is not the default.
     openIdleSession @33 :IdleSession;
     changeMembers @34 :ChangeMembers;
+    createPlacedQueue @35 :PlacedQueue;
+    changeShards @36 :ChangeShards;
+    addAccessKey @37 :AccessKey;
+    # Without the secret.
+    removeAccessKey @38 :AccessKey;
   }
 }
 
@@ -257,6 +262,12 @@ struct UserRights {
   pattern @2 :Text;
 }
 
+struct AccessKey {
+  user @0 :Text;
+  id @1 :Text;
+  secret @2 :Text;
+}
+
 struct ChangeMembers {
   # Of MemberVerb in engine/command.hpp.
   verb @0 :UInt8;
@@ -264,6 +275,7 @@ struct ChangeMembers {
   peer @2 :UInt64;
   address @3 :Text;
   present @4 :List(Member);
+  holdsShards @5 :Bool;
 
   struct Member {
     peer @0 :UInt64;
@@ -326,6 +338,8 @@ struct QueueOptions {
   deduplicationScope @40 :UInt8;
   # A peer's id.
   home @41 :UInt64;
+  # Of QueuePlacement in base/queue_options.hpp.
+  placement @42 :UInt8;
 
   struct Tag {
     key @0 :Text;
@@ -338,4 +352,32 @@ struct QueueOptions {
     toMinutes @2 :Int32;
     days @3 :UInt8;
   }
+}
+
+# createQueue with the fields that only a spread queue needs.
+struct PlacedQueue {
+  queue @0 :NamedQueue;
+  beside @1 :Text;
+  holders @2 :List(Holder);
+
+  struct Holder {
+    peer @0 :UInt64;
+    reachable @1 :Bool;
+  }
+}
+
+struct ChangeShards {
+  # Of ShardVerb in engine/commands/command.hpp.
+  verb @0 :UInt8;
+  shard @1 :UInt32;
+  version @2 :UInt64;
+  replica @3 :UInt64;
+  peer @4 :UInt64;
+  options @5 :ShardOptions;
+}
+
+struct ShardOptions {
+  spreadByDefault @0 :Bool;
+  replicas @1 :UInt32;
+  replicasPerPeer @2 :UInt32;
 }

@@ -58,4 +58,9 @@ inline engine::Send sends_of(const engine::Transact::Part& part) noexcept {
   return {.queue = part.queue, .items = part.sends};
 }
 
+/// Whether the command needs a `schema::PlacedQueue`.
+inline bool is_placed(const engine::CreateQueue& create) noexcept {
+  return !create.holders.empty() || !create.options.beside.empty();
+}
+
 }  // namespace peerq::wire

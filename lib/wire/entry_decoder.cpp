@@ -38,6 +38,7 @@ class Decoder final : public port::EntryDecoder {
   engine::Transact read_transact(capnp::List<schema::Part>::Reader parts);
   engine::PutUser read_user(schema::PutUser::Reader put);
   engine::ChangeMembers read_members(schema::ChangeMembers::Reader change);
+  void read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out);
   engine::PutSchedule read_schedule(QueueId queue, schema::PutSchedule::Reader put);
   std::span<const std::int64_t> read_times(capnp::List<std::int64_t>::Reader from);
   std::span<const MessageId> read_ids(capnp::List<schema::Kick::Id>::Reader from);
@@ -54,6 +55,7 @@ class Decoder final : public port::EntryDecoder {
   Pool<engine::Transact::Part> parts_;
   Pool<PublicKey> keys_;
   Pool<engine::PresentMember> members_;
+  Pool<engine::ShardHolder> holders_;
   std::deque<SharedBytes> shares_;
   SharedBytes bytes_;
   std::size_t words_ = 0;
@@ -69,6 +71,7 @@ Result<engine::EntryView> Decoder::decode(SharedBytes bytes) {
   parts_.reset();
   keys_.reset();
   members_.reset();
+  holders_.reset();
   shares_.clear();
   if (payloads_ == PayloadsAs::shares) bytes_ = bytes;
   if (bytes.empty()) return errc::corrupt;
@@ -179,6 +182,15 @@ engine::Moved read_moved(QueueId queue, schema::Moved::Reader moved) {
   return {queue, QueueId(moved.getTarget()), moved.getTransfer(), static_cast<errc>(moved.getRefused())};
 }
 
+engine::ChangeShards read_shard_change(schema::ChangeShards::Reader change) {
+  return {.verb = enumerator(change.getVerb(), engine::ShardVerb::gather, "an unknown verb"),
+          .shard = ShardId(change.getShard()),
+          .version = change.getVersion(),
+          .replica = ReplicaId(change.getReplica()),
+          .peer = PeerId(change.getPeer()),
+          .options = read_shard_options(change.getOptions())};
+}
+
 template <class Command>
 Command read_rights(schema::UserRights::Reader rights) {
   const Rights known = Rights::of_bits(rights.getRights());
@@ -264,6 +276,18 @@ void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out
     case schema::Command::REVOKE_RIGHTS:
       return void(out = read_rights<engine::RevokeRights>(command.getRevokeRights()));
     case schema::Command::CHANGE_MEMBERS: return void(out = read_members(command.getChangeMembers()));
+    case schema::Command::CREATE_PLACED_QUEUE:
+      return read_placed(command.getCreatePlacedQueue(), out.emplace<engine::CreateQueue>());
+    case schema::Command::CHANGE_SHARDS: return void(out = read_shard_change(command.getChangeShards()));
+    case schema::Command::ADD_ACCESS_KEY: {
+      const auto key = command.getAddAccessKey();
+      return void(out = engine::AddAccessKey{from_text(key.getUser()), from_text(key.getId()),
+                                             from_text(key.getSecret())});
+    }
+    case schema::Command::REMOVE_ACCESS_KEY: {
+      const auto key = command.getRemoveAccessKey();
+      return void(out = engine::RemoveAccessKey{from_text(key.getUser()), from_text(key.getId())});
+    }
     default: throw Malformed{"an unknown kind of command"};
   }
 }
@@ -315,7 +339,18 @@ engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change
           .peer = PeerId(change.getPeer()),
           .address = from_text(change.getAddress()),
           .votes = change.getVotes(),
-          .present = present};
+          .present = present,
+          .holds_shards = change.getHoldsShards()};
+}
+
+void Decoder::read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out) {
+  read_named({}, placed.getQueue(), out);
+  out.options.beside = from_text(placed.getBeside());
+  const auto from = placed.getHolders();
+  require(from.size() <= limits::peers_max, "too many peers");
+  const auto holders = holders_.take(from.size());
+  for (unsigned i = 0; i < from.size(); ++i) holders[i] = {PeerId(from[i].getPeer()), from[i].getReachable()};
+  out.holders = holders;
 }
 
 engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::Reader put) {

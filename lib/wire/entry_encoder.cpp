@@ -198,10 +198,19 @@ class Writer {
   }
   void operator()(const engine::GrantRights& grant) { write_rights(to_.initGrantRights(), grant); }
   void operator()(const engine::RevokeRights& revoke) { write_rights(to_.initRevokeRights(), revoke); }
+  void operator()(const engine::AddAccessKey& add) {
+    auto out = to_.initAddAccessKey();
+    write_access_key(out, add);
+    if (!add.secret.empty()) fill(out.initSecret(list_size(add.secret)), add.secret);
+  }
+  void operator()(const engine::RemoveAccessKey& remove) {
+    write_access_key(to_.initRemoveAccessKey(), remove);
+  }
   void operator()(const engine::ChangeMembers& change) {
     auto out = to_.initChangeMembers();
     out.setVerb(static_cast<std::uint8_t>(change.verb));
     out.setVotes(change.votes);
+    out.setHoldsShards(change.holds_shards);
     out.setPeer(change.peer.value);
     set_address(out, change.address);
     if (change.present.empty()) return;
@@ -211,6 +220,15 @@ class Writer {
       list[i].setVotes(change.present[i].votes);
       set_address(list[i], change.present[i].address);
     }
+  }
+  void operator()(const engine::ChangeShards& change) {
+    auto out = to_.initChangeShards();
+    out.setVerb(static_cast<std::uint8_t>(change.verb));
+    out.setShard(change.shard.value);
+    out.setVersion(change.version);
+    out.setReplica(change.replica.value);
+    out.setPeer(change.peer.value);
+    write_shard_options(out.initOptions(), change.options);
   }
   void operator()(const engine::Kick& kick) {
     auto out = to_.initKick();
@@ -242,7 +260,7 @@ class Writer {
     write_options(out.initOptions(), config.options);
   }
   void operator()(const engine::CreateQueue& create) {
-    auto out = with_name(to_.initCreateQueue(), create.name);
+    auto out = with_name(is_placed(create) ? write_placement(create) : to_.initCreateQueue(), create.name);
     out.setFlag(create.any_home);
     write_options(out.initOptions(), create.options);
   }
@@ -261,6 +279,18 @@ class Writer {
   void operator()(const engine::NewEpoch& epoch) { to_.initNewEpoch().setNumberFloor(epoch.number_floor); }
 
  private:
+  schema::NamedQueue::Builder write_placement(const engine::CreateQueue& create) {
+    auto out = to_.initCreatePlacedQueue();
+    if (const auto& beside = create.options.beside; !beside.empty())
+      fill(out.initBeside(list_size(beside)), beside);
+    if (create.holders.empty()) return out.initQueue();
+    auto list = out.initHolders(list_size(create.holders));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      list[i].setPeer(create.holders[i].peer.value);
+      list[i].setReachable(create.holders[i].is_reachable);
+    }
+    return out.initQueue();
+  }
   static void set_address(auto out, std::string_view address) {
     if (!address.empty()) fill(out.initAddress(list_size(address)), address);
   }
@@ -268,6 +298,10 @@ class Writer {
     out.setRights(command.rights.bits());
     if (!command.user.empty()) fill(out.initUser(list_size(command.user)), command.user);
     if (!command.pattern.empty()) fill(out.initPattern(list_size(command.pattern)), command.pattern);
+  }
+  static void write_access_key(schema::AccessKey::Builder out, const auto& command) {
+    if (!command.user.empty()) fill(out.initUser(list_size(command.user)), command.user);
+    if (!command.id.empty()) fill(out.initId(list_size(command.id)), command.id);
   }
   void write_send(schema::Send::Builder out, const engine::Send& send) {
     out.setAtomic(send.atomic);

@@ -126,7 +126,20 @@ std::size_t named_words(const auto& command) {
 
 std::size_t body_words(const engine::GrantRights& grant) { return rights_words(grant); }
 std::size_t body_words(const engine::RevokeRights& revoke) { return rights_words(revoke); }
-std::size_t body_words(const engine::CreateQueue& create) { return named_words(create); }
+std::size_t body_words(const engine::AddAccessKey& add) {
+  return schema_words<schema::AccessKey> + text_words(add.user) + text_words(add.id) + text_words(add.secret);
+}
+std::size_t body_words(const engine::RemoveAccessKey& remove) {
+  return schema_words<schema::AccessKey> + text_words(remove.user) + text_words(remove.id);
+}
+std::size_t body_words(const engine::CreateQueue& create) {
+  if (!is_placed(create)) return named_words(create);
+  return schema_words<schema::PlacedQueue> + named_words(create) + text_words(create.options.beside) +
+         list_words<schema::PlacedQueue::Holder>(create.holders.size());
+}
+std::size_t body_words(const engine::ChangeShards&) {
+  return schema_words<schema::ChangeShards> + schema_words<schema::ShardOptions>;
+}
 std::size_t body_words(const engine::UpdateQueue& update) { return named_words(update); }
 std::size_t body_words(const engine::PauseQueue& pause) { return named_words(pause); }
 std::size_t body_words(const engine::DeleteQueue& remove) { return named_words(remove); }

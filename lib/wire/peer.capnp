@@ -50,6 +50,13 @@ struct PeerWords {
   words @0 :List(Word);
 }
 
+# PeerWords between two replicas of a spread shard.
+struct ReplicaWords {
+  words @0 :List(Word);
+  sender @1 :UInt64;
+  receiver @2 :UInt64;
+}
+
 struct Word {
   # Of the sender, or of the offer.
   term @0 :UInt64;
@@ -149,5 +156,7 @@ struct Word {
     term @10 :UInt64;
     last @11 :UInt64;
     acknowledged @12 :UInt64;
+    idle @13 :Bool;
+    replicated @14 :Bool;
   }
 }

@@ -103,6 +103,8 @@ struct WordWriter {
     out.setDigestLow(standing.digest.low);
     out.setAgreed(standing.is_agreed);
     out.setFull(standing.is_full);
+    out.setIdle(standing.is_idle);
+    out.setReplicated(standing.is_replicated);
     out.setWallMs(standing.wall.ms);
     out.setProblem(static_cast<std::uint8_t>(standing.problem));
     out.setTerm(standing.term.value);
@@ -165,7 +167,9 @@ port::Standing read_standing(Word::Standing::Reader from, std::size_t words) {
                           .problem = read_problem(from.getProblem()),
                           .term = Term(from.getTerm()),
                           .last = LogIndex(from.getLast()),
-                          .acknowledged = LogIndex(from.getAcknowledged())};
+                          .acknowledged = LogIndex(from.getAcknowledged()),
+                          .is_idle = from.getIdle(),
+                          .is_replicated = from.getReplicated()};
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
   return standing;
 }
@@ -205,12 +209,20 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
   throw Malformed{"an unknown kind of peer message"};
 }
 
+void write_words(auto to, const port::PeerWords& said) {
+  auto words = to.initWords(list_size(said.words));
+  for (unsigned i = 0; i < words.size(); ++i) {
+    words[i].setShard(said.words[i].shard.value);
+    std::visit(WordWriter{words[i]}, said.words[i].what);
+  }
+}
+
 }  // namespace
 
 std::size_t guess_words(const port::PeerWords& said) noexcept {
   constexpr std::size_t body = std::max(schema_words<Word::Offer>, schema_words<Word::Standing>);
   constexpr std::size_t largest = schema_words<Word> + body + 1;
-  std::size_t words = 3 + said.words.size() * largest;
+  std::size_t words = 2 + schema_words<schema::ReplicaWords> + said.words.size() * largest;
   for (const port::PeerWord& word : said.words) {
     if (const auto* offer = std::get_if<port::StateOffer>(&word.what))
       words += words_of(offer->meta.configuration.size());
@@ -223,15 +235,15 @@ std::size_t guess_words(const port::PeerWords& said) noexcept {
   return words;
 }
 
-void write_peer_words(schema::PeerWords::Builder to, const port::PeerWords& said) {
-  auto words = to.initWords(list_size(said.words));
-  for (unsigned i = 0; i < words.size(); ++i) {
-    words[i].setShard(said.words[i].shard.value);
-    std::visit(WordWriter{words[i]}, said.words[i].what);
-  }
+void write_peer_words(schema::PeerWords::Builder to, const port::PeerWords& said) { write_words(to, said); }
+
+void write_replica_words(schema::ReplicaWords::Builder to, const port::PeerWords& said) {
+  to.setSender(said.words.front().sender.value);
+  to.setReceiver(said.words.front().receiver.value);
+  write_words(to, said);
 }
 
-void read_peer_words(schema::PeerWords::Reader from, std::size_t words, const SharedBytes& payloads,
+void read_peer_words(schema::ReplicaWords::Reader from, std::size_t words, const SharedBytes& payloads,
                      port::PeerWords& said) {
   require(words <= head_words_max, "the header is too large");
   PayloadReader left(payloads);
@@ -240,6 +252,8 @@ void read_peer_words(schema::PeerWords::Reader from, std::size_t words, const Sh
   said.words.resize(list.size());
   for (unsigned i = 0; i < list.size(); ++i) {
     read_word(list[i], words, left, said.words[i]);
+    said.words[i].sender = ReplicaId(from.getSender());
+    said.words[i].receiver = ReplicaId(from.getReceiver());
     // All views together have to fit.
     const auto* standing = std::get_if<port::Standing>(&said.words[i].what);
     if (standing != nullptr && standing->view) words -= standing->view->peers.size() * peer_view_words_min;

@@ -14,6 +14,8 @@ std::size_t guess_words(const port::PeerWords& said) noexcept;
 
 /// Everything but bodies of records and bytes of chunks.
 void write_peer_words(schema::PeerWords::Builder to, const port::PeerWords& said);
+/// The same for the messages of a spread shard.
+void write_replica_words(schema::ReplicaWords::Builder to, const port::PeerWords& said);
 
 /// These, in the order in which they follow the head.
 template <class Visit>
@@ -29,7 +31,7 @@ void for_each_payload(const port::PeerWords& said, Visit&& visit) {
 
 /// Reads a head of `words`; `payloads` are the frame's bytes behind it, all of them.
 /// **Errors** throws `Malformed`, or what Cap'n Proto throws: to be called inside `guarded`.
-void read_peer_words(schema::PeerWords::Reader from, std::size_t words, const SharedBytes& payloads,
+void read_peer_words(schema::ReplicaWords::Reader from, std::size_t words, const SharedBytes& payloads,
                      port::PeerWords& said);
 
 }  // namespace peerq::wire

@@ -104,6 +104,8 @@ struct GuardedCall {
   firstSentNs @9 :Int64;
   # This send must not be stored behind one with a higher number of its session.
   inOrder @10 :Bool;
+  # The attempt id of this receive has not been used before.
+  firstTry @11 :Bool;
 }
 
 struct Ask {
@@ -191,7 +193,8 @@ struct Shown {
   schedules @6 :List(Schedule);
   outcome @7 :Data;
   usage @8 :Usage;
-  users @9 :List(User);
+  # A List(KeyedUser) if any of them has an access key, and otherwise a List(User).
+  users @9 :AnyPointer;
 
   struct Config {
     queue @0 :UInt64;
@@ -200,6 +203,30 @@ struct Shown {
     paused @3 :Bool;
     name @4 :Text;
     options @5 :Log.QueueOptions;
+  }
+
+  # The element of `configs` if one of the queues is spread. It starts with the fields of a Config.
+  struct SpreadConfig {
+    queue @0 :UInt64;
+    version @1 :UInt64;
+    deadLetter @2 :UInt64;
+    paused @3 :Bool;
+    name @4 :Text;
+    options @5 :Log.QueueOptions;
+    family @6 :UInt64;
+  }
+
+  # The element of `configs` if the answer tells when its queues were created. It starts with the fields of a
+  # SpreadConfig.
+  struct DatedConfig {
+    queue @0 :UInt64;
+    version @1 :UInt64;
+    deadLetter @2 :UInt64;
+    paused @3 :Bool;
+    name @4 :Text;
+    options @5 :Log.QueueOptions;
+    family @6 :UInt64;
+    createdMs @7 :Int64;
   }
 
   struct Facts {
@@ -292,6 +319,19 @@ struct Shown {
     rights @6 :List(UInt8);
   }
 
+  # User with one more field, so that either can be read as the other.
+  struct KeyedUser {
+    name @0 :Text;
+    principal @1 :UInt64;
+    administrator @2 :Bool;
+    hasPassword @3 :Bool;
+    keys @4 :List(Data);
+    patterns @5 :List(Text);
+    rights @6 :List(UInt8);
+    # The ids only.
+    accessKeys @7 :List(Text);
+  }
+
   struct Usage {
     logBytes @0 :UInt64;
     stateBytes @1 :UInt64;
@@ -351,4 +391,98 @@ struct Cluster {
     reachability @14 :UInt8;
     problem @15 :UInt8;
   }
+}
+
+# A ClusterAnswer with the spread shards.
+struct ShardsAnswer {
+  number @0 :UInt64;
+  stampedAtNs @1 :Int64;
+  stampedLeaseUs @2 :Int64;
+  count @3 :UInt64;
+  error @4 :UInt16;
+  skipped @5 :Bool;
+  detail @6 :Text;
+  items @7 :Answer.Items;
+  grants @8 :List(Answer.Grant);
+  shown @9 :Shown;
+  cluster @10 :Cluster;
+  shards @11 :Shards;
+}
+
+# The fields are those of port/shard_view.hpp.
+struct Shards {
+  options @0 :Log.ShardOptions;
+  shards @1 :List(Shard);
+
+  struct Shard {
+    id @0 :UInt32;
+    reconciled @1 :Bool;
+    idle @2 :Bool;
+    transfers @3 :Bool;
+    version @4 :UInt64;
+    preferredLeader @5 :UInt64;
+    queues @6 :UInt64;
+    leader @7 :UInt64;
+    bytes @8 :UInt64;
+    operationsPerSecond @9 :UInt64;
+    replicas @10 :List(Replica);
+  }
+
+  struct Replica {
+    id @0 :UInt64;
+    peer @1 :UInt64;
+    lacksBytes @2 :UInt64;
+    stage @3 :UInt8;
+    reachability @4 :UInt8;
+    problem @5 :UInt8;
+    lost @6 :Bool;
+    votes @7 :Bool;
+  }
+}
+
+# An Ask with a step of a backup. The fields are those of port/backup_call.hpp.
+struct BackupAsk {
+  call @0 :Call;
+  question @1 :UInt16;
+  max @2 :UInt32;
+  queue @3 :UInt64;
+  id @4 :Log.Kick.Id;
+  name @5 :Text;
+  after @6 :Text;
+  page @7 :PageRequest;
+  groupState @8 :UInt8;
+  staleOk @9 :Bool;
+  step @10 :UInt8;
+  file @11 :UInt8;
+  shard @12 :UInt32;
+  ticket @13 :UInt64;
+  offset @14 :UInt64;
+}
+
+# A ShardsAnswer with the result of such a step.
+struct BackupAnswer {
+  number @0 :UInt64;
+  stampedAtNs @1 :Int64;
+  stampedLeaseUs @2 :Int64;
+  count @3 :UInt64;
+  error @4 :UInt16;
+  skipped @5 :Bool;
+  detail @6 :Text;
+  items @7 :Answer.Items;
+  grants @8 :List(Answer.Grant);
+  shown @9 :Shown;
+  cluster @10 :Cluster;
+  shards @11 :Shards;
+  backup @12 :Backup;
+}
+
+struct Backup {
+  pausedAtNs @0 :Int64;
+  peer @1 :UInt64;
+  logBytes @2 :UInt64;
+  stateBytes @3 :UInt64;
+  journalBytes @4 :UInt64;
+  format @5 :UInt32;
+  shards @6 :List(UInt32);
+  block @7 :Data;
 }

@@ -48,4 +48,12 @@ void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluste
 /// **Errors** as `read_answer`.
 void read_cluster(schema::Cluster::Reader from, std::size_t words, port::ClusterView& cluster);
 
+void write_shards(schema::Shards::Builder to, const port::ShardsView& view);
+port::ShardsView read_shards(schema::Shards::Reader from);
+
+void write_backup(schema::BackupAsk::Builder to, const port::BackupAsk& ask);
+port::BackupAsk read_backup(schema::BackupAsk::Reader from);
+void write_backup(schema::Backup::Builder to, const port::BackupAnswer& answer);
+port::BackupAnswer read_backup(schema::Backup::Reader from);
+
 }  // namespace peerq::wire

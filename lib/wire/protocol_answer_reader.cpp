@@ -1,3 +1,5 @@
+#include <capnp/any.h>
+
 #include <algorithm>
 #include <string>
 
@@ -75,6 +77,7 @@ void read_config(Shown::Config::Reader from, engine::QueueConfig& config) {
   config.version = from.getVersion();
   config.dead_letter = QueueId(from.getDeadLetter());
   config.paused = from.getPaused();
+  config.family = QueueId(capnp::toAny(from).as<Shown::SpreadConfig>().getFamily());
   config.name = from_text(from.getName());
   require(read_options(from.getOptions(), config.options), "invalid queue options");
 }
@@ -167,7 +170,7 @@ void read_outcome(capnp::Data::Reader from, engine::OutcomeRow& outcome) {
           "an unknown outcome");
 }
 
-void read_user(Shown::User::Reader from, std::size_t words, engine::UserSummary& user) {
+void read_user(Shown::KeyedUser::Reader from, std::size_t words, engine::UserSummary& user) {
   user.name = from_text(from.getName());
   user.principal = PrincipalId(from.getPrincipal());
   user.administrator = from.getAdministrator();
@@ -184,13 +187,22 @@ void read_user(Shown::User::Reader from, std::size_t words, engine::UserSummary&
   }
   for (unsigned i = 0; i < patterns.size(); ++i)
     user.rights.emplace_back(from_text(patterns[i]), Rights::of_bits(rights[i]));
+  const auto access_keys = from.getAccessKeys();
+  require(access_keys.size() <= words, "more access keys than fit");
+  for (const auto id : access_keys) user.access_keys.emplace_back(from_text(id));
 }
 
 void read_shown(Shown::Reader from, std::size_t words, PayloadReader& payloads, port::Answer& answer) {
   const auto configs = from.getConfigs();
   require(fits<Shown::Config>(configs.size(), words), "more queues than fit");
   answer.configs.resize(configs.size());
-  for (unsigned i = 0; i < configs.size(); ++i) read_config(configs[i], answer.configs[i]);
+  for (unsigned i = 0; i < configs.size(); ++i) {
+    read_config(configs[i], answer.configs[i]);
+    const WallTime created{capnp::toAny(configs[i]).as<Shown::DatedConfig>().getCreatedMs()};
+    if (created.ms == 0) continue;
+    answer.created.resize(configs.size());
+    answer.created[i] = created;
+  }
   if (from.hasFacts()) read_facts(from.getFacts(), answer.facts.emplace());
   if (from.hasPage()) read_page(from.getPage(), words, payloads, answer.page.emplace());
   if (from.hasExplanation()) read_explanation(from.getExplanation(), words, answer);
@@ -202,7 +214,7 @@ void read_shown(Shown::Reader from, std::size_t words, PayloadReader& payloads, 
   }
   read_schedules(from.getSchedules(), words, answer.schedules);
   if (from.hasOutcome()) read_outcome(from.getOutcome(), answer.outcome.emplace());
-  const auto users = from.getUsers();
+  const auto users = from.getUsers().getAs<capnp::List<Shown::KeyedUser>>();
   require(fits<Shown::User>(users.size(), words), "more users than fit");
   answer.users.resize(users.size());
   for (unsigned i = 0; i < users.size(); ++i) read_user(users[i], words, answer.users[i]);

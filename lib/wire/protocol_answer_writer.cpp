@@ -1,3 +1,6 @@
+#include <capnp/any.h>
+
+#include <algorithm>
 #include <string>
 
 #include "peerq/engine/rows/layout.hpp"
@@ -71,13 +74,30 @@ void write_grant(Answer::Grant::Builder to, const engine::Grant& grant, const po
   extras.setNote(blob(grant.note));
 }
 
-void write_config(Shown::Config::Builder to, const engine::QueueConfig& config) {
+void write_config(auto to, const engine::QueueConfig& config) {
   to.setQueue(config.id.value);
   to.setVersion(config.version);
   to.setDeadLetter(config.dead_letter.value);
   to.setPaused(config.paused);
   if (!config.name.empty()) to.setName(to_text(config.name));
   write_options(to.initOptions(), config.options);
+  if constexpr (requires { to.setFamily(0); }) to.setFamily(config.family.value);
+}
+
+void write_configs(Shown::Builder to, const port::Answer& answer) {
+  const auto& configs = answer.configs;
+  const auto write = [&configs](auto list) {
+    for (unsigned i = 0; i < list.size(); ++i) write_config(list[i], configs[i]);
+  };
+  auto pointer = capnp::toAny(to).getPointerSection()[0];  // `configs` is the first pointer
+  if (answer.created.size() == configs.size()) {
+    auto list = pointer.initAs<capnp::List<Shown::DatedConfig>>(list_size(configs));
+    for (unsigned i = 0; i < list.size(); ++i) list[i].setCreatedMs(answer.created[i].ms);
+    return write(list);
+  }
+  if (std::ranges::all_of(configs, [](const auto& config) { return config.family == QueueId(); }))
+    return write(to.initConfigs(list_size(configs)));
+  write(pointer.initAs<capnp::List<Shown::SpreadConfig>>(list_size(configs)));
 }
 
 void write_facts(Shown::Facts::Builder to, const engine::QueueFacts& facts) {
@@ -163,7 +183,7 @@ void write_schedules(Shown::Builder to, const std::vector<engine::ScheduleInfo>&
   }
 }
 
-void write_user(Shown::User::Builder to, const engine::UserSummary& user) {
+void write_user(auto to, const engine::UserSummary& user) {
   to.setName(to_text(user.name));
   to.setPrincipal(user.principal.value);
   to.setAdministrator(user.administrator);
@@ -176,6 +196,16 @@ void write_user(Shown::User::Builder to, const engine::UserSummary& user) {
     patterns.set(i, to_text(user.rights[i].first));
     rights.set(i, user.rights[i].second.bits());
   }
+  if constexpr (requires { to.hasAccessKeys(); }) {
+    auto ids = to.initAccessKeys(list_size(user.access_keys));
+    for (unsigned i = 0; i < ids.size(); ++i) ids.set(i, to_text(user.access_keys[i]));
+  }
+}
+
+template <class User>
+void write_users(Shown::Builder to, const std::vector<engine::UserSummary>& users) {
+  auto list = to.initUsers().initAs<capnp::List<User>>(list_size(users));
+  for (unsigned i = 0; i < list.size(); ++i) write_user(list[i], users[i]);
 }
 
 void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
@@ -186,10 +216,7 @@ void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
 }
 
 void write_shown(Shown::Builder to, const port::Answer& answer) {
-  if (!answer.configs.empty()) {
-    auto configs = to.initConfigs(list_size(answer.configs));
-    for (unsigned i = 0; i < configs.size(); ++i) write_config(configs[i], answer.configs[i]);
-  }
+  if (!answer.configs.empty()) write_configs(to, answer);
   if (answer.facts) write_facts(to.initFacts(), *answer.facts);
   if (answer.page) write_page(to.initPage(), *answer.page);
   if (answer.explanation) write_explanation(to.initExplanation(), *answer.explanation, answer.explained);
@@ -199,8 +226,10 @@ void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (answer.outcome) to.setOutcome(blob(row_bytes(*answer.outcome)));
   if (answer.usage) write_usage(to.initUsage(), *answer.usage);
   if (answer.users.empty()) return;
-  auto users = to.initUsers(list_size(answer.users));
-  for (unsigned i = 0; i < users.size(); ++i) write_user(users[i], answer.users[i]);
+  const auto has_access_key = [](const engine::UserSummary& user) { return !user.access_keys.empty(); };
+  if (std::ranges::any_of(answer.users, has_access_key))
+    return write_users<Shown::KeyedUser>(to, answer.users);
+  write_users<Shown::User>(to, answer.users);
 }
 
 }  // namespace

@@ -116,7 +116,9 @@ void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
 
 port::Ask read_ask(schema::Ask::Reader from) {
   port::Ask ask;
-  ask.question = enumerator(from.getQuestion(), port::Question::cluster, "an unknown query");
+  ask.question = enumerator(from.getQuestion(), port::Question::backup, "an unknown query");
+  if (ask.question == port::Question::backup)
+    ask.backup = read_backup(capnp::toAny(from).as<schema::BackupAsk>());
   ask.queue = QueueId(from.getQueue());
   ask.max = from.getMax();
   ask.name = from_text(from.getName());
@@ -232,6 +234,7 @@ void read_conditions(schema::GuardedCall::Reader from, port::Call& call) {
   call.expected_version = from.getExpectedVersion();
   call.repeated = from.getRepeated();
   call.in_order = from.getInOrder();
+  call.is_first_try = from.getFirstTry();
   call.deadline = {from.getDeadlineNs()};
   call.first_sent_at = {from.getFirstSentNs()};
 }
@@ -291,12 +294,14 @@ void MessageDecoder::read(const Frame& frame) {
       const auto from = head.root<schema::Answer>();
       auto& answer = message_.emplace<port::Answer>();
       read_answer(from, words, frame.rest, answer);
-      if (const auto more = capnp::toAny(from).as<schema::ClusterAnswer>(); more.hasCluster())
-        read_cluster(more.getCluster(), words, answer.cluster.emplace());
+      const auto more = capnp::toAny(from).as<schema::BackupAnswer>();
+      if (more.hasBackup()) answer.backup = read_backup(more.getBackup());
+      if (more.hasCluster()) read_cluster(more.getCluster(), words, answer.cluster.emplace());
+      if (more.hasCluster() && more.hasShards()) answer.shards = read_shards(more.getShards());
       return;
     }
     case FrameKind::words:
-      return read_peer_words(head.root<schema::PeerWords>(), words, frame.rest,
+      return read_peer_words(head.root<schema::ReplicaWords>(), words, frame.rest,
                              message_.emplace<port::PeerWords>());
     case FrameKind::founding:
       return read_founding(head_alone<schema::Founding>(head, frame), words,

@@ -67,7 +67,7 @@ std::vector<SharedBytes> with_payloads(FrameKind kind, const Message& message, W
 
 bool is_guarded(const port::Call& call) noexcept {
   return call.expected_version != 0 || call.repeated || call.in_order || call.deadline != SteadyTime() ||
-         call.first_sent_at != SteadyTime();
+         call.first_sent_at != SteadyTime() || call.is_first_try;
 }
 
 void write_call(auto to, const port::Call& call) {
@@ -95,7 +95,7 @@ void write_request(schema::PageRequest::Builder to, const engine::PageRequest& p
   to.setState(static_cast<std::uint8_t>(page.state.value_or(engine::MessageState::fresh)));
 }
 
-void write_ask(schema::Ask::Builder to, const port::Ask& ask) {
+void write_ask(auto to, const port::Ask& ask) {
   to.setQuestion(static_cast<std::uint16_t>(ask.question));
   to.setQueue(ask.queue.value);
   to.setMax(ask.max);
@@ -124,6 +124,7 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
     guarded.setExpectedVersion(call.expected_version);
     guarded.setRepeated(call.repeated);
     guarded.setInOrder(call.in_order);
+    guarded.setFirstTry(call.is_first_try);
     guarded.setDeadlineNs(call.deadline.ns);
     guarded.setFirstSentNs(call.first_sent_at.ns);
   } else {
@@ -256,23 +257,39 @@ struct Encoder {
     if (const auto* command = std::get_if<engine::Command>(&call.body)) return encode_command(call, *command);
     const auto& ask = std::get<port::Ask>(call.body);
     const std::size_t blobs = ask.name.size() + ask.after.size() + 64;
-    return head_only<schema::Ask>(FrameKind::ask, call_words(call) * word_size + blobs, [&](auto to) {
+    const auto write = [&](auto to) {
       write_call(to.initCall(), call);
       write_ask(to, ask);
-    });
+      if constexpr (requires { to.setTicket(0); }) write_backup(to, ask.backup);
+    };
+    const std::size_t bytes = call_words(call) * word_size + blobs;
+    return ask.question == port::Question::backup ? head_only<schema::BackupAsk>(FrameKind::ask, bytes, write)
+                                                  : head_only<schema::Ask>(FrameKind::ask, bytes, write);
   }
   std::vector<SharedBytes> operator()(const port::Answer& answer) const {
     if (auto parts = encode_plain(answer); !parts.empty()) return parts;
+    if (answer.backup) {
+      const std::size_t blobs = answer.backup->block.size() + 4 * answer.backup->shards.size() + 64;
+      return head_only<schema::BackupAnswer>(FrameKind::answer, blobs, [&](auto to) {
+        to.setNumber(answer.number);
+        write_backup(to.initBackup(), *answer.backup);
+      });
+    }
     if (answer.cluster) {
       const std::size_t blobs = guess_words(*answer.cluster) * word_size;
-      return head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, [&](auto to) {
+      const auto write = [&](auto to) {
         to.setNumber(answer.number);
         write_cluster(to.initCluster(), *answer.cluster);
-      });
+        if constexpr (requires { to.initShards(); }) write_shards(to.initShards(), *answer.shards);
+      };
+      return answer.shards ? head_only<schema::ShardsAnswer>(FrameKind::answer, blobs, write)
+                           : head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, write);
     }
     return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer);
   }
   std::vector<SharedBytes> operator()(const port::PeerWords& said) const {
+    if (!said.words.empty() && said.words.front().receiver != ReplicaId())
+      return with_payloads<schema::ReplicaWords>(FrameKind::words, said, write_replica_words);
     return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_words);
   }
   std::vector<SharedBytes> operator()(const port::Founding& founding) const {

@@ -108,6 +108,7 @@ void write_options(schema::QueueOptions::Builder to, const QueueOptions& options
   to.setPartitions(options.partitions);
   to.setSyncIntervalMs(options.sync_interval.count());
   to.setHome(options.home);
+  to.setPlacement(static_cast<std::uint8_t>(options.placement));
   to.setMaxMessageSize(options.max_message_size);
   to.setVisibilityTimeoutMs(options.visibility_timeout.count());
   to.setMaxLeaseTimeMs(options.max_lease_time.count());
@@ -140,6 +141,7 @@ bool read_options(schema::QueueOptions::Reader from, QueueOptions& options) {
   options.partitions = from.getPartitions();
   options.sync_interval = Milliseconds(from.getSyncIntervalMs());
   options.home = from.getHome();
+  options.placement = static_cast<QueuePlacement>(from.getPlacement());
   options.max_message_size = from.getMaxMessageSize();
   options.visibility_timeout = Milliseconds(from.getVisibilityTimeoutMs());
   options.max_lease_time = Milliseconds(from.getMaxLeaseTimeMs());
@@ -157,6 +159,16 @@ bool read_options(schema::QueueOptions::Reader from, QueueOptions& options) {
     if (!options.tags.emplace(from_text(tag.getKey()), from_text(tag.getValue())).second) return false;
   }
   return true;
+}
+
+void write_shard_options(schema::ShardOptions::Builder to, const ShardOptions& options) {
+  to.setSpreadByDefault(options.spread_by_default);
+  to.setReplicas(options.replicas);
+  to.setReplicasPerPeer(options.replicas_per_peer);
+}
+
+ShardOptions read_shard_options(schema::ShardOptions::Reader from) {
+  return {from.getSpreadByDefault(), from.getReplicas(), from.getReplicasPerPeer()};
 }
 
 }  // namespace peerq::wire

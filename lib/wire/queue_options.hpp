@@ -7,6 +7,7 @@
 #include <cstddef>
 
 #include "peerq/base/queue_options.hpp"
+#include "peerq/base/shard_options.hpp"
 
 namespace peerq::wire {
 
@@ -17,5 +18,8 @@ void write_options(schema::QueueOptions::Builder to, const QueueOptions& options
 
 /// False when the lists cannot be those of any queue.
 [[nodiscard]] bool read_options(schema::QueueOptions::Reader from, QueueOptions& options);
+
+void write_shard_options(schema::ShardOptions::Builder to, const ShardOptions& options);
+ShardOptions read_shard_options(schema::ShardOptions::Reader from);
 
 }  // namespace peerq::wire

@@ -31,6 +31,8 @@ using LogIndex = StrongId<struct LogIndexTag>;
 using Term = StrongId<struct TermTag>;
 /// A peer of a cluster; 0 means none.
 using PeerId = StrongId<struct PeerTag>;
+/// One copy of a spread shard on one peer; 0 means none. It is never reused.
+using ReplicaId = StrongId<struct ReplicaTag>;
 /// A session (S18); 0 means none.
 using SessionId = StrongId<struct SessionTag>;
 /// The user who makes a request; 0 is the owner, the embedding process itself.
@@ -38,7 +40,8 @@ using PrincipalId = StrongId<struct PrincipalTag>;
 
 constexpr LogIndex next(LogIndex index) noexcept { return LogIndex(index.value + 1); }
 
-/// The shards of every data directory; see docs/internals/architecture.md.
+/// The shards of every data directory, its *root*; see docs/internals/architecture.md. The ids of spread
+/// shards follow them.
 inline constexpr ShardId catalog_shard{0};
 inline constexpr ShardId data_shard{1};
 inline constexpr ShardId interval_shard{2};

@@ -140,6 +140,10 @@ inline constexpr std::size_t user_keys_max = 4;
 inline constexpr std::uint32_t user_patterns_max = 1'000;
 inline constexpr std::uint64_t patterns_max = 100'000;
 inline constexpr std::size_t password_size_max = 1'024;
+/// Access keys per user, and the lengths of a key's id and secret.
+inline constexpr std::size_t user_access_keys_max = 4;
+inline constexpr std::size_t access_key_id_size_max = 128;
+inline constexpr std::size_t access_key_secret_size_max = 128;
 /// Limits on a stored password hash and on the cost of verifying it.
 inline constexpr std::size_t password_hash_size_max = 127;
 inline constexpr std::uint32_t password_memory_kib_max = 256 * 1024;
@@ -152,6 +156,11 @@ inline constexpr std::size_t password_checks_waiting_max = 64;
 /// Peers of a cluster, including those that are joining, and the length of a peer's address.
 inline constexpr std::size_t peers_max = 64;
 inline constexpr std::size_t peer_address_size_max = 255;
+
+/// Spread shards of a cluster, and the defaults of `ShardOptions`.
+inline constexpr std::size_t shards_max = 64;
+inline constexpr std::uint32_t replicas_default = 3;
+inline constexpr std::uint32_t replicas_per_peer_default = 6;
 
 /// Due items that one entry handles (S3).
 inline constexpr std::size_t due_rows_per_entry = 1'000;

@@ -42,6 +42,11 @@
   X(receipt_unsealed, "a client's receipt is taken for true")                                      \
   X(user_send_overtakes, "a user's send is forwarded ahead of older ones at a former leader")      \
   X(log_tail_resent, "a follower that needs a snapshot gets the log's tail with each heartbeat")   \
+  X(parts_share_shard, "two parts of a queue are placed on one shard")                             \
+  X(replica_id_ignored, "a replica takes the messages for an earlier one on its peer")             \
+  X(lost_replica_recreated, "a replica whose files are missing starts again empty")                \
+  X(session_reopened, "a spread shard opens a session without asking the root")                    \
+  X(split_send_disowned, "a split send fails as a whole although a part of it was stored")         \
   X(raft_stale_tail_acknowledged, "a follower acknowledges entries that its next write removes")   \
   X(raft_vote_before_durable, "a vote leaves before it is durable")                                \
   X(raft_old_leader_answered_by_engine, "a leader of an old term gets the engine's own answer")    \

@@ -24,6 +24,13 @@ enum class PriorityMode : std::uint8_t { strict, weighted };
 /// Whether a deduplication id is compared within the whole queue or within the message's group.
 enum class DeduplicationScope : std::uint8_t { queue, group };
 
+/// Which shards store a `sync` queue (S84).
+enum class QueuePlacement : std::uint8_t {
+  unset,   ///< `shared`, unless `ShardOptions::spread_by_default` is set.
+  shared,  ///< The shard that every peer stores. Any of its queues can be used in one transaction.
+  spread,  ///< Shards that only some peers store, so that more peers and cores add speed and capacity.
+};
+
 /// The delay after a nack that gives none: min(cap, base * factor^(n-1)) * (1 - jitter * h), where n is the
 /// receive count and h a hash in [0, 1) (S36).
 struct RetryPolicy {
@@ -80,11 +87,10 @@ struct QueueOptions {
   /// For `interval` and `memory` queues in a cluster: the id of the only peer that stores the queue (S82). 0
   /// means the peer that is asked to create it. Fixed at creation; it has no effect on a single node.
   std::uint64_t home = 0;
-  /// Number of partitions, 1 to 64, which a later version may spread over shards. Fixed at creation. With
-  /// more than one, order is guaranteed only within a group, and messages that are sent atomically must be in
-  /// one partition or get `cross_shard` (S80). A message's partition follows from its group id, else its
-  /// deduplication id, else the rest of its batch. All partitions currently share a shard, so they add no
-  /// speed.
+  /// Number of partitions, 1 to 64. Fixed at creation. A spread queue distributes them over several shards;
+  /// in any other queue they add no speed. With more than one, order is guaranteed only within a group, and
+  /// messages that are sent atomically must be in one partition or get `cross_shard` (S80). A message's
+  /// partition follows from its group id, else its deduplication id, else the rest of its batch.
   std::uint32_t partitions = 1;
 
   /// Largest message in bytes, including attributes: 1 B to 16 MiB.
@@ -149,6 +155,12 @@ struct QueueOptions {
   std::vector<DeliveryWindow> windows = {};
   /// Your own labels: up to 50, with keys up to 128 B and values up to 256 B.
   std::map<std::string, std::string> tags = {};
+
+  /// Used only when the queue is created. An existing queue reports `spread`, or else `unset`.
+  QueuePlacement placement = QueuePlacement::unset;
+  /// The name of an existing queue with the same number of partitions. This queue is created on its shards,
+  /// so that one transaction can use both. Used only when the queue is created, and not reported afterwards.
+  std::string beside = {};
 
   friend bool operator==(const QueueOptions&, const QueueOptions&) = default;
 };

@@ -48,6 +48,12 @@ class Consensus : public Replicator {
   /// Sends the leader's heartbeats. The node calls it for all the shards that it leads at the same time.
   virtual void beat(SteadyTime now, ReplicatorUpdate& update) = 0;
 
+  /// From `now` on, the group's timers run `factor` times slower than the clock. 1 is the normal speed.
+  virtual void slow_down(SteadyTime /*now*/, unsigned /*factor*/) {}
+  /// Frees the records up to `index` that are kept in memory for slow followers, as far as they are durable.
+  /// From then on `trim` no longer keeps them in the log.
+  virtual void drop_cache(LogIndex /*index*/) {}
+
   /// Returns the metadata for a snapshot at `index`, which must be committed and not trimmed.
   virtual SnapshotMeta describe(LogIndex index) const = 0;
   /// Reports that the snapshot `state`, which `leader` sent in `term`, is complete and durable on this peer.

@@ -30,8 +30,8 @@ class Executor {
   /// Runs `task` on the core lane at `at` or shortly after. There is one timer: a later call replaces it.
   virtual void arm(SteadyTime at, Task task) = 0;
 
-  /// Blocks the caller while `word == old`, until `wake(word)` or `deadline`; may return early. In virtual
-  /// time it runs other tasks instead. Never called while holding a strand.
+  /// Blocks the caller while `word == old`, until `deadline`. Only a stopped executor may return earlier. In
+  /// virtual time it runs other tasks instead. Never called while holding a strand.
   virtual void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) = 0;
 
   /// Wakes all callers waiting on `word`.

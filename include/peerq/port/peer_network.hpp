@@ -82,6 +82,10 @@ struct Standing {
   /// The leader's last entry, and the last one that the receiver has acknowledged in this term.
   LogIndex last = {};
   LogIndex acknowledged = {};
+  /// The shard is idle, and the next heartbeat comes much later than usual.
+  bool is_idle = false;
+  /// Every member has acknowledged `last`, so no peer needs to keep the entries up to it for another.
+  bool is_replicated = false;
 };
 
 /// One message between peers about a shard.
@@ -89,6 +93,9 @@ struct PeerWord {
   ShardId shard;
   /// `PeerMessage::peer` is not transmitted. It is the frame's destination, and on arrival its sender.
   std::variant<PeerMessage, StateOffer, StateWanted, StateChunk, Standing> what;
+  /// For a spread shard: the replicas that send and receive it. All messages of one `send` have the same.
+  ReplicaId sender = {};
+  ReplicaId receiver = {};
 };
 
 /// Receives messages from other peers. **Thread** any, one call at a time for each peer; must not block.

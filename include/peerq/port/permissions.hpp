@@ -102,6 +102,12 @@ enum class Freshness : std::uint8_t {
 class Permissions {
  public:
   using UserPointer = std::shared_ptr<const User>;
+  /// An access key and its user. The views are valid as long as `user` is.
+  struct UserAccessKey {
+    UserPointer user;
+    std::string_view id;
+    std::string_view secret;
+  };
 
   Permissions() = default;
   explicit Permissions(std::vector<engine::UserInfo> users) : freshness_(Freshness::current) {
@@ -111,6 +117,11 @@ class Permissions {
     by_principal_ = by_name_;
     std::sort(by_principal_.begin(), by_principal_.end(),
               [](const auto& a, const auto& b) { return a->principal() < b->principal(); });
+    for (const UserPointer& user : by_name_) {
+      for (const auto& key : user->info().row.access_keys) access_keys_.push_back({user, key.id, key.secret});
+    }
+    std::sort(access_keys_.begin(), access_keys_.end(),
+              [](const auto& a, const auto& b) { return a.id < b.id; });
   }
 
   /// Returns a copy in which the user `name` is added or replaced by `now`, or removed if `now` is empty.
@@ -119,11 +130,14 @@ class Permissions {
     if (const UserPointer former = find(name)) {
       out.by_name_.erase(position_of(out.by_name_, name, &User::name));
       out.by_principal_.erase(position_of(out.by_principal_, former->principal(), &User::principal));
+      std::erase_if(out.access_keys_, [&](const UserAccessKey& key) { return key.user == former; });
     }
     if (!now) return out;
     const auto user = std::make_shared<const User>(std::move(*now));
     out.by_name_.insert(position_of(out.by_name_, user->name(), &User::name), user);
     out.by_principal_.insert(position_of(out.by_principal_, user->principal(), &User::principal), user);
+    for (const auto& key : user->info().row.access_keys)
+      out.access_keys_.insert(out.position_of_access_key(key.id), {user, key.id, key.secret});
     return out;
   }
 
@@ -135,6 +149,13 @@ class Permissions {
   /// Returns null if there is no such user.
   UserPointer find(std::string_view name) const { return at(by_name_, name, &User::name); }
   UserPointer find(PrincipalId principal) const { return at(by_principal_, principal, &User::principal); }
+  /// Returns nothing if no user has an access key with this id.
+  std::optional<UserAccessKey> find_access_key(std::string_view id) const {
+    const auto found = position_of_access_key(id);
+    if (found == access_keys_.end() || found->id != id) return std::nullopt;
+    return *found;
+  }
+  bool has_access_keys() const noexcept { return !access_keys_.empty(); }
   /// Returns all users, sorted by name.
   const std::vector<UserPointer>& users() const noexcept { return by_name_; }
 
@@ -175,10 +196,16 @@ class Permissions {
     const auto found = position_of(list, key, member);
     return found != list.end() && ((**found).*member)() == key ? *found : nullptr;
   }
+  std::vector<UserAccessKey>::const_iterator position_of_access_key(std::string_view id) const {
+    return std::partition_point(access_keys_.begin(), access_keys_.end(),
+                                [id](const UserAccessKey& key) { return key.id < id; });
+  }
 
   Freshness freshness_ = Freshness::unknown;
   List by_name_;
   List by_principal_;
+  /// Sorted by id.
+  std::vector<UserAccessKey> access_keys_;
 };
 
 }  // namespace peerq::port

@@ -4,7 +4,6 @@
 //
 // Input is untrusted: the decoder checks views against frame and limits, and the server checks the meaning.
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -22,72 +21,14 @@
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"
+#include "peerq/port/backup_call.hpp"
+#include "peerq/port/handshake.hpp"
 #include "peerq/port/peer_network.hpp"
+#include "peerq/port/shard_view.hpp"
 #include "peerq/port/state_machine.hpp"
 #include "peerq/port/store.hpp"
 
 namespace peerq::port {
-
-/// The protocol versions that this library supports.
-inline constexpr std::uint16_t protocol_version_min = 1;
-inline constexpr std::uint16_t protocol_version_max = 1;
-/// Feature bit: the server checks `Call::expected_version` and `Call::repeated`. Others would ignore them.
-inline constexpr std::uint64_t feature_guarded_calls = 1;
-
-using Nonce = std::array<std::byte, 32>;
-
-// The handshake: Hello, Greeting, Login, then Welcome or Refusal.
-
-/// The client's first frame.
-struct Hello {
-  std::uint16_t version_min = protocol_version_min;
-  std::uint16_t version_max = protocol_version_max;
-  std::uint64_t features = 0;        ///< supported by the client; the greeting has the common ones
-  std::optional<ClusterId> cluster;  ///< the cluster that the client requires; unset = any
-  Nonce nonce{};
-};
-
-/// The server's first frame.
-struct Greeting {
-  /// The version that both sides use from now on.
-  std::uint16_t version = protocol_version_max;
-  std::uint64_t features = 0;
-  ClusterId cluster;
-  PeerId peer;
-  Nonce nonce{};
-};
-
-enum class LoginMethod : std::uint8_t {
-  none,      ///< relies on the identity that the transport has verified
-  password,  ///< `proof` is the password
-  key,       ///< `proof` is an Ed25519 signature over both hellos and the channel
-  peer       ///< a cluster member; `proof` is a signature with the cluster key, if required
-};
-
-struct Login {
-  LoginMethod method = LoginMethod::none;
-  std::string user;
-  std::string proof;
-  /// Set only with `LoginMethod::peer`.
-  PeerId peer = {};
-};
-
-struct Welcome {
-  PrincipalId principal;
-  /// The server's monotonic clock; see `Pong`.
-  SteadyTime now;
-  /// Sent only to a peer: the server's own proof, and the cluster members that the server knows.
-  std::string proof = {};
-  std::vector<Server> peers = {};
-  LogIndex peers_as_of = {};  ///< the log entry that lists `peers`
-};
-
-/// The last frame before the connection ends.
-struct Refusal {
-  Error error;
-};
-
-// Messages after the handshake.
 
 /// Either side may ping; the other answers at once. A side that stays silent too long is presumed gone.
 struct Ping {
@@ -122,7 +63,10 @@ enum class Question : std::uint8_t {
   outcome,     ///< `id`; waits for the message's outcome
   usage,       ///< the server's disk usage
   list_users,  ///< after `after`, up to `max`
-  cluster      ///< the cluster as the queried peer sees it
+  cluster,     ///< the cluster as the queried peer sees it
+  available,   ///< peers only: what a receive from `queue` would find; see `node::AvailabilityWatchers`
+  shard,       ///< peers only: the status of a spread shard, from its leader
+  backup       ///< `backup`
 };
 
 struct Ask {
@@ -136,6 +80,7 @@ struct Ask {
   engine::PageRequest page{};
   std::optional<GroupState> group_state{};  ///< groups: only those in this state
   bool stale_ok = false;                    ///< the queried peer answers, however stale its state is
+  BackupAsk backup{};
 };
 
 /// A request. **Ownership** the views point into the frame, or into memory of the encoder's caller.
@@ -153,6 +98,7 @@ struct Call {
   SteadyTime deadline = {};                   ///< command: latest start, by the server's clock; 0 = none
   SteadyTime first_sent_at = {};              ///< catalog change: time of the first attempt; 0 = unknown
   bool in_order = false;                      ///< send: never stored after a later send of its session
+  bool is_first_try = false;                  ///< receive: its attempt id has not been used before
 };
 
 /// Cancels a call. The call is still answered, promptly.
@@ -173,7 +119,7 @@ struct Answer {
   LeaseTime stamped_lease;
   std::vector<LeaseProof> proofs;  ///< one for each grant
 
-  /// Queues that were found, created or changed.
+  /// Queues that were found, created or changed; with `redrive`, the id and name of its target.
   std::vector<engine::QueueConfig> configs;
   std::optional<engine::QueueFacts> facts;
   /// For page and get (one message). The payloads are in memory.
@@ -186,7 +132,11 @@ struct Answer {
   std::optional<engine::OutcomeRow> outcome;
   std::optional<StoreUsage> usage;
   std::vector<engine::UserSummary> users;
-  std::optional<ClusterView> cluster;  ///< if set, only this and `number` are transmitted
+  std::optional<ClusterView> cluster;  ///< if set, only this, `shards` and `number` are transmitted
+  std::optional<ShardsView> shards;
+  std::optional<BackupAnswer> backup;  ///< if set, only this and `number` are transmitted
+  /// When each of `configs` was created. Only queries of the catalog set it, and older servers never do.
+  std::vector<WallTime> created = {};
 };
 
 /// A batch of messages from one peer to another.

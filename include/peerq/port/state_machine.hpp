@@ -150,7 +150,7 @@ class CatalogMachine : public StateMachine {
   /// Up to `max` queues whose names start with `prefix` and are greater than `after`.
   virtual std::vector<engine::QueueConfig> list(std::string_view prefix, std::string_view after,
                                                 std::size_t max) = 0;
-  /// The next queue id to assign. No queue has this id or a greater one.
+  /// The counter of queue ids; see `engine::is_assigned`.
   virtual QueueId next_queue() = 0;
   /// The configurations that queue shards have not confirmed yet. They are proposed again after a crash.
   virtual std::vector<engine::Configure> unconfirmed() = 0;
@@ -158,6 +158,9 @@ class CatalogMachine : public StateMachine {
   virtual std::vector<engine::UserInfo> users() = 0;
   /// The desired membership of the cluster, by address. Empty if it was never changed.
   virtual std::vector<engine::MemberInfo> members() = 0;
+  virtual engine::ShardMap shards() { return {}; }
+  /// When the queue of this name was created; 0 if there is none.
+  virtual WallTime created(std::string_view) { return {}; }
 };
 
 }  // namespace peerq::port

@@ -56,6 +56,10 @@ struct StoreOptions {
   SharedBytes initial_configuration = {};
   /// The identity of a cluster member; members share all fields but `peer`. If unset, a new one is generated.
   std::optional<Identity> identity = {};
+
+  /// Only the data shard is used. The store then has no other machine, and `catalog` must not be called. Its
+  /// reserves and its journal are scaled down with `memory_budget`, because a node has many such stores.
+  bool has_only_data = false;
 };
 
 /// The bytes on disk, and whether new messages fit (S54).
@@ -66,6 +70,21 @@ struct StoreUsage {
   bool accepts_sends = true;
   /// The most bytes of new messages that fit now.
   std::uint64_t send_room = std::numeric_limits<std::uint64_t>::max();
+};
+
+/// The figures from which a node decides when to shrink its store.
+struct StoreSurplus {
+  /// About how much disk space checkpoints and a shrink would return; 0 if that is not worth the work.
+  std::uint64_t bytes = 0;
+  /// Rises by the size of each commit of the log.
+  std::uint64_t logged_bytes = 0;
+};
+
+/// The result of `Store::shrink`.
+enum class ShrinkProgress : std::uint8_t {
+  done,      ///< This was the last step.
+  advanced,  ///< More steps follow.
+  blocked,   ///< Nothing was written, because a reader such as a backup needs the space. Try again later.
 };
 
 /// Receives a snapshot of a shard from another peer while the shard's current state stays in use. Destroying
@@ -90,7 +109,7 @@ class StateReceiver {
 ///
 /// The shards share the tables on disk, so the caller keeps one exclusive *table lock*. It holds it from
 /// `freeze` to `finish_checkpoint` (except while a frozen delta waits for disk space), and during
-/// `StateReceiver::put` and `finish`, `strip`, `take_over` and `StateMachine::stream`.
+/// `StateReceiver::put` and `finish`, `strip`, `shrink`, `take_over` and `StateMachine::stream`.
 class Store {
  public:
   virtual ~Store() = default;
@@ -143,6 +162,23 @@ class Store {
   /// **Errors** limit_exceeded: there are too many such copies already; those of `StoreCopier::copy`.
   /// **Thread** any, one at a time; blocks on the disk. **Durable** on return.
   virtual Result<std::string> set_aside(Look /*look*/) { return std::string(); }
+
+  // To return disk space to the system: call `begin_shrink`, let every shard write a checkpoint and trim its
+  // log, and call `shrink` until it is done. The store stays in use meanwhile.
+
+  virtual StoreSurplus surplus() { return {}; }
+  /// **Thread** not during `shrink`.
+  virtual void begin_shrink() {}
+  /// Takes one short step. Unless it is blocked, it counts as a write to the tables.
+  /// **Errors** node_failed: a write failed. After any other, no data was changed and the step may be
+  /// repeated: storage_full, corrupt, not_supported, data_dir_unsupported, limit_exceeded.
+  /// **Thread** `Lane::checkpoint`; blocks on the disk.
+  virtual Result<ShrinkProgress> shrink() { return ShrinkProgress::done; }
+
+  /// For a store that shares its limit with others: keeps them from taking the space for `bytes` of sends
+  /// that are accepted and not yet committed. It replaces the previous claim. False if the others have grown
+  /// so much that the `send_room` of the last `usage` is out of date.
+  virtual bool claim_room(std::uint64_t /*bytes*/) { return true; }
 };
 
 }  // namespace peerq::port

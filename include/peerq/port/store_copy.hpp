@@ -1,9 +1,14 @@
 #pragma once
 // Copies a store while it is in use. The implementation is the data directory's (lib/storage).
 
+#include <array>
+#include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
+#include "peerq/base/bytes.hpp"
+#include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
 
@@ -22,6 +27,39 @@ struct CopyOptions {
   Look look = {};
 };
 
+/// The values are bytes of the wire protocol.
+enum class StoreFile : std::uint8_t { log, state, journal };
+
+/// Describes a pinned store.
+struct PinnedFiles {
+  /// The disk format.
+  std::uint32_t format = 0;
+  /// The peer in the store's identity. For a spread shard it is the id of the replica.
+  PeerId peer = {};
+  /// The sizes, by `StoreFile`. That of the journal is 0 before format 5.
+  std::array<std::uint64_t, 3> bytes{};
+
+  std::uint64_t size(StoreFile file) const noexcept { return bytes[static_cast<std::size_t>(file)]; }
+};
+
+/// The files of a store as they were at one moment. The store cannot reuse their pages while this exists.
+/// **Thread** one at a time; blocks. It may outlive the store.
+class PinnedStore {
+ public:
+  static constexpr std::size_t block_size = std::size_t{1} << 20;
+
+  virtual ~PinnedStore() = default;
+  virtual const PinnedFiles& files() const noexcept = 0;
+  /// The block at `offset`, a multiple of `block_size`. Only a file's last block is shorter. Free pages are
+  /// zeros. **Errors** invalid_argument: there is no such block; corrupt; node_failed.
+  virtual Result<SharedBytes> read(StoreFile file, std::uint64_t offset) = 0;
+  /// Lets the store reuse the pages of the log, which cannot be read afterwards.
+  virtual void release_log() = 0;
+  /// Call it at least once a second.
+  /// **Errors** storage_full: the pinned pages take too much of the store's free space.
+  virtual Result<void> poll() = 0;
+};
+
 /// Copies the files of an open store. **Thread** one at a time; blocks on the disk. It may outlive the store.
 class StoreCopier {
  public:
@@ -33,6 +71,13 @@ class StoreCopier {
   /// has no space to retain the data being copied; corrupt; node_failed; any error from `look`.
   /// **Durable** on return.
   virtual Result<std::uint64_t> copy(const std::string& directory, CopyOptions options) = 0;
+
+  /// Pins what is durable in all shards at one moment. The journal cannot be pinned, and is copied to a
+  /// nameless file in `scratch_folder`, or in the store's own directory if that is empty.
+  /// **Errors** storage_full, data_dir_unsupported: the scratch file cannot be written; corrupt; node_failed.
+  virtual Result<std::unique_ptr<PinnedStore>> pin(const std::string& /*scratch_folder*/) {
+    return errc::not_supported;
+  }
 };
 
 }  // namespace peerq::port

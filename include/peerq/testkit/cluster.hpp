@@ -17,6 +17,7 @@
 #include "peerq/node.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"
+#include "peerq/port/replica_stores.hpp"
 #include "peerq/testkit/disk.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "peerq/testkit/executor.hpp"
@@ -65,6 +66,9 @@ struct SimClusterOptions {
   /// behaves like TCP with mutual TLS: any peer accepts requests, and clients can connect. Otherwise peer
   /// messages are passed directly, and a peer that does not lead answers `no_quorum`.
   bool full_stack = false;
+  /// Supports spread queues; needs `full_stack`. Each replica of a spread shard gets a simulated disk and an
+  /// executor of its own, which share the fate of their peer's process.
+  bool spread = false;
 };
 
 /// Statistics of the snapshots that peers sent each other.
@@ -150,6 +154,20 @@ class SimCluster {
   /// Returns the bytes that the peer's machine has received from peers and clients.
   std::uint64_t received_bytes(std::size_t peer) const;
 
+  // These need `SimClusterOptions::spread`.
+
+  /// Returns the replicas that have a disk on the peer's machine, in ascending order.
+  std::vector<port::ReplicaName> replicas(std::size_t peer) const;
+  /// Returns null if there is none. The disk is destroyed when the peer deletes the replica.
+  SimDisk* replica_disk(std::size_t peer, port::ReplicaName replica) const;
+  /// Deletes the files of one replica of a stopped peer. Do not call it from a scheduler event.
+  void lose_replica(std::size_t peer, port::ReplicaName replica);
+
+  /// Decides whether a peer message is lost. It must not change the simulation.
+  using Filter = std::function<bool(std::size_t from, std::size_t to, const port::PeerWord& word)>;
+  /// Drops the peer messages for which `is_lost` returns true. Unlike `cut`, it can single out one shard.
+  void drop_messages(Filter is_lost) { is_lost_ = std::move(is_lost); }
+
   /// Calls `ear` for every peer message as it is sent. `ear` must not change the simulation.
   void overhear(std::function<void(std::size_t from, const port::PeerWord& word)> ear) {
     ear_ = std::move(ear);
@@ -176,6 +194,7 @@ class SimCluster {
   std::vector<std::unique_ptr<Machine>> machines_;
   std::size_t clients_ = 0;
   std::function<void(std::size_t from, const port::PeerWord& word)> ear_;
+  Filter is_lost_;
   SimStateFacts states_;
   /// Bytes of snapshot chunks now in flight.
   std::uint64_t chunk_bytes_ = 0;

@@ -1,5 +1,6 @@
 // Inspects a data directory and converts the findings to the API's types.
 
+#include <algorithm>
 #include <array>
 
 #include "api/admin/cluster_text.hpp"
@@ -7,10 +8,11 @@
 #include "api/node_state.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/cluster.hpp"
+#include "peerq/engine/commands/spread_ids.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/bootstrap_id.hpp"
-#include "storage/inspect/inspected_store.hpp"
+#include "storage/shards/inspect_replicas.hpp"
 
 namespace peerq {
 
@@ -18,7 +20,7 @@ namespace {
 
 constexpr std::array shard_names{"catalog", "data", "interval"};
 
-ShardInspection shown(const char* name, const storage::InspectedShard& shard) {
+ShardInspection shown(const std::string& name, const storage::InspectedShard& shard) {
   return {.name = name,
           .first_index = shard.log.first.value,
           .last_index = shard.log.last.value,
@@ -29,12 +31,44 @@ ShardInspection shown(const char* name, const storage::InspectedShard& shard) {
           .state_bytes = shard.state_bytes};
 }
 
-QueueInspection shown(const storage::InspectedQueue& queue) {
+void add_statistics(QueueStatistics& total, const QueueStatistics& part) {
+  using Counts = QueueStatistics;
+  for (const auto counter :
+       {&Counts::ready,       &Counts::delayed,       &Counts::in_flight,     &Counts::parked,
+        &Counts::held,        &Counts::parked_groups, &Counts::paused_groups, &Counts::moving,
+        &Counts::bytes,       &Counts::sent,          &Counts::arrived,       &Counts::received,
+        &Counts::redelivered, &Counts::deleted,       &Counts::expired,       &Counts::dead_lettered,
+        &Counts::purged,      &Counts::cancelled,     &Counts::dropped,       &Counts::redriven})
+    total.*counter += part.*counter;
+}
+
+/// Null if the directory has none. While a lost replica is being replaced, only the newer one counts.
+const storage::InspectedStore* newest_replica(const storage::InspectedDirectory& directory, ShardId shard) {
+  const storage::InspectedStore* newest = nullptr;
+  for (const storage::InspectedReplica& replica : directory.replicas) {
+    if (replica.name.shard == shard) newest = &replica.store;
+  }
+  return newest;
+}
+
+QueueInspection shown(const storage::InspectedQueue& queue, const storage::InspectedDirectory& directory) {
+  const std::vector<ShardId>& shards = queue.config.shards;
   QueueInspection out{.name = queue.config.name,
                       .options = queue.config.options,
                       .paused = queue.config.paused,
-                      .statistics = {}};
-  if (queue.counters) out.statistics = detail::statistics_of(*queue.counters);
+                      .parts = std::max(static_cast<std::uint32_t>(shards.size()), 1U)};
+  QueueStatistics total;
+  const auto count = [&](const engine::QueueRow& counters) {
+    add_statistics(total, detail::statistics_of(counters));
+    ++out.parts_counted;
+  };
+  if (queue.counters) count(*queue.counters);
+  for (std::size_t part = 0; part < shards.size(); ++part) {
+    const storage::InspectedStore* const replica = newest_replica(directory, shards[part]);
+    const QueueId id = engine::part_id(queue.config.id, part);
+    if (replica != nullptr && replica->parts.contains(id)) count(replica->parts.at(id));
+  }
+  if (out.parts_counted != 0) out.statistics = total;
   return out;
 }
 
@@ -42,25 +76,31 @@ QueueInspection shown(const storage::InspectedQueue& queue) {
 
 Result<Inspection> inspect(const std::string& directory, const InspectOptions& options) {
   const auto found =
-      storage::inspect_store(directory, {.check = options.check,
-                                         .damages_max = options.max_damages,
-                                         .look = detail::progress_hook(options.progress, options.stop)});
+      storage::inspect_directory(directory, {.check = options.check,
+                                             .damages_max = options.max_damages,
+                                             .look = detail::progress_hook(options.progress, options.stop)});
   if (!found) return found.error();
-  Inspection out{.format = found->format,
-                 .log_bytes = found->log_bytes + found->journal_bytes,
-                 .state_bytes = found->state_bytes,
+  const storage::InspectedStore& root = found->root;
+  Inspection out{.format = root.format,
+                 .log_bytes = root.log_bytes + root.journal_bytes,
+                 .state_bytes = root.state_bytes,
                  .damage_count = found->damages.count()};
   if (const auto backup = storage::BackupManifest::read(directory)) {
     out.is_backup = true;
     out.format = backup->format;
   }
-  if (found->identity) {
-    out.cluster_id = detail::text_of(found->identity->identity.cluster);
-    out.peer_id = found->identity->identity.peer.value;
+  if (root.identity) {
+    out.cluster_id = detail::text_of(root.identity->identity.cluster);
+    out.peer_id = root.identity->identity.peer.value;
   }
   for (std::size_t i = 0; i < shard_names.size(); ++i)
-    out.shards.push_back(shown(shard_names[i], found->shard[i]));
-  for (const auto& queue : found->queues) out.queues.push_back(shown(queue));
+    out.shards.push_back(shown(shard_names[i], root.shard[i]));
+  for (const auto& [name, store] : found->replicas) {
+    out.shards.push_back(shown("data-" + std::to_string(name.shard.value), store.shard[data_shard.value]));
+    out.log_bytes += store.log_bytes + store.journal_bytes;
+    out.state_bytes += store.state_bytes;
+  }
+  for (const auto& queue : root.queues) out.queues.push_back(shown(queue, *found));
   for (const auto& damage : found->damages.first())
     out.damages.push_back({damage.file, damage.offset, damage.what});
   return out;
@@ -72,11 +112,11 @@ Result<std::uint64_t> peer_id_of(const std::string& directory) {
     if (!drawn) return drawn.error();
     return drawn->value;
   }
-  const auto found = inspect(directory);
+  const auto found = storage::inspect_store(directory, {});
   if (!found) return found.error();
-  if (found->peer_id == 0)
+  if (!found->identity || found->identity->identity.peer == PeerId())
     return Error(errc::corrupt, directory + ": the peer id cannot be read; replace this peer");
-  return found->peer_id;
+  return found->identity->identity.peer.value;
 }
 
 }  // namespace peerq

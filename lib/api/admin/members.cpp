@@ -12,6 +12,7 @@
 #include "cluster/peer_problems.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/engine/catalog/members.hpp"
+#include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/queue_service.hpp"
 
 namespace peerq {
@@ -123,6 +124,24 @@ PeerStatus shown(port::PeerView&& peer, const port::ClusterView& cluster) {
   return out;
 }
 
+ShardSummary summary_of(const port::ShardView& shard) {
+  ShardSummary out{.id = shard.id.value,
+                   .leader = shard.leader.value,
+                   .queues = shard.queues,
+                   .bytes = shard.bytes,
+                   .operations_per_second = shard.operations_per_second,
+                   .is_idle = shard.is_idle};
+  for (const port::ReplicaView& replica : shard.replicas) {
+    const auto& [id, peer, stage, is_lost] = replica.place;
+    ReplicaSummary& own = out.replicas.emplace_back(ReplicaSummary{
+        .id = id.value, .peer = peer.value, .stage = stage, .is_lost = is_lost, .problem = replica.problem});
+    if (replica.reachability == port::Reachability::unknown) continue;
+    own.reachable = replica.reachability == port::Reachability::reachable;
+    own.lag_bytes = replica.lacks_bytes;
+  }
+  return out;
+}
+
 }  // namespace
 
 std::string_view explanation_of(PeerProblem problem) noexcept { return node::explain(problem); }
@@ -135,11 +154,22 @@ Result<ClusterStatus> QueueService::cluster_status() {
   ClusterStatus out{.term = term.value, .applied = applied.value, .digest = hex_of(digest)};
   for (auto& peer : cluster.peers) out.peers.push_back(shown(std::move(peer), cluster));
   if (!out.peers.empty()) judge_quorum(out);
+  if (!answer->shards) return out;
+  out.shard_options = answer->shards->options;
+  for (const port::ShardView& shard : answer->shards->shards) out.shards.push_back(summary_of(shard));
   return out;
 }
 
+Result<void> QueueService::configure_shards(const ShardOptions& options) {
+  if (Error error = engine::validate(options); error.code != errc::ok) return error;
+  return detail::without_reply(detail::execute(*state_, engine::ChangeShards{.options = options}));
+}
+
 Result<void> QueueService::add_peer(std::string_view address, const AddPeerOptions& options) {
-  return change_by_address(*this, {.verb = MemberVerb::add, .address = address, .votes = options.votes});
+  return change_by_address(*this, {.verb = MemberVerb::add,
+                                   .address = address,
+                                   .votes = options.votes,
+                                   .holds_shards = options.holds_shards && !options.votes});
 }
 
 Result<void> QueueService::promote_peer(std::uint64_t peer) {

@@ -23,6 +23,16 @@ constexpr std::uint64_t queue_blocks = std::uint64_t{1} << 24;
 constexpr std::uint64_t message_bytes_min = 8;
 constexpr std::uint64_t due_messages_max = 1'000;
 
+/// The sequence numbers of a kind of shard.
+struct NumberRange {
+  /// A new epoch starts no lower than the wall clock in milliseconds, shifted left by this.
+  unsigned clock_shift = 0;
+  std::uint64_t floor_max = 0;
+};
+constexpr NumberRange root_numbers{16, Sequence::number_mask / 2};
+/// A page's cursor has the queue's part in the top six bits of the number, so these stay below 2^54.
+constexpr NumberRange spread_numbers{11, (Sequence::number_mask + 1) / limits::partitions_max / 8 * 7};
+
 /// The state at the end of a shard's log, as far as the new epoch depends on it.
 struct ShardEnd {
   Stamps stamps;
@@ -31,12 +41,15 @@ struct ShardEnd {
 };
 
 /// Returns the first sequence number of the new epoch. It lies beyond any that the original directory may
-/// issue. As in every shard that starts anew, it also advances by 65,536 per millisecond of the wall clock,
-/// so that two copies of one directory start at different numbers.
-std::uint64_t next_number(std::uint64_t greatest) {
+/// issue. It also advances with the wall clock, so that two copies of one directory start at different
+/// numbers.
+Result<std::uint64_t> next_number(std::uint64_t greatest, NumberRange range) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-  return std::max(greatest + skipped, static_cast<std::uint64_t>(std::max<std::int64_t>(ms, 0)) << 16);
+  const std::uint64_t floor = std::max(
+      greatest + skipped, static_cast<std::uint64_t>(std::max<std::int64_t>(ms, 0)) << range.clock_shift);
+  if (floor <= range.floor_max) return floor;
+  return Error(errc::limit_exceeded, "this data directory has run out of message sequence numbers");
 }
 
 Result<ShardEnd> read_end(port::Log& log, ShardId shard, const storage::InspectedShard& found) {
@@ -67,39 +80,60 @@ std::uint64_t next_queue(const storage::InspectedStore& found, port::Entropy& en
   return (now / queue_block + 1 + entropy.number() % queue_blocks) * queue_block;
 }
 
+/// Appends an entry of the commands, after one that makes `self` the only member.
+port::LogWrite epoch_write(const storage::InspectedStore& found, ShardId shard, const ShardEnd& end,
+                           const std::vector<engine::Command>& commands,
+                           const std::optional<port::Server>& self) {
+  const engine::EntryHeader header{.version = engine::version_needed(commands),
+                                   .stamps = end.stamps,
+                                   .proposer = found.identity->identity.peer};
+  port::ShardLogState state = found.shard[shard.value].log;
+  port::LogWrite write;
+  write.shard = shard;
+  if (self) {
+    // Use a new term, so that these entries cannot match a lost peer's entries at the same index.
+    state.hard.term = Term(std::max(state.hard.term, state.last_term).value + 1);
+    write = single_member_write(shard, state, *self);
+    state.last = write.records.back().index;
+    state.last_term = write.records.back().term;
+  }
+  write.records.push_back({next(state.last), state.last_term, port::EntryType::command,
+                           wire::make_codec()->encode_entry(header, commands)});
+  return write;
+}
+
 }  // namespace
 
 Result<std::vector<port::LogWrite>> new_epoch_writes(const storage::InspectedStore& found, port::Log& log,
                                                      port::Entropy& entropy,
-                                                     const std::optional<port::Server>& self) {
+                                                     const std::optional<port::Server>& self,
+                                                     const std::optional<engine::ChangeShards>& gather) {
   std::vector<engine::PresentMember> present;
   if (self) present.push_back({self->id, self->address, true});
   std::vector<port::LogWrite> out;
   for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
     const auto end = read_end(log, shard, found.shard[shard.value]);
     if (!end) return end.error();
-    const std::uint64_t floor =
-        shard == catalog_shard ? next_queue(found, entropy) : next_number(end->greatest_number);
-    if (floor > Sequence::number_mask / 2 && shard != catalog_shard)
-      return Error(errc::limit_exceeded, "this data directory has run out of message sequence numbers");
-    std::vector<engine::Command> commands{engine::Command{{}, engine::NewEpoch{floor}}};
+    const Result<std::uint64_t> floor =
+        shard == catalog_shard ? next_queue(found, entropy) : next_number(end->greatest_number, root_numbers);
+    if (!floor) return floor.error();
+    std::vector<engine::Command> commands{engine::Command{{}, engine::NewEpoch{*floor}}};
     if (self && shard == catalog_shard)
       commands.push_back({{}, engine::ChangeMembers{.verb = engine::MemberVerb::begin, .present = present}});
-    const engine::EntryHeader header{.stamps = end->stamps, .proposer = found.identity->identity.peer};
-    SharedBytes body = wire::make_codec()->encode_entry(header, commands);
-    port::ShardLogState state = found.shard[shard.value].log;
-    port::LogWrite& write = out.emplace_back();
-    write.shard = shard;
-    if (self && shard != interval_shard) {
-      // Use a new term, so that these entries cannot match a lost peer's entries at the same index.
-      state.hard.term = Term(std::max(state.hard.term, state.last_term).value + 1);
-      write = single_member_write(shard, state, *self);
-      state.last = write.records.back().index;
-      state.last_term = write.records.back().term;
-    }
-    write.records.push_back({next(state.last), state.last_term, port::EntryType::command, std::move(body)});
+    if (gather && shard == catalog_shard) commands.push_back({{}, *gather});
+    out.push_back(epoch_write(found, shard, *end, commands, shard != interval_shard ? self : std::nullopt));
   }
   return out;
+}
+
+Result<std::vector<port::LogWrite>> replica_epoch_writes(const storage::InspectedStore& found, port::Log& log,
+                                                         const port::Server& self) {
+  const auto end = read_end(log, data_shard, found.shard[data_shard.value]);
+  if (!end) return end.error();
+  const auto floor = next_number(end->greatest_number, spread_numbers);
+  if (!floor) return floor.error();
+  return std::vector{
+      epoch_write(found, data_shard, *end, {engine::Command{{}, engine::NewEpoch{*floor}}}, self)};
 }
 
 }  // namespace peerq::detail

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "peerq/engine/commands/command.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/membership.hpp"
@@ -14,10 +15,15 @@ namespace peerq::detail {
 
 /// Returns the entries to append to each shard. They advance sequence numbers and queue ids past any that may
 /// have been issued, and make earlier receipts stale. `self` becomes the only member; without it the node is
-/// standalone. Blocks on the disk.
+/// standalone. `gather` is from `StoredShards`. Blocks on the disk.
 /// **Errors** corrupt; limit_exceeded: the sequence numbers are exhausted.
 Result<std::vector<port::LogWrite>> new_epoch_writes(const storage::InspectedStore& found, port::Log& log,
                                                      port::Entropy& entropy,
-                                                     const std::optional<port::Server>& self);
+                                                     const std::optional<port::Server>& self,
+                                                     const std::optional<engine::ChangeShards>& gather);
+
+/// The same for a replica of a spread shard.
+Result<std::vector<port::LogWrite>> replica_epoch_writes(const storage::InspectedStore& found, port::Log& log,
+                                                         const port::Server& self);
 
 }  // namespace peerq::detail

@@ -53,6 +53,19 @@ Error prepare_options(const NodeState& state, std::string_view name, QueueOption
   return checked ? Error() : std::move(checked).error();
 }
 
+/// Reply queues have reserved names, but a worker may open one in order to reply.
+Error check_name_to_find(std::string_view name) {
+  return node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name);
+}
+
+/// Moves one queue out of the answer.
+QueueDescription take_description(port::Answer& answer, std::size_t index) {
+  engine::QueueConfig& config = answer.configs[index];
+  const WallTime created = index < answer.created.size() ? answer.created[index] : WallTime{};
+  return {std::move(config.name), std::move(config.options), config.paused, config.family.value,
+          detail::to_time_point(created)};
+}
+
 Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
   if (!answer) return answer.error();
   const port::StoreUsage& usage = *answer->usage;
@@ -75,6 +88,8 @@ Queue detail::handle_of(const std::shared_ptr<NodeState>& state, const engine::Q
   handle->max_message_size = config.options.max_message_size;
   handle->max_messages = config.options.max_messages;
   handle->max_bytes = config.options.max_bytes;
+  handle->divides_limits =
+      config.options.placement == QueuePlacement::spread && config.options.partitions > 1;
   return Access::queue(std::move(handle));
 }
 
@@ -123,12 +138,18 @@ Result<Queue> QueueService::create_or_update_queue(std::string_view name, const 
 }
 
 Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOptions& options) {
-  // Reply queues have reserved names, but a worker may open one in order to reply.
-  Error error = node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name);
-  if (error.code != errc::ok) return error;
+  if (Error error = check_name_to_find(name); error.code != errc::ok) return error;
   auto config = config_of(*state_, name, options.stale_ok);
   if (!config) return std::move(config).error();
   return detail::handle_of(state_, *config);
+}
+
+Result<QueueDescription> QueueService::describe_queue(std::string_view name) {
+  if (Error error = check_name_to_find(name); error.code != errc::ok) return error;
+  const port::Ask ask{.question = Question::find_queue, .name = name};
+  auto found = naming_queue(name, detail::query(*state_, ask, state_->call_timeout()));
+  if (!found) return std::move(found).error();
+  return take_description(*found, 0);
 }
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
@@ -141,9 +162,8 @@ Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueues
   auto listed = detail::query(*state_, ask, state_->call_timeout());
   if (!listed) return std::move(listed).error();
   std::vector<QueueDescription> out;
-  for (auto& config : listed->configs) {
-    out.push_back({std::move(config.name), std::move(config.options), config.paused});
-  }
+  out.reserve(listed->configs.size());
+  for (std::size_t i = 0; i < listed->configs.size(); ++i) out.push_back(take_description(*listed, i));
   return out;
 }
 

@@ -6,6 +6,7 @@
 
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
+#include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
@@ -45,14 +46,26 @@ std::string loss_warning(const port::ShardLogState& data, bool is_restored) {
       end);
 }
 
-/// Uses one commit, so that after a crash the directory belongs to either the old cluster or the new one.
-Result<ClusterId> start_new_cluster(storage::ClosedStore& store, const port::Server& self) {
+Error lacks_shards(const std::string& directory, const std::vector<MissingShard>& missing) {
+  return {
+      errc::not_supported,
+      fmt::format("{0} has no complete replica of {1}. Copy their folders from other stopped peers into "
+                  "{0}/shards, or give up their messages with --allow-missing-shards (allow_missing_shards)",
+                  directory, detail::text_of(missing))};
+}
+
+/// The root changes last and in one commit. After a crash before it, the recovery can be repeated.
+Result<ClusterId> start_new_cluster(storage::ClosedStore& store, detail::StoredShards& shards,
+                                    const port::Server& self) {
   const auto entropy = security::make_system_entropy();
-  const auto writes = detail::new_epoch_writes(store.found, *store.log, *entropy, self);
-  if (!writes) return writes.error();
   storage::DirectoryIdentity now = *store.found.identity;
   entropy->fill(now.identity.cluster.bytes);
+  const auto gather = shards.gather(now.identity.cluster);
+  if (!gather) return gather.error();
+  const auto writes = detail::new_epoch_writes(store.found, *store.log, *entropy, self, *gather);
+  if (!writes) return writes.error();
   if (auto written = store.log->commit(*writes, now); !written) return written.error();
+  if (auto registered = shards.register_gathered(); !registered) return registered.error();
   return now.identity.cluster;
 }
 
@@ -82,7 +95,14 @@ Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
   if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
     return Error(error.code, "the recovered peer needs an address: " + error.detail);
   out.warning = loss_warning(store->found.shard[data_shard.value].log, members->is_restored());
-  const auto cluster = start_new_cluster(*store, {self, address});
+  auto shards = detail::StoredShards::read(directory);
+  if (!shards) return std::move(shards).error();
+  out.missing_shards = shards->missing();
+  if (!out.missing_shards.empty()) {
+    if (!options.allow_missing_shards) return lacks_shards(directory, out.missing_shards);
+    out.warning += " Messages are lost with " + detail::text_of(out.missing_shards) + ".";
+  }
+  const auto cluster = start_new_cluster(*store, *shards, {self, address});
   if (!cluster) return cluster.error();
   out.cluster_id = detail::text_of(*cluster);
   return out;

@@ -1,11 +1,13 @@
 // Restores a backup into a data directory with a new cluster identity (S58).
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/progress.hpp"
+#include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "peerq/backup.hpp"
 #include "security/system_entropy.hpp"
@@ -27,15 +29,38 @@ std::optional<port::Server> restored_member(const detail::LogMembers& members, P
   return out;
 }
 
+/// Gives the restored replicas their new epoch. A backup has all shards, but a quarantined copy does not.
+Result<std::optional<engine::ChangeShards>> gather_restored(const std::string& to,
+                                                            const storage::BackupManifest& manifest,
+                                                            ClusterId cluster,
+                                                            const RestoreOptions& options) {
+  auto shards = detail::StoredShards::read(to);
+  if (!shards) return std::move(shards).error();
+  if (const auto missing = shards->missing_from(manifest.replica_names()); !missing.empty())
+    return Error(errc::data_dir_unsupported,
+                 "the backup is incomplete: it lacks " + detail::text_of(missing));
+  const std::uint64_t all = 2 * manifest.bytes();
+  auto report = detail::progress_hook(options.progress, options.stop);
+  auto gather = shards->gather(cluster, [&](std::uint64_t done, std::uint64_t) {
+    return report(std::min(manifest.bytes() + manifest.root_bytes() + done, all), all);
+  });
+  if (!gather) return gather;
+  if (auto registered = shards->register_gathered(); !registered) return std::move(registered).error();
+  return gather;
+}
+
 /// Finishes the restore and returns the new cluster id.
-Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory) {
+Result<ClusterId> start_new_cluster(storage::RestoredDirectory& directory, const std::string& to,
+                                    const RestoreOptions& options) {
   const auto entropy = security::make_system_entropy();
   port::Identity identity = directory.found().identity->identity;
   entropy->fill(identity.cluster.bytes);
   const auto members = detail::members_of(directory.log());
   if (!members) return members.error();
+  const auto gather = gather_restored(to, directory.manifest(), identity.cluster, options);
+  if (!gather) return gather.error();
   const auto writes = detail::new_epoch_writes(directory.found(), directory.log(), *entropy,
-                                               restored_member(*members, identity.peer));
+                                               restored_member(*members, identity.peer), *gather);
   if (!writes) return writes.error();
   if (auto finished = directory.finish(identity, *writes); !finished) return std::move(finished).error();
   return identity.cluster;
@@ -52,8 +77,8 @@ Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                         .look = detail::progress_hook(options.progress, options.stop)},
                                        file_system);
   if (!directory) return std::move(directory).error();
-  const std::uint64_t bytes = (*directory)->found().bytes();
-  const auto cluster = start_new_cluster(**directory);
+  const std::uint64_t bytes = (*directory)->manifest().bytes();
+  const auto cluster = start_new_cluster(**directory, to, options);
   if (!cluster) return cluster.error();
   return RestoreSummary{.bytes = bytes, .cluster_id = detail::text_of(*cluster)};
 }

@@ -1,4 +1,4 @@
-// QueueService: users and their rights.
+// QueueService: users, their credentials and their rights.
 
 #include "peerq/users.hpp"
 
@@ -10,6 +10,7 @@
 #include "peerq/node.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
+#include "security/system_entropy.hpp"
 
 namespace peerq {
 
@@ -48,7 +49,24 @@ UserDescription described(engine::UserSummary&& user) {
       .name = std::move(user.name), .administrator = user.administrator, .has_password = user.has_password};
   for (const PublicKey& key : user.keys) out.keys.push_back(security::to_string(key));
   for (auto& [pattern, rights] : user.rights) out.rights.emplace(std::move(pattern), rights);
+  out.access_keys = std::move(user.access_keys);
   return out;
+}
+
+/// The bias of reducing 64 random bits to one character is negligible.
+std::string random_text(std::size_t size, std::string_view alphabet) {
+  const auto entropy = security::make_system_entropy();
+  std::string text(size, '\0');
+  for (char& character : text) character = alphabet[entropy->number() % alphabet.size()];
+  return text;
+}
+
+/// Generates what the options leave empty, in the form of AWS's keys. The prefix is not AWS's, so that nobody
+/// mistakes the key for one of theirs. The secret needs no escaping in a URL.
+AccessKey complete_access_key(const AccessKeyOptions& options) {
+  constexpr std::string_view alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+  return {.id = options.id.empty() ? "PQAK" + random_text(16, alphabet.substr(0, 36)) : options.id,
+          .secret = options.secret.empty() ? random_text(40, alphabet) : options.secret};
 }
 
 }  // namespace
@@ -65,6 +83,18 @@ Result<void> QueueService::update_user(std::string_view name, const UserChanges&
 
 Result<void> QueueService::remove_user(std::string_view name) {
   return detail::without_reply(detail::execute(*state_, engine::RemoveUser{name}));
+}
+
+Result<AccessKey> QueueService::add_access_key(std::string_view user, const AccessKeyOptions& options) {
+  AccessKey key = complete_access_key(options);
+  const engine::AddAccessKey command{user, key.id, key.secret};
+  if (Error error = engine::validate(command); error.code != errc::ok) return error;
+  if (auto added = detail::execute(*state_, command); !added) return std::move(added).error();
+  return key;
+}
+
+Result<void> QueueService::remove_access_key(std::string_view user, std::string_view id) {
+  return detail::without_reply(detail::execute(*state_, engine::RemoveAccessKey{user, id}));
 }
 
 Result<void> QueueService::grant(std::string_view user, std::string_view pattern, Rights rights) {

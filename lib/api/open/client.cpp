@@ -37,7 +37,8 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .entropy = parts.entropy,
                                                    .identification = std::move(parts.identification),
                                                    .transports = options.transports,
-                                                   .addresses = addresses});
+                                                   .addresses = addresses,
+                                                   .allows_plain_secrets = options.credentials.insecure});
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = client,
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),

@@ -8,27 +8,34 @@
 
 #include "api/arguments.hpp"
 #include "api/ending_nodes.hpp"
+#include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/make_executor.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
+#include "api/open/shards.hpp"
 #include "calendar/system_calendar.hpp"
 #include "node/local_node.hpp"
+#include "node/monitoring/meters.hpp"
+#include "os/memory.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
-#include "replication/single_replicator.hpp"
 #include "runtime/system_clock.hpp"
+#include "runtime/thread_pool.hpp"
 #include "security/body_digest.hpp"
 #include "security/receipt_sealer.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/bootstrap_id.hpp"
+#include "storage/disk/disk_share.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/lmdb/lmdb_version.hpp"
 #include "storage/open_store.hpp"
+#include "storage/shards/replica_directories.hpp"
+#include "storage/tables/delta_budget.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq {
@@ -39,6 +46,8 @@ namespace {
 struct HostEnvironment {
   storage::SystemFileSystem file_system;
   std::shared_ptr<HostExecutor> host;
+  std::shared_ptr<storage::DiskShare> disk = std::make_shared<storage::DiskShare>();
+  std::shared_ptr<storage::DeltaShare> memory;
 };
 
 /// Some files are opened later, when the working directory may have changed.
@@ -71,12 +80,49 @@ Error check(const NodeOptions& options) {
   return detail::check_timeout(options.call_timeout);
 }
 
+/// The replicas run on the host's executor, or else on a pool that has no thread until one of them needs it.
+detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options,
+                                               const detail::NodeDependencies& parts,
+                                               const std::shared_ptr<HostEnvironment>& environment) {
+  const auto open = [environment, entropy = parts.entropy,
+                     observer = parts.observer](const port::StoreOptions& own) {
+    return storage::open_store(own, environment->file_system, *entropy, *observer, environment->disk,
+                               environment->memory);
+  };
+  const std::shared_ptr<runtime::ThreadPool> pool =
+      environment->host == nullptr ? runtime::make_thread_pool(parts.observer) : nullptr;
+  return {.stores = storage::make_replica_directories(options.directory, open),
+          .store_options = options,
+          .make_executor = [host = pool != nullptr
+                                       ? pool
+                                       : environment->host] { return runtime::make_hosted_executor(*host); },
+          .stop_threads = pool != nullptr ? [pool] { pool->stop(); } : std::function<void()>()};
+}
+
+void measure_host(const port::StoreOptions& options, HostEnvironment& environment, Metrics& out) {
+  if (const auto facts = environment.file_system.facts(options.directory))
+    out.disk.free_bytes = facts->free_bytes;
+  out.disk.limit_bytes = options.max_disk_bytes;
+  out.memory.resident_bytes = os::resident_bytes();
+  out.memory.budget_bytes = options.memory_budget;
+  out.memory.unsaved_bytes = environment.memory->bytes.load();
+}
+
+std::vector<std::shared_ptr<node::LocalNode>> replica_nodes_of(const spread::ShardRouter& router) {
+  std::vector<std::shared_ptr<node::LocalNode>> out;
+  for (spread::RunningReplica& replica : router.replicas().all()) out.push_back(std::move(replica.node));
+  return out;
+}
+
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
                             const std::shared_ptr<HostEnvironment>& environment) {
-  auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer);
+  auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
+                                   environment->disk, environment->memory);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
+  parts.measure_host = [options, environment](Metrics& out) { measure_host(options, *environment, out); };
+  parts.spread = spread_dependencies(options, parts, environment);
   return {};
 }
 
@@ -106,7 +152,7 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
   if (auto joined = peer->join(parts); !joined) return joined.error();
   auto node = detail::assemble(std::move(parts));
   if (!node) return node;
-  if (auto serving = os::catch_shortage([&] { return peer->serve(); }); !serving) return serving.error();
+  if (auto serving = os::catch_shortage([&] { return peer->serve(*node); }); !serving) return serving.error();
   return node;
 }
 
@@ -143,54 +189,6 @@ Error with_recovery_advice(Error error, const std::string& address) {
   return error;
 }
 
-/// Opens the replica of a replicated shard. A replica with a corrupt log is kept, so that it can be rebuilt.
-Result<void> open_raft_group(const node::NodeResources& resources, ShardId id, port::Entropy& entropy,
-                             std::size_t cache_bytes, node::ShardParts& shard) {
-  port::Store& store = *resources.store;
-  const port::StateMachine& machine =
-      id == catalog_shard ? static_cast<port::StateMachine&>(store.catalog()) : store.queues(id);
-  const replication::RaftOptions options{.shard = id,
-                                         .self = store.identity().peer,
-                                         .seed = static_cast<std::uint32_t>(entropy.number()),
-                                         .election_timeout = resources.election_timeout,
-                                         .cache_bytes_max = cache_bytes,
-                                         // Each peer checks logins and rights in its own copy.
-                                         .announces_commits = id == catalog_shard,
-                                         .applied = machine.applied()};
-  auto opened = replication::open_raft(store.log(), options, resources.clock->steady(), shard.first_update);
-  shard.damage = std::move(opened.error);
-  if (opened.replica == nullptr) return shard.damage;
-  shard.group = opened.replica.get();
-  shard.replicator = std::move(opened.replica);
-  return {};
-}
-
-/// Opens all shards, indexed by shard id. In a cluster, the durable ones are replicated.
-Result<std::vector<node::ShardParts>> open_shards(const node::NodeResources& resources,
-                                                  const node::ReopenShard& open_replicated) {
-  using node::Persistence;
-  std::vector<node::ShardParts> shards(shard_count);
-  shards[catalog_shard.value] = {.name = "catalog"};
-  shards[data_shard.value] = {.name = "data"};
-  shards[interval_shard.value] = {.name = "interval", .persistence = Persistence::interval};
-  shards[memory_shard.value] = {.name = "memory", .persistence = Persistence::memory};
-  for (const ShardId id : {catalog_shard, data_shard, interval_shard}) {
-    node::ShardParts& shard = shards[id.value];
-    const bool is_durable = shard.persistence == Persistence::durable;
-    if (resources.network != nullptr && is_durable) {
-      if (auto opened = open_replicated(resources, id, shard); !opened) return std::move(opened).error();
-      continue;
-    }
-    auto found = resources.store->log().state(id);
-    if (!found) return std::move(found).error();
-    shard.replicator = replication::make_single_replicator(
-        *found, {.shard = id, .acknowledge_before_durable = !is_durable, .volatile_log = false});
-  }
-  shards[memory_shard.value].replicator = replication::make_single_replicator(
-      {}, {.shard = memory_shard, .acknowledge_before_durable = false, .volatile_log = true});
-  return shards;
-}
-
 }  // namespace
 
 namespace detail {
@@ -206,6 +204,7 @@ Result<Node> assemble(NodeDependencies parts) {
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
   node::NodeResources resources;
   resources.clock = std::move(parts.clock);
+  resources.meters = std::make_shared<node::Meters>(resources.clock);
   resources.executor = parts.executor;
   resources.codec = wire::make_codec();
   resources.digest = security::make_body_digest();
@@ -216,15 +215,23 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.network = std::move(parts.network);
   resources.election_timeout = parts.election_timeout;
   resources.entry_versions = parts.entry_versions;
-  const node::ReopenShard reopen = [entropy = parts.entropy, cache = parts.log_cache_bytes](
-                                       const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
-    return open_raft_group(own, id, *entropy, cache, shard);
-  };
-  auto shards = open_shards(resources, reopen);
-  if (!shards) return std::move(shards).error();
-  auto core = std::make_shared<node::LocalNode>(std::move(resources), std::move(*shards), reopen);
+  resources.has_replica_stores = parts.spread.has_value();
+  resources.budgets = parts.budgets;
+  auto made = make_local_node(resources, parts.entropy, {parts.log_cache_bytes});
+  if (!made) return std::move(made).error();
+  const auto core = std::move(*made);
+  resources.store = nullptr;
   std::shared_ptr<node::Service> service = core;
   if (parts.make_service) service = parts.make_service(core);
+  MonitorDependencies monitored{.root = core,
+                                .measure_host = std::move(parts.measure_host),
+                                .waiting_bytes = parts.budgets.waiting_bytes};
+  if (parts.spread) {
+    const auto router = make_shard_router(parts, std::move(resources), core, std::move(service));
+    monitored.replicas = [router] { return replica_nodes_of(*router); };
+    service = router;
+  }
+  auto monitor = std::make_shared<NodeMonitor>(std::move(monitored));
   auto recovered = core->recover();
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                                  .executor = std::move(parts.executor),
@@ -233,7 +240,8 @@ Result<Node> assemble(NodeDependencies parts) {
                                                                  .keep_alive = std::move(parts.keep_alive),
                                                                  .real_time = parts.real_time,
                                                                  .identity = identity,
-                                                                 .call_timeout = parts.call_timeout});
+                                                                 .call_timeout = parts.call_timeout,
+                                                                 .monitor = std::move(monitor)});
   if (!recovered) {
     state->discard();
     return std::move(recovered).error();
@@ -252,6 +260,7 @@ Result<Node> open_once(const NodeOptions& options) {
   parts.entropy = security::make_system_entropy();
   auto environment = std::make_shared<HostEnvironment>();
   environment->host = options.executor;
+  environment->memory = std::make_shared<storage::DeltaShare>(options.memory_budget);
   port::StoreOptions store_options{.directory = absolute_path(options.data_dir),
                                    .max_disk_bytes = options.max_disk_bytes,
                                    .memory_budget = options.memory_budget,

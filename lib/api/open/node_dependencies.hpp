@@ -1,9 +1,12 @@
 #pragma once
 // The dependencies of a node. The test kit supplies simulated ones.
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 
+#include "node/node_budgets.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/engine/commands/command.hpp"
@@ -14,14 +17,28 @@
 #include "peerq/port/executor.hpp"
 #include "peerq/port/observer.hpp"
 #include "peerq/port/peer_network.hpp"
-#include "peerq/port/store.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
 class LocalNode;
 class Service;
 }  // namespace peerq::node
 
+namespace peerq::remote {
+class Client;
+class KnownPeers;
+}  // namespace peerq::remote
+
 namespace peerq::detail {
+
+/// What a node needs to store spread queues; see `spread::Dependencies`.
+struct SpreadDependencies {
+  std::shared_ptr<port::ReplicaStores> stores;
+  /// The limits of the whole node.
+  port::StoreOptions store_options;
+  std::function<std::shared_ptr<port::Executor>()> make_executor;
+  std::function<void()> stop_threads = nullptr;
+};
 
 struct NodeDependencies {
   std::shared_ptr<port::Clock> clock;
@@ -38,6 +55,11 @@ struct NodeDependencies {
   Milliseconds call_timeout = limits::timeout_default;
   /// Time zone data; null selects the system's.
   std::shared_ptr<const port::Calendar> calendar = nullptr;
+  /// Without it, spread queues are not supported.
+  std::optional<SpreadDependencies> spread = {};
+  node::NodeBudgets budgets = {};
+  /// Adds the figures of the file system and the process, and the limits on them. Null in a simulation.
+  std::function<void(Metrics&)> measure_host = nullptr;
 
   // Only for a member of a cluster.
 
@@ -48,9 +70,12 @@ struct NodeDependencies {
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
   /// Lets tests simulate peers of other versions.
   engine::EntryVersions entry_versions = {};
-  /// Called with the node, which receives the peer messages, before any is sent. Returns the service that
-  /// this process submits requests to: the node itself, or a router in front of it.
+  /// Called with the root before any peer message is sent. Returns the service that takes the root's
+  /// requests: the root itself, or a router in front of it.
   UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::LocalNode>&)> make_service = {};
+  /// As in `spread::Dependencies`. Clients can be made once `make_service` has been called.
+  std::shared_ptr<const remote::KnownPeers> known_peers = nullptr;
+  std::function<std::shared_ptr<remote::Client>(ShardId)> make_shard_client = nullptr;
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "api/deadline.hpp"
+#include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
 #include "api/open/local_transport.hpp"
@@ -50,6 +51,15 @@ std::vector<std::string> sorted(std::vector<std::string> addresses) {
 
 Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
 
+std::shared_ptr<remote::Client> make_forwarding_client(const std::shared_ptr<node::LocalNode>& core,
+                                                       remote::ClientConfig config) {
+  node::Environment environment = core->environment();
+  auto timer = std::make_shared<remote::TimerExecutor>(std::move(environment.executor));
+  timer->start(core);
+  environment.executor = std::move(timer);
+  return std::make_shared<remote::Client>(std::move(environment), std::move(config));
+}
+
 }  // namespace
 
 Result<LogMembers> members_of(port::Log& log) {
@@ -81,7 +91,8 @@ struct PeerOpening::Joined {
   std::shared_ptr<const remote::JoinConfig> joining;
   std::shared_ptr<remote::TimerExecutor> links_timer;
   std::shared_ptr<remote::PeerLinks> links;
-  std::shared_ptr<node::LocalNode> core;
+  /// Set by `make_router`, and read by the function that makes the clients of spread shards.
+  std::shared_ptr<std::weak_ptr<node::LocalNode>> core = std::make_shared<std::weak_ptr<node::LocalNode>>();
   std::shared_ptr<remote::Router> router;
 };
 
@@ -349,36 +360,42 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   parts.network = joined.links;
   parts.election_timeout = options_.election_timeout;
   parts.make_service = [this](const std::shared_ptr<node::LocalNode>& core) { return make_router(core); };
+  parts.known_peers = joined.known;
+  parts.make_shard_client = [core = joined.core, config = forwarding_config(),
+                             waiting = parts.budgets.waiting_bytes](ShardId shard) {
+    remote::ClientConfig own = config;
+    own.waiting_bytes = waiting;
+    own.spread_shard = shard;
+    own.no_quorum_detail = fmt::format("shard {} has no leader that this peer can reach", shard.value);
+    return make_forwarding_client(core->lock(), std::move(own));
+  };
   return {};
+}
+
+remote::ClientConfig PeerOpening::forwarding_config() const {
+  return {.protocol = protocol_,
+          .entropy = joined_->entropy,
+          .identification = remote::make_peer_identification(joined_->authenticator),
+          .forwards = true,
+          .transports = transports_,
+          .addresses = {},
+          .max_waiting_bytes = joined_->max_waiting_bytes};
 }
 
 /// Creates the router. It uses clients of its own to forward what the node cannot serve: to the leader, or to
 /// the home peer of a queue that is not replicated.
 std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::LocalNode>& core) {
   Joined& joined = *joined_;
-  joined.core = core;
+  *joined.core = core;
   joined.links_timer->start(core);
-  remote::ClientConfig parts{.protocol = protocol_,
-                             .entropy = joined.entropy,
-                             .identification = remote::make_peer_identification(joined.authenticator),
-                             .forwards = true,
-                             .transports = transports_,
-                             .addresses = {},
-                             .max_waiting_bytes = joined.max_waiting_bytes};
-  const auto make_client = [core](remote::ClientConfig own) {
-    node::Environment environment = core->environment();
-    auto timer = std::make_shared<remote::TimerExecutor>(std::move(environment.executor));
-    timer->start(core);
-    environment.executor = std::move(timer);
-    return std::make_shared<remote::Client>(std::move(environment), std::move(own));
-  };
-  auto leader_client = make_client(parts);
-  auto make_home_client = [make_client, parts](PeerId home) {
+  const remote::ClientConfig parts = forwarding_config();
+  auto leader_client = make_forwarding_client(core, parts);
+  auto make_home_client = [core, parts](PeerId home) {
     remote::ClientConfig own = parts;
     own.uses_session = false;
     own.no_quorum_detail =
         "the queue is stored only on peer " + std::to_string(home.value) + ", which does not answer";
-    return make_client(std::move(own));
+    return make_forwarding_client(core, std::move(own));
   };
   joined.router =
       std::make_shared<remote::Router>(remote::RouterConfig{.core = core,
@@ -391,12 +408,15 @@ std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<no
   return joined.router;
 }
 
-Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticator) {
+Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenticator> authenticator) {
+  const auto& service = Access::state(node)->service();
+  // A router for spread shards also takes their peer messages.
+  const auto listener = std::dynamic_pointer_cast<port::PeerListener>(service);
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
   const bool trusts_all = options_.insecure && key_ == nullptr;
   auto server = std::make_shared<remote::Server>(remote::ServerConfig{
-      .service = joined.router,
+      .service = service,
       .protocol = protocol_,
       .sealer = security::make_receipt_sealer(identity.receipt_key),
       .entropy = joined.entropy,
@@ -404,7 +424,7 @@ Result<void> PeerOpening::serve(std::unique_ptr<port::Authenticator> authenticat
       .cluster = identity.cluster,
       .peer = identity.peer,
       .peers = joined.authenticator,
-      .peer_listener = joined.core,
+      .peer_listener = listener != nullptr ? listener : joined.core->lock(),
       .bootstrap = joined.bootstrap,
       .joining = joined.joining});
   joined.router->serve(server);

@@ -55,7 +55,7 @@ class PeerOpening {
   /// **Errors** invalid_argument: the directory belongs to another peer.
   Result<void> join(NodeDependencies& parts);
   /// Once the node runs: starts listening. For `authenticator` see `make_client_authenticator`.
-  Result<void> serve(std::unique_ptr<port::Authenticator> authenticator = nullptr);
+  Result<void> serve(const Node& node, std::unique_ptr<port::Authenticator> authenticator = nullptr);
 
  private:
   explicit PeerOpening(const ClusterOptions& options) : options_(options) {}
@@ -72,6 +72,7 @@ class PeerOpening {
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
   remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;
+  remote::ClientConfig forwarding_config() const;
   std::shared_ptr<node::Service> make_router(const std::shared_ptr<node::LocalNode>& core);
 
   ClusterOptions options_;

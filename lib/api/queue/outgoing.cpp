@@ -103,7 +103,10 @@ Result<Sent> sent_of(const QueueHandle& queue, const node::Outgoing& sent, std::
 }
 
 Error full_error(const QueueHandle& queue) {
-  std::string detail = fmt::format("queue \"{}\" is full", queue.name);
+  std::string detail =
+      queue.divides_limits
+          ? fmt::format("a part of queue \"{}\" has reached its share of the queue's limits", queue.name)
+          : fmt::format("queue \"{}\" is full", queue.name);
   if (queue.max_messages) detail += fmt::format("; max_messages is {}", *queue.max_messages);
   if (queue.max_bytes) detail += "; max_bytes is " + engine::size_text(*queue.max_bytes);
   return {errc::queue_full, std::move(detail)};

@@ -104,9 +104,13 @@ Result<std::uint64_t> counted(const Result<engine::Reply>& reply) {
 
 Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<port::Answer>& answer) {
   if (!answer) return answer.error();
-  const engine::QueueFacts& facts = *answer->facts;
-  const WallTime now = queue.node->core().clock().wall();
-  QueueStatistics out = detail::statistics_of(facts.counters);
+  return detail::statistics_of(*answer->facts, queue.node->core().clock().wall());
+}
+
+}  // namespace
+
+QueueStatistics detail::statistics_of(const engine::QueueFacts& facts, WallTime now) {
+  QueueStatistics out = statistics_of(facts.counters);
   out.paused = facts.paused;
   out.at_in_flight_cap = facts.at_in_flight_cap;
   out.window_closed = facts.window_closed;
@@ -114,8 +118,6 @@ Result<QueueStatistics> statistics_of(const QueueHandle& queue, const Result<por
   if (facts.oldest) out.oldest_age = std::max(now - *facts.oldest, Milliseconds(0));
   return out;
 }
-
-}  // namespace
 
 QueueStatistics detail::statistics_of(const engine::QueueRow& row) {
   return {.ready = row.ready,

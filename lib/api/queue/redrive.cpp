@@ -1,5 +1,6 @@
 // Queue: redrive.
 
+#include <algorithm>
 #include <map>
 
 #include "api/calls.hpp"
@@ -74,13 +75,21 @@ class RedriveSources {
     // A user who may not see the queue may still redrive to it.
     const bool hidden = code == errc::permission_denied;
     if (!found && !hidden && code != errc::queue_not_found) return found.error();
-    return known_[note.source] = hidden || (found && found->id == note.source);
+    return known_[note.source] = hidden || (found && found->id == engine::queue_of(note.source));
   }
 
  private:
   const QueueHandle* queue_;
   std::map<QueueId, bool> known_;
 };
+
+/// Estimates how many more messages the redrive has to move. Skipped and failed ones are still ready.
+Result<std::uint64_t> left_to_redrive(const Queue& queue, const engine::RedriveRow& row) {
+  if (!engine::has_work_left(row)) return std::uint64_t{0};
+  const auto counters = queue.statistics();
+  if (!counters) return counters.error();
+  return std::min(row.left, counters->ready - std::min(counters->ready, row.skipped + row.failed));
+}
 
 }  // namespace
 
@@ -123,12 +132,19 @@ Result<std::optional<RedriveStatus>> Queue::redrive_status() const {
   if (!answer) return std::move(answer).error();
   if (!answer->redrive) return std::optional<RedriveStatus>();
   const auto& row = *answer->redrive;
-  return std::optional(RedriveStatus{.moved = row.moved,
-                                     .skipped = row.skipped,
-                                     .failed = row.failed,
-                                     .last_error = row.last_error,
-                                     .finished = row.finished,
-                                     .started = detail::to_time_point(row.started)});
+  const auto left = left_to_redrive(*this, row);
+  if (!left) return left.error();
+  return std::optional(
+      RedriveStatus{.moved = row.moved,
+                    .skipped = row.skipped,
+                    .failed = row.failed,
+                    .last_error = row.last_error,
+                    .finished = row.finished,
+                    .started = detail::to_time_point(row.started),
+                    .target = answer->configs.empty() ? std::string() : answer->configs.front().name,
+                    .rate = row.rate,
+                    .total = row.moved + *left,
+                    .stopped = row.finished && engine::has_work_left(row)});
 }
 
 }  // namespace peerq

@@ -93,8 +93,11 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
 
 /// The error of a request that failed as a whole. An atomic batch fails with the code of one message.
 Error whole_error(const QueueHandle& queue, const node::Request& request) {
-  if (request.error.code != errc::queue_full || !request.error.detail.empty()) return request.error;
-  return detail::full_error(queue);
+  if (request.error.code != errc::queue_full) return request.error;
+  if (request.error.detail.empty()) return detail::full_error(queue);
+  if (!queue.divides_limits) return request.error;
+  // A shard knows only its own share of the limits.
+  return {errc::queue_full, request.error.detail + " in this part, which is its share of the queue's limit"};
 }
 
 Result<Sent> single_result(const QueueHandle& queue, const node::Request& request) {

@@ -80,7 +80,10 @@ std::shared_ptr<SettleRequest> lease_request(const QueueHandle& queue, const aut
   return request;
 }
 
-MadeSettle receipt_request(const QueueHandle& queue, std::string_view receipt, const SettleAction& action) {
+/// Verifies a receipt, and notes the attempt to settle its delivery. A `UserHandle` accepts the receipts of
+/// its node, and those that its user got through a client.
+Result<port::ReceiptParts> open_receipt(const QueueHandle& queue, std::string_view receipt,
+                                        const SettleAction& action) {
   if (!queue.node->forked()) {
     if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(attempt_of(action));
   }
@@ -90,8 +93,16 @@ MadeSettle receipt_request(const QueueHandle& queue, std::string_view receipt, c
   if (parts->queue != queue.id)
     return Error(errc::invalid_receipt,
                  "the receipt was issued by another queue, or by a deleted one with the same name");
-  if (parts->principal != queue.node->core().principal())
+  const PrincipalId user = queue.node->acting_user();
+  const bool is_of_user = user != PrincipalId() && parts->principal == user;
+  if (!is_of_user && parts->principal != queue.node->core().principal())
     return Error(errc::permission_denied, "the receipt was issued to another user");
+  return *parts;
+}
+
+MadeSettle receipt_request(const QueueHandle& queue, std::string_view receipt, const SettleAction& action) {
+  auto parts = open_receipt(queue, receipt, action);
+  if (!parts) return std::move(parts).error();
   return lease_request(queue, *parts, action);
 }
 
@@ -244,6 +255,43 @@ void settle_async(const QueueHandle& queue, std::span<const Delivery> deliveries
                 deliveries);
 }
 
+/// Settles the valid receipts of a batch with one request, and fails the others one by one.
+template <class T>
+class ReceiptBatch {
+ public:
+  ReceiptBatch(const QueueHandle& queue, engine::Verb verb)
+      : queue_(&queue), request_(settle_request(queue, {verb})) {}
+
+  void add(std::string_view receipt, const SettleAction& action) {
+    auto parts = open_receipt(*queue_, receipt, action);
+    if (parts) add_lease(*request_, action, *parts);
+    results_.push_back(parts ? Result<T>(T{}) : Result<T>(std::move(parts).error()));
+  }
+
+  void submit(UniqueFunction<void(Result<Results<T>>)> answer, RunOn where) {
+    detail::NodeState& state = *queue_->node;
+    if (Error error = detail::check_batch(results_.size(), "receipts"); error.code != errc::ok)
+      return state.respond(std::move(answer), std::move(error), where);
+    if (request_->items.empty()) return state.respond(std::move(answer), std::move(results_), where);
+    request_->on_done = [answer = std::move(answer),
+                         results = std::move(results_)](node::Request& ended) mutable {
+      if (ended.error.code != errc::ok) return answer(ended.error);
+      auto item = ended.reply.items.begin();
+      for (Result<T>& result : results) {
+        if (result) result = item_result<T>(*item++);
+      }
+      answer(std::move(results));
+    };
+    state.submit(std::move(request_), queue_->timeout, where);
+  }
+
+ private:
+  const QueueHandle* queue_;
+  std::shared_ptr<SettleRequest> request_;
+  /// One for each receipt. Those without an error are placeholders for the request's items, in order.
+  Results<T> results_;
+};
+
 }  // namespace
 
 Result<Deleted> Delivery::erase() const { return settle<Deleted>(*this, {engine::Verb::erase}); }
@@ -351,6 +399,21 @@ void Queue::reject_async(std::span<const Delivery> deliveries, std::string_view 
 void Queue::extend_async(std::span<const Delivery> deliveries, Milliseconds duration,
                          UniqueFunction<void(Result<Results<Extended>>)> answer, RunOn where) const {
   settle_async(*handle_, deliveries, extend_action(duration), std::move(answer), where);
+}
+
+void Queue::erase_receipts_async(std::span<const std::string> receipts,
+                                 UniqueFunction<void(Result<Results<Deleted>>)> answer, RunOn where) const {
+  ReceiptBatch<Deleted> batch(*handle_, engine::Verb::erase);
+  for (const std::string& receipt : receipts) batch.add(receipt, {engine::Verb::erase});
+  batch.submit(std::move(answer), where);
+}
+
+void Queue::extend_receipts_async(std::span<const Extension> extensions,
+                                  UniqueFunction<void(Result<Results<Extended>>)> answer, RunOn where) const {
+  ReceiptBatch<Extended> batch(*handle_, engine::Verb::extend);
+  for (const Extension& extension : extensions)
+    batch.add(extension.receipt, extend_action(extension.duration));
+  batch.submit(std::move(answer), where);
 }
 
 Result<Deleted> Delivery::done(std::string_view result, const Attributes& attributes) const {

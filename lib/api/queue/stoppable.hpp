@@ -7,7 +7,6 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
-#include <type_traits>
 #include <utility>
 
 #include "api/node_state.hpp"
@@ -22,20 +21,38 @@ inline void call(NodeState& node, const std::shared_ptr<node::Request>& request,
   node.call(request, timeout);
 }
 
+/// Cancels the request on a stop, as long as the result exists.
+///
+/// Destroying a stop callback waits while it runs, and a cancellation can complete other requests on its
+/// thread. Two threads could thus wait for each other, so a callback keeps itself alive while it runs.
+inline std::shared_ptr<void> cancel_on_stop(const std::shared_ptr<NodeState>& node,
+                                            std::weak_ptr<node::Request> request,
+                                            const std::stop_token& stop) {
+  if (!stop.stop_possible()) return nullptr;
+  struct Cancel {
+    std::shared_ptr<NodeState> state;
+    std::weak_ptr<node::Request> request;
+    std::weak_ptr<void> owner;
+
+    void operator()() const {
+      const auto alive = owner.lock();
+      if (auto target = request.lock(); alive && target) state->cancel(std::move(target));
+    }
+  };
+  auto callback = std::make_shared<std::optional<std::stop_callback<Cancel>>>();
+  callback->emplace(stop, Cancel{node, std::move(request), callback});
+  return callback;
+}
+
 /// Submits the request; `ended` is called with it exactly once.
 template <class R, class Ended>
 void submit(const std::shared_ptr<NodeState>& node, const std::shared_ptr<R>& request, Milliseconds timeout,
             const std::stop_token& stop, RunOn where, Ended ended) {
-  const auto cancel = [node, weak = std::weak_ptr<node::Request>(request)] {
-    if (auto target = weak.lock()) node->cancel(std::move(target));
-  };
-  using OnStop = std::stop_callback<std::decay_t<decltype(cancel)>>;
-  auto on_stop = std::make_shared<std::optional<OnStop>>();
-  request->on_done = [ended = std::move(ended), on_stop](node::Request& finished) mutable {
-    on_stop->reset();
+  request->on_done = [ended = std::move(ended),
+                      on_stop = cancel_on_stop(node, request, stop)](node::Request& finished) mutable {
+    on_stop.reset();
     ended(finished.get<R>());
   };
-  if (stop.stop_possible()) on_stop->emplace(stop, cancel);
   node->submit(request, timeout, where);
 }
 

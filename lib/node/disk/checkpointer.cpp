@@ -16,6 +16,7 @@ constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
 void Checkpointer::refresh_tables() {
   if (!services_.tables.must_refresh(replica_.id)) return;
+  replica_.effects.clear();  // a grant of the last entry keeps the old read snapshot
   if (const auto refreshed = services_.context.store->refresh(replica_.id); !refreshed)
     shard_.stop(refreshed.error());
   services_.tables.refreshed(replica_.id);

@@ -15,6 +15,19 @@ void StorageMonitor::refresh() {
   const auto usage = resources_.store->usage();
   send_room_.store(usage.send_room, std::memory_order_relaxed);
   set_accepts_sends(usage.accepts_sends);
+  const std::uint64_t surplus = resources_.store->surplus().bytes;
+  surplus_.store(surplus);
+  if (surplus <= awaited_surplus_.load()) return;
+  awaited_surplus_.store(not_awaited);
+  life_.wake_all();
+}
+
+/// A concurrent `refresh` either sees the new value, or has stored its surplus before it is read here.
+bool StorageMonitor::await_surplus(std::uint64_t bytes) noexcept {
+  if (awaited_surplus_.load() != bytes) awaited_surplus_.store(bytes);
+  if (surplus_.load() <= bytes) return false;
+  awaited_surplus_.store(not_awaited);
+  return true;
 }
 
 bool StorageMonitor::is_full_or_stalled(SteadyTime now) const {
@@ -24,8 +37,7 @@ bool StorageMonitor::is_full_or_stalled(SteadyTime now) const {
 Error StorageMonitor::check_room(std::size_t bytes) {
   if (has_room(bytes)) return {};
   if (!is_retrying()) refresh();  // another program may have freed space
-  ++shortages_;
-  life_.wake_all();
+  request_checkpoints();
   if (has_room(bytes)) return {};
   // The trim after a checkpoint waits for the next write, and none may come while sends are refused.
   writer_.hurry();
@@ -33,11 +45,21 @@ Error StorageMonitor::check_room(std::size_t bytes) {
   return {errc::storage_full, limit.empty() ? limit : "there is no room for more data: " + limit};
 }
 
+void StorageMonitor::update_claim() {
+  (void)resources_.store->claim_room(pending_bytes());
+  unapplied_bytes.publish();
+  waiting_bytes.publish();
+}
+
 /// A pending request counts twice, because just over half a page takes a page.
+std::uint64_t StorageMonitor::pending_bytes() const {
+  return writer_.room_needed() + 2 * unwritten_bytes.value();
+}
+
 bool StorageMonitor::has_room(std::uint64_t bytes) const {
   if (bytes == 0 || !accepts_sends()) return accepts_sends();
-  return LogWriter::room_of(bytes) + writer_.room_needed() + 2 * unwritten_bytes.value() <=
-         send_room_.load(std::memory_order_relaxed);
+  const std::uint64_t needed = LogWriter::room_of(bytes) + pending_bytes();
+  return needed <= send_room_.load(std::memory_order_relaxed) && resources_.store->claim_room(needed);
 }
 
 void StorageMonitor::set_accepts_sends(bool accepts) {

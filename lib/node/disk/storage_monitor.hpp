@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <limits>
 #include <mutex>
 
 #include "node/disk/log_writer.hpp"
@@ -17,7 +18,12 @@ class StorageMonitor {
  public:
   StorageMonitor(const NodeResources& resources, Lifecycle& life, LogWriter& writer,
                  const TableLock& tables) noexcept
-      : resources_(resources), life_(life), writer_(writer), tables_(tables) {}
+      : unapplied_bytes(resources.budgets.unapplied_bytes),
+        waiting_bytes(resources.budgets.waiting_bytes),
+        resources_(resources),
+        life_(life),
+        writer_(writer),
+        tables_(tables) {}
 
   /// Asks the store how much space is left.
   void refresh();
@@ -25,6 +31,7 @@ class StorageMonitor {
   void note_full() { set_accepts_sends(false); }
 
   bool accepts_sends() const noexcept { return accepts_sends_.load(std::memory_order_relaxed); }
+  std::uint64_t send_room() const noexcept { return send_room_.load(std::memory_order_relaxed); }
   /// Whether a commit or a checkpoint waits for space.
   bool is_retrying() const noexcept {
     return writer_.is_retrying() || tables_.checkpoint == TableLock::Checkpoint::waits_for_space;
@@ -34,17 +41,32 @@ class StorageMonitor {
 
   /// Checks that `bytes` of new data fit; 0 stands for a small command. **Errors** storage_full.
   Error check_room(std::size_t bytes);
-  /// How often space has been short. A checkpoint may free some.
+  /// At the end of a step: tells the node's other stores how much disk space and memory this one needs now.
+  void update_claim();
+  /// Makes every shard with unsaved entries write a checkpoint, which may free some space.
+  void request_checkpoints() noexcept {
+    ++shortages_;
+    life_.wake_all();
+  }
+  /// How often checkpoints have been requested.
   std::uint64_t shortages() const noexcept { return shortages_.load(std::memory_order_relaxed); }
+
+  /// The disk space that a shrink would return, as of the last `refresh`.
+  std::uint64_t surplus() const noexcept { return surplus_.load(); }
+  /// Whether the surplus is above `bytes`. If not, the shards are woken when it is.
+  bool await_surplus(std::uint64_t bytes) noexcept;
 
   /// The pending requests of the shards that write to the disk.
   GaugeSum unwritten_bytes;
-  /// The entries of all shards that are in the log and not applied.
-  GaugeSum unapplied_bytes;
-  /// The pending, blocked and held requests of all shards.
-  GaugeSum waiting_bytes;
+  /// The entries of all shards of the node that are in the log and not applied.
+  SharedGaugeSum unapplied_bytes;
+  /// The pending, blocked and held requests of all shards of the node.
+  SharedGaugeSum waiting_bytes;
 
  private:
+  static constexpr std::uint64_t not_awaited = std::numeric_limits<std::uint64_t>::max();
+
+  std::uint64_t pending_bytes() const;
   bool has_room(std::uint64_t bytes) const;
   void set_accepts_sends(bool accepts);
 
@@ -58,6 +80,9 @@ class StorageMonitor {
   /// The most bytes that fit at once, as of the last `refresh`.
   std::atomic<std::uint64_t> send_room_{0};
   std::atomic<std::uint64_t> shortages_{0};
+  std::atomic<std::uint64_t> surplus_{0};
+  /// The argument of `await_surplus`, until the shards have been woken.
+  std::atomic<std::uint64_t> awaited_surplus_{not_awaited};
 };
 
 }  // namespace peerq::node

@@ -19,7 +19,7 @@ void TableCollector::poll() {
     if (!context.is_clustered()) next_at_ = SteadyTime::never();  // a single node receives no snapshots
     return;
   }
-  if (!services_.tables.try_lock(catalog_shard)) return;
+  if (!services_.tables.try_lock(host_)) return;
   services_.strand.offload(
       port::Lane::checkpoint, [store = context.store.get(), id = **shard] { return store->strip(id); },
       [this](const Result<void>& result) {

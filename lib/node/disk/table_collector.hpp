@@ -6,10 +6,11 @@
 
 namespace peerq::node {
 
-/// One for all shards. **Thread** the catalog's strand.
+/// One for all shards of a store. **Thread** the strand of `host`.
 class TableCollector {
  public:
-  explicit TableCollector(const ShardServices& services) noexcept : services_(services) {}
+  explicit TableCollector(const ShardServices& services, ShardId host = catalog_shard) noexcept
+      : services_(services), host_(host) {}
 
   void poll();
   SteadyTime next_deadline() const noexcept {
@@ -20,6 +21,7 @@ class TableCollector {
   void failed(const Error& error);
 
   const ShardServices& services_;
+  const ShardId host_;
   /// The next slice is not removed before this time.
   SteadyTime next_at_;
 };

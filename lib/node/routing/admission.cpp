@@ -8,9 +8,11 @@
 #include <variant>
 #include <vector>
 
+#include "node/content_ids.hpp"
 #include "node/replies.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/wording.hpp"
+#include "shard/configure_shard.hpp"
 #include "shard/schedule_resolver.hpp"
 
 namespace peerq::node {
@@ -114,6 +116,17 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
   }
 }
 
+/// Adds the name of a redrive's target to its status, unless the target was deleted.
+void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
+  if (!answer.redrive) return;
+  const QueueId target = engine::queue_of(answer.redrive->target);
+  const QueuePlace* const place = catalog.queues.find(target);
+  if (place == nullptr) return;
+  answer.configs.resize(1);
+  answer.configs.front().id = target;
+  answer.configs.front().name = place->name;
+}
+
 }  // namespace
 
 void Admission::admit(const RequestPointer& request) {
@@ -130,6 +143,11 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
   if (auto* backup = request->as<BackupRequest>()) {
     backup->copier = context_.store->copier();
     return shard_.intake.push(request), std::nullopt;
+  }
+  if (const auto* configure = command_if<engine::Configure>(*request)) {
+    configure_shard(shard_, *configure, {},
+                    [this, request](const Error& error) { context_.results.finish(request, error); });
+    return std::nullopt;
   }
   // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
   // queues.
@@ -164,29 +182,11 @@ std::optional<Error> Admission::admit_send(const RequestPointer& request) {
   }
   if (Error error = shard_.replica.check_room(send.payload_bytes); error != errc::ok) return error;
   if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
-  identify_by_content(queue, send);
+  identify_by_content(context_, queue.options, send);
   if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok)
     return error;
   shard_.senders.admit(pointer_as<SendRequest>(request));
   return std::nullopt;
-}
-
-/// Sets the deduplication ids that the sender left to the queue (S17). The sender's thread has computed the
-/// digests, unless its handle did not know yet that the queue needs them.
-void Admission::identify_by_content(const engine::QueueConfig& queue, Outgoing& sent) const {
-  sent.content_based = queue.options.content_based_deduplication;
-  if (!sent.content_based) return;
-  if (sent.digests.size() != sent.items.size()) {
-    sent.digests.clear();
-    for (const SharedBytes& payload : sent.payloads) {
-      const auto view = context_.codec->read_message(payload);
-      PEERQ_ASSERT(view.has_value());  // this codec made or checked it
-      sent.digests.push_back(context_.digest->of(view->body));
-    }
-  }
-  for (std::size_t i = 0; i < sent.items.size(); ++i) {
-    if (sent.items[i].deduplication_id.empty()) sent.items[i].deduplication_id = sent.digests[i];
-  }
 }
 
 /// A result is stored (S77) and needs space like a message. A delete without one needs none (S54).
@@ -227,7 +227,7 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   }
   for (auto& part : transact.parts) {
     const engine::QueueConfig& queue = *machine.config(part.queue);
-    identify_by_content(queue, part.sends);
+    identify_by_content(context_, queue.options, part.sends);
     if (Error error = check_partitions(queue, part.sends.items); error != errc::ok) return error;
     mark_outdated(machine.receipt_epoch(part.queue), part.epochs, part.erases);
   }
@@ -243,6 +243,9 @@ std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   if (auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
     if (Error error = complete_schedule(command, *schedule); error != errc::ok) return error;
     bytes = schedule->item.payload.size() + 1024;
+  } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
+    bytes += arrive->payload.size() + arrive->note.size();
+    if (Error error = shard_.replica.check_room(bytes); error != errc::ok) return error;
   }
   shard_.intake.push(request, bytes);
   return std::nullopt;
@@ -271,7 +274,9 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (asks(query, port::Question::outcome))
     return shard_.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
   if (!shard_.replica.may_read_for(query)) return shard_.intake.push(request), std::nullopt;
+  if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
   if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
+  name_redrive_target(shard_.view.catalog(), query.answer);
   // The engine counts only entries of commands, and only those since it was opened.
   if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
   shard_.finish_with_payloads(request);

@@ -27,7 +27,6 @@ class Admission {
   std::optional<Error> admit_query(const RequestPointer& request);
 
   Error complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const;
-  void identify_by_content(const engine::QueueConfig& queue, Outgoing& sent) const;
 
   Context& context_;
   ShardRunner& shard_;

@@ -31,6 +31,14 @@ void ForwardQueue::push(LeaderChange&& change) {
   }));
 }
 
+/// Without a front, the node is ending and nobody waits for the answer.
+void ForwardQueue::push(OutboundCall&& call) {
+  published_.push(Task([this, request = std::move(call.request)] {
+    const auto front = front_.lock();
+    front != nullptr ? front->submit(request) : void(request->on_done = {});
+  }));
+}
+
 void ForwardQueue::flush(port::Executor& executor, const std::shared_ptr<void>& alive) {
   if (flushes_.fetch_add(1, std::memory_order_acq_rel) == 0) run(executor, alive, false);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/disk/backup_source.hpp"
 #include "node/replies.hpp"
 
 namespace peerq::node {
@@ -15,18 +16,37 @@ void Router::route(const RequestPointer& request) {
   if (context_.life.is_closing() && !asks(*request, port::Question::cluster))
     return results.finish(request, errc::closed);
   if (context_.is_clustered()) {
+    if (to_.raft != nullptr) to_.raft->note_request(*request);
     if (route_to_home(request) || to_.sequencer.intercept(request)) return;
     if (!is_served_here(*request)) return forward_to_leader(request);
     if (results.refuse(request, check_caught_up(*request))) return;
   }
   switch (request->scope) {
-    case Scope::queue: return to_.admission.admit(request);
-    case Scope::catalog: return to_.catalog->host.admit_queues(request);
-    case Scope::users: return to_.catalog->host.admit_users(request);
+    case Scope::queue: return admit_to_queues(request);
+    case Scope::users:
+    case Scope::catalog: return admit_to_catalog(request);
     case Scope::members: return to_.catalog->cluster.admit(pointer_as<CommandRequest>(request));
     case Scope::node: return answer_about_node(request);
     case Scope::internal: return results.finish(request, errc::not_supported);
   }
+}
+
+void Router::admit_to_queues(const RequestPointer& request) {
+  if (asks(*request, port::Question::backup)) {
+    return to_.backups != nullptr ? to_.backups->admit(request)
+                                  : context_.results.finish(request, errc::invalid_argument);
+  }
+  if (to_.spread != nullptr && asks(*request, port::Question::shard))
+    return to_.spread->reporter.answer(request);
+  if (to_.spread == nullptr || to_.spread->sessions.admit(request)) to_.admission.admit(request);
+}
+
+void Router::admit_to_catalog(const RequestPointer& request) {
+  if (request->kind == Kind::command &&
+      !to_.catalog->cluster.spread_admission().admit(pointer_as<CommandRequest>(request)))
+    return;
+  if (request->scope == Scope::users) return to_.catalog->host.admit_users(request);
+  to_.catalog->host.admit_queues(request);
 }
 
 /// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns
@@ -81,7 +101,8 @@ bool Router::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
   const bool needs_rights = request.origin.principal != PrincipalId() && request.shard == data_shard;
-  return needs_rights || is_for_node(request) ? view_.serves_both() : shard_.replica.serves;
+  const bool needs_both = needs_rights || is_for_node(request) || asks(request, port::Question::backup);
+  return needs_both ? view_.serves_both() : shard_.replica.serves;
 }
 
 void Router::forward_to_leader(const RequestPointer& request) {
@@ -90,8 +111,9 @@ void Router::forward_to_leader(const RequestPointer& request) {
   if (request->kind == Kind::backup)
     return results.finish(
         request, Error(errc::not_supported, "this peer is not the leader; make the backup on the leader"));
-  if (!to_.forwards.has_forwarder() || request->is_forwarded || request->scope == Scope::internal ||
-      is_partly_applied(*request))
+  const bool is_internal =
+      request->scope == Scope::internal || (context_.is_spread() && request->kind == Kind::session);
+  if (!to_.forwards.has_forwarder() || request->is_forwarded || is_internal || is_partly_applied(*request))
     return results.finish(request, errc::no_quorum);
   request->renew();
   to_.sequencer.must_wait(*request) ? to_.sequencer.hold(request) : forward(request);
@@ -153,6 +175,7 @@ bool Router::drain() {
     has_any = true;
     switch (item->next) {
       case Results::Next::forward: forward_to_leader(item->request); break;
+      case Results::Next::route: route(item->request); break;
       case Results::Next::applied: applied(item->request); break;
       case Results::Next::notify:
         item->request->get<CommandRequest>().on_outcome(item->request->get<CommandRequest>());
@@ -170,6 +193,7 @@ void Router::applied(const RequestPointer& request) {
     return;
   }
   if (results.refuse(request, result_of_reply(*request))) return;
+  if (request->scope == Scope::users) return to_.catalog->barrier.applied(request);
   request->scope == Scope::catalog ? to_.catalog->configurator.changed(request) : results.finish(request);
 }
 

@@ -5,8 +5,11 @@
 #include "cluster/raft_host.hpp"
 #include "node/catalog_services.hpp"
 #include "node/routing/admission.hpp"
+#include "node/spread_services.hpp"
 
 namespace peerq::node {
+
+class BackupSource;
 
 /// The shard on whose strand the request stays until it ends or is forwarded.
 inline ShardId strand_of(const Request& request) noexcept {
@@ -24,6 +27,10 @@ struct Routes {
   CatalogServices* catalog;
   /// Null if no other peer has the shard.
   RaftHost* raft;
+  /// Null in a root.
+  SpreadServices* spread = nullptr;
+  /// Null except for the data shard.
+  BackupSource* backups = nullptr;
 };
 
 /// **Thread** the shard's strand.
@@ -39,6 +46,8 @@ class Router {
   bool drain();
 
  private:
+  void admit_to_queues(const RequestPointer& request);
+  void admit_to_catalog(const RequestPointer& request);
   bool route_to_home(const RequestPointer& request);
   void forward_to_home(const RequestPointer& request, PeerId home);
   bool is_served_here(const Request& request) const;

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "node/routing/arrival.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"
 
@@ -21,7 +22,7 @@ bool SendSequencer::intercept(const RequestPointer& request) {
   } else if (must_wait(*request)) {
     hold(request);
   } else {
-    if (request->arrival == 0) request->arrival = ++last_arrival_;
+    if (request->arrival == 0) request->arrival = next_arrival();
     return false;
   }
   return true;
@@ -36,7 +37,7 @@ bool SendSequencer::must_wait(const Request& request) {
 
 void SendSequencer::hold(const RequestPointer& request) {
   if (request->arrival == 0) {
-    request->arrival = ++last_arrival_;
+    request->arrival = next_arrival();
     if (sends_messages(*request) && context_.results.refuse(request, check_waiting(*request))) return;
   }
   context_.note_deadline(request->deadline);
@@ -69,7 +70,7 @@ bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
   const Replica& data = shard_.replica;
   if (!data.serves && data.is_raft_leader()) return true;
   const bool serves_data_only =
-      data.serves && !shard_.view.serves(catalog_shard) && !PEERQ_PLANTED(user_send_overtakes);
+      data.serves && !shard_.view.serves_both() && !PEERQ_PLANTED(user_send_overtakes);
   return &buffer == &own_ && (returns_awaited_ > 0 || has_undecided_ || serves_data_only);
 }
 
@@ -120,8 +121,9 @@ void SendSequencer::end_all(const Error& error) {
 
 void SendSequencer::announce_leader() {
   const NodeView& view = shard_.view;
-  const Announcement now{view.active_leader(), shard_.replica.serves, view[catalog_shard].role.serves_both,
-                         view[catalog_shard].activations, view.catalog().members_version};
+  const ShardStatus& catalog = view[view.led_together().front()];
+  const Announcement now{view.active_leader(), shard_.replica.serves, catalog.role.serves_both,
+                         catalog.activations, view.catalog().members_version};
   if (std::exchange(announced_, now) == now) return;
   is_active_leader_.store(view.serves_both() && now.is_known_to_catalog, std::memory_order_relaxed);
   if (!forwards_.has_forwarder()) return;

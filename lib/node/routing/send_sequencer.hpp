@@ -80,7 +80,6 @@ class SendSequencer {
   ReorderBuffer own_;
   ReorderBuffer forwarded_;
   ReorderBuffer early_;
-  std::uint64_t last_arrival_ = 0;
   bool has_progressed_ = false;
   /// Sends that this peer proposed before it stepped down may have to be resent.
   bool has_undecided_ = false;

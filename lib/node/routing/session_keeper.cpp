@@ -15,16 +15,6 @@ using SessionVerb = SessionRequest::Verb;
 /// How long a home waits to learn of a session. Replication takes far less.
 constexpr auto session_patience = std::chrono::seconds(1);
 
-void propose_session(ShardRunner& shard, SessionVerb verb, SessionId session, PrincipalId principal) {
-  auto request = std::make_shared<SessionRequest>();
-  request->shard = shard.replica.id;
-  request->verb = verb;
-  request->session = session;
-  request->idle_ms = limits::session_idle_max.count();  // only `close_at_home` ends what is opened here
-  request->origin.principal = principal;
-  shard.intake.push(std::move(request));
-}
-
 void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& info, SteadyTime touched_at) {
   if (shard.sessions.size() >= limits::sessions_max && !shard.sessions.contains(session)) {
     std::erase_if(shard.sessions, [now = shard.services.context.now](const auto& one) {
@@ -48,6 +38,16 @@ void refresh_session(ShardRunner& shard, SessionId session, const SessionInfo& i
 }
 
 }  // namespace
+
+void propose_session(ShardRunner& shard, SessionVerb verb, SessionId session, PrincipalId principal) {
+  auto request = std::make_shared<SessionRequest>();
+  request->shard = shard.replica.id;
+  request->verb = verb;
+  request->session = session;
+  request->idle_ms = limits::session_idle_max.count();
+  request->origin.principal = principal;
+  shard.intake.push(std::move(request));
+}
 
 void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
   Results& results = context_.results;
@@ -81,7 +81,8 @@ void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
   if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))
     return context_.results.finish(request, explain_reply(code, request->reply.detail));
-  if (request->verb != SessionVerb::close) note_open(request->session, request->origin.principal);
+  if (request->verb != SessionVerb::close && !context_.is_spread())
+    note_open(request->session, request->origin.principal);
   context_.results.finish(request);
 }
 

@@ -11,6 +11,10 @@
 
 namespace peerq::node {
 
+/// Proposes a request that the node itself makes for a session. One that it opens ends only when it is
+/// closed.
+void propose_session(ShardRunner& shard, SessionRequest::Verb verb, SessionId session, PrincipalId principal);
+
 /// One for each shard. **Thread** its strand.
 class SessionKeeper {
  public:

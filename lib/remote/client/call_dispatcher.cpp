@@ -35,7 +35,8 @@ bool needs_sequence(const Request& request) {
   switch (request.kind) {
     case Kind::send:
     case Kind::transact: return true;
-    case Kind::command: return !node::is_for_node(request);
+    case Kind::command:
+      return !node::is_for_node(request) && !node::holds<engine::Configure, engine::Arrive>(request);
     case Kind::settle: {
       const auto& settle = request.get<node::SettleRequest>();
       return settle.verb != engine::Verb::erase || !settle.results.empty();
@@ -64,6 +65,43 @@ Error unguarded(bool was_sent_before) {
   return {errc::outcome_unknown, "the answer was lost, and the server is too old to repeat the call safely"};
 }
 
+/// Whether a server without spread queues would ignore a part of the call, or drop the connection.
+bool needs_shards(const Request& request) {
+  if (node::asks(request, port::Question::backup)) return true;
+  const auto* command = request.as<node::CommandRequest>();
+  const auto* create = node::command_if<engine::CreateQueue>(request);
+  return command != nullptr && (engine::concerns_shards(command->body) ||
+                                (create != nullptr && create->options.placement == QueuePlacement::spread));
+}
+
+Error lacks_shards(const Request& request) {
+  if (!node::asks(request, port::Question::backup))
+    return {errc::not_supported, "the server is too old for spread queues"};
+  return {errc::not_supported,
+          "the server is too old to send a backup; run peerq backup DIRECTORY TO on its machine instead"};
+}
+
+/// Whether the address is `tcp://` and its host is not certainly this machine.
+bool is_plain_beyond_loopback(std::string_view address) {
+  constexpr std::string_view scheme = "tcp://";
+  if (!address.starts_with(scheme)) return false;
+  address.remove_prefix(scheme.size());
+  const std::string_view host = address.substr(0, address.rfind(':'));
+  const bool is_numeric = host.find_first_not_of("0123456789.") == std::string_view::npos;
+  return !(host == "localhost" || host == "[::1]" || (is_numeric && host.starts_with("127.")));
+}
+
+/// A peer forwards a secret over any connection, since it replicates it over the same network anyway.
+Error check_access_key_call(const Request& request, const ClientLink& link, const ClientConfig& config) {
+  if ((link.features & port::feature_access_keys) == 0)
+    return {errc::not_supported, "the server is too old for access keys"};
+  if (!node::holds<engine::AddAccessKey>(request) || config.forwards || config.allows_plain_secrets ||
+      !is_plain_beyond_loopback(link.address))
+    return {};
+  return {errc::config_insecure, "the access key's secret would be sent unencrypted to " + link.address +
+                                     "; use tls://, or set insecure"};
+}
+
 }  // namespace
 
 CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer)
@@ -71,7 +109,7 @@ CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& cl
       clock_(clock),
       timer_(timer),
       attempt_prefix_(fmt::format("{:016x}-", config.entropy->number())),
-      calls_(config.max_waiting_bytes) {}
+      calls_(config.max_waiting_bytes, config.waiting_bytes) {}
 
 /// Inserts by call number, so that a resent call precedes the younger ones that are waiting (S61).
 void CallDispatcher::enqueue(PendingCall& call) {
@@ -126,7 +164,7 @@ bool CallDispatcher::end_linger(SteadyTime now) noexcept {
   return true;
 }
 
-CallBatch CallDispatcher::take_batch(std::uint64_t features, bool holds_calls, node::Done& done) {
+CallBatch CallDispatcher::take_batch(const ClientLink& link, bool holds_calls, node::Done& done) {
   CallBatch batch;
   linger_until_ = SteadyTime::never();
   if (!holds_calls) batch.calls.reserve(std::min(unsent_count(), CallBatch::calls_max));
@@ -136,13 +174,13 @@ CallBatch CallDispatcher::take_batch(std::uint64_t features, bool holds_calls, n
         !unsequenced_.empty() && (sendable_.empty() || unsequenced_.front() < sendable_.front());
     auto& queue = is_older && session_.can_assign(calls_) ? unsequenced_ : sendable_;
     if (queue.empty()) break;
-    take_front(queue, features, batch, done);
+    take_front(queue, link, batch, done);
   }
   batch.cancels.swap(cancels_);
   return batch;
 }
 
-void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, std::uint64_t features, CallBatch& batch,
+void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                                 node::Done& done) {
   PendingCall* const call = calls_.find(queue.front());
   queue.pop_front();
@@ -153,8 +191,17 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, std::uint64_t 
   if (call->sent_before && node::can_undo_later_change(request)) request.guard.repeated = true;
   // An older server ignores `repeated` and applies the change, as it does for its own clients. Failing
   // instead would fail calls at each change of leader during an upgrade.
-  if (request.guard.expected_version != 0 && (features & port::feature_guarded_calls) == 0)
+  if (request.guard.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
+  if ((link.features & port::feature_shards) == 0 && needs_shards(request))
+    return calls_.fail_unanswered(*call, lacks_shards(request), done);
+  if (node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) {
+    if (Error error = check_access_key_call(request, link, config_); error.code != errc::ok)
+      return calls_.fail_unanswered(*call, error, done);
+  }
+  if (auto* receive = request.as<node::ReceiveRequest>();
+      receive != nullptr && engine::is_spread(request.queue))
+    receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
   if (node::has_change_id(request) && request.origin.sequence == 0) {
     request.origin.sequence = config_.entropy->number() | 1U;
     // A peer or client that sent it before gave it no id, so that attempt would not be recognised.

@@ -17,6 +17,7 @@
 #include "peerq/port/clock.hpp"
 #include "remote/client/call_table.hpp"
 #include "remote/client/client_config.hpp"
+#include "remote/client/client_link.hpp"
 #include "remote/client/client_session.hpp"
 #include "remote/client/client_timer.hpp"
 #include "remote/client/forward_backoff.hpp"
@@ -66,8 +67,8 @@ class CallDispatcher {
   bool has_unsent() const noexcept { return unsent_count() != 0 || !cancels_.empty(); }
 
   /// Marks the next calls as sent, and returns them with all cancellations. Requires a connection that is
-  /// logged in; `features` are its server's. With `holds_calls`, returns only cancellations.
-  CallBatch take_batch(std::uint64_t features, bool holds_calls, node::Done& done);
+  /// logged in. With `holds_calls`, returns only cancellations.
+  CallBatch take_batch(const ClientLink& link, bool holds_calls, node::Done& done);
   /// Finishes or requeues the call. If it was abandoned, returns the requests that release the messages in
   /// the answer (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
@@ -107,7 +108,7 @@ class CallDispatcher {
  private:
   std::size_t unsent_count() const noexcept { return sendable_.size() + unsequenced_.size(); }
   void enqueue(PendingCall& call);
-  void take_front(std::deque<std::uint64_t>& queue, std::uint64_t features, CallBatch& batch,
+  void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
   bool should_resend(PendingCall& call, Error& error);
   SteadyTime expires_at(const PendingCall& call) const;
@@ -118,8 +119,8 @@ class CallDispatcher {
   /// The prefix of the attempt ids that this client generates.
   const std::string attempt_prefix_;
   CallTable calls_;
-  ClientSession session_;
-  ForwardBackoff backoff_;
+  ClientSession session_{config_.spread_shard != ShardId()};
+  ForwardBackoff backoff_{config_.spread_shard != ShardId()};
   /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
   /// a sequence number first. Both may contain calls that have finished meanwhile.
   std::deque<std::uint64_t> sendable_;

@@ -29,8 +29,9 @@ bool PendingCall::may_resend() const noexcept {
 }
 
 Error CallTable::check_capacity(const node::Request& request) const {
-  if (bytes_ < bytes_max_ || memory_of(request) == 0) return {};
-  return {errc::limit_exceeded, std::to_string(bytes_) +
+  const std::uint64_t bytes = total_ != nullptr ? total_->load(std::memory_order_relaxed) : bytes_;
+  if (bytes < bytes_max_ || memory_of(request) == 0) return {};
+  return {errc::limit_exceeded, std::to_string(bytes) +
                                     " bytes of messages are waiting for the server, and the limit is " +
                                     std::to_string(bytes_max_) + "; wait for earlier calls to finish"};
 }
@@ -43,8 +44,13 @@ PendingCall& CallTable::add(std::shared_ptr<node::Request> request) {
   call.is_send = request->kind == node::Kind::send;
   if (call.is_send) ++send_count_;
   call.request = std::move(request);
-  bytes_ += call.bytes;
+  set_bytes(bytes_ + call.bytes);
   return call;
+}
+
+void CallTable::set_bytes(std::uint64_t bytes) noexcept {
+  if (total_ != nullptr) *total_ += bytes - bytes_;  // a decrease wraps around
+  bytes_ = bytes;
 }
 
 /// Most answers are for the oldest call.
@@ -58,7 +64,7 @@ PendingCall* CallTable::find(std::uint64_t number) noexcept {
 }
 
 void CallTable::erase(const PendingCall& call) {
-  bytes_ -= call.bytes;
+  set_bytes(bytes_ - call.bytes);
   if (call.is_send) --send_count_;
   calls_.erase(locate(call.number));
 }
@@ -84,7 +90,7 @@ void CallTable::fail_all(const Error& error, node::Done& done) {
     if (!call.is_abandoned) fail_unanswered(call, error, done);
   });
   calls_.clear();
-  bytes_ = 0;
+  set_bytes(0);
 }
 
 }  // namespace peerq::remote

@@ -5,8 +5,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <utility>
 
 #include "node/completion.hpp"
+#include "node/node_budgets.hpp"
 #include "node/request.hpp"
 
 namespace peerq::remote {
@@ -21,6 +23,8 @@ struct PendingCall {
   bool sent = false;
   /// An earlier attempt may have taken effect.
   bool sent_before = false;
+  /// It has been sent, whatever came of that.
+  bool was_tried = false;
   /// The request has a sequence number from this client's own session.
   bool has_sequence = false;
   /// A repeat would apply the change twice: the request needs a sequence number and cannot get one.
@@ -38,7 +42,7 @@ struct PendingCall {
 
   /// Whether the answer may take long although nothing is wrong. Such a call can be cancelled at any time.
   bool is_long_poll() const noexcept {
-    return request->kind == node::Kind::receive || node::asks(*request, port::Question::outcome);
+    return request->kind == node::Kind::receive || node::is_waiting_query(*request);
   }
   /// Whether it is a receive that deletes its messages, which are lost if the answer is.
   bool is_deleting_receive() const noexcept;
@@ -50,8 +54,13 @@ struct PendingCall {
 /// Holds each call from its submission until its answer, across connections. **Thread** one at a time.
 class CallTable {
  public:
-  /// `bytes_max` limits the memory of pending asynchronous sends.
-  explicit CallTable(std::uint64_t bytes_max) noexcept : bytes_max_(bytes_max) {}
+  /// `bytes_max` limits the memory of pending asynchronous sends: of this table, or of all that add to
+  /// `total`.
+  explicit CallTable(std::uint64_t bytes_max, node::SharedTotal total = nullptr) noexcept
+      : bytes_max_(bytes_max), total_(std::move(total)) {}
+  CallTable(const CallTable&) = delete;
+  CallTable& operator=(const CallTable&) = delete;
+  ~CallTable() { set_bytes(0); }
 
   /// **Errors** limit_exceeded: the request is an asynchronous send, and the limit has been reached.
   Error check_capacity(const node::Request& request) const;
@@ -100,8 +109,11 @@ class CallTable {
   using Calls = std::map<std::uint64_t, PendingCall>;
 
   Calls::iterator locate(std::uint64_t number) noexcept;
+  void set_bytes(std::uint64_t bytes) noexcept;
 
   const std::uint64_t bytes_max_;
+  /// May be null.
+  const node::SharedTotal total_;
   Calls calls_;
   /// The sum of `PendingCall::bytes`.
   std::uint64_t bytes_ = 0;

@@ -62,6 +62,9 @@ bool is_complete(const port::Answer& answer, Question question) {
     case Question::outcome: return answer.outcome.has_value();
     case Question::usage: return answer.usage.has_value();
     case Question::cluster: return answer.cluster.has_value();
+    case Question::shard: return answer.shards && answer.shards->shards.size() == 1;
+    case Question::backup: return answer.backup.has_value();
+    case Question::available:
     case Question::list_queues:
     case Question::redrive_status:
     case Question::schedules:
@@ -108,6 +111,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   }
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     call.wait_ms = wait_ms(*receive, now);
+    call.is_first_try = receive->is_first_try;
   } else if (const auto* settle = request.as<node::SettleRequest>()) {
     add_proofs(settle->epochs, settle->seals, proofs);
   } else if (const auto* transact = request.as<node::TransactRequest>()) {

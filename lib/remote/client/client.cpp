@@ -155,6 +155,7 @@ void Client::flush() {
     for (const auto& [number, request] : next.batch.calls) {
       port::Call call = call_of(*request, number, now, next.server_time, proofs);
       if (config_.forwards) call.principal = request->origin.principal;
+      if (config_.spread_shard != ShardId()) call.shard = config_.spread_shard;
       frames.push_back(config_.protocol->encode(call));
     }
     for (const port::CancelCall& cancel : next.batch.cancels)
@@ -176,7 +177,7 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
     add_session_calls(dispatcher_.maybe_open_session());
     // Held calls are flushed by `on_writable`, or when the move to the leader ends.
     const bool holds_calls = connections_.holds_calls() || link.connection->unsent_bytes() > calls_unsent_max;
-    CallBatch batch = dispatcher_.take_batch(link.features, holds_calls, refused);
+    CallBatch batch = dispatcher_.take_batch(link, holds_calls, refused);
     if (!batch.calls.empty() || !batch.cancels.empty())
       return {std::move(batch), link.connection, link.server_time};
   }
@@ -284,7 +285,7 @@ void Client::redirect(std::vector<std::string> addresses) {
   update([&](ClientEffects& effects) {
     std::erase_if(addresses,
                   [this](const auto& one) { return transport_for(config_.transports, one) == nullptr; });
-    if (is_closed() || addresses == connections_.connector().addresses()) return;
+    if (is_closed() || std::ranges::is_permutation(addresses, connections_.connector().addresses())) return;
     effects.cancel.push_back(connections_.redirect(std::move(addresses), effects.done));
     effects.made_progress = true;
   });
@@ -315,7 +316,7 @@ bool Client::is_stalled() const {
 /// Dialling under the lock is safe, because a transport never calls the handler from within `dial`.
 std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
   DialHandler::Config handler{.link = link.id,
-                              .hello = {.features = port::feature_guarded_calls, .cluster = {}},
+                              .hello = {.features = port::features_supported, .cluster = {}},
                               .identification = config_.identification,
                               .clock = environment().clock,
                               .frame_bytes_max = answer_bytes_max};

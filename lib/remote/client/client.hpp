@@ -34,7 +34,8 @@ class Client final : public node::Service, public DialListener, public std::enab
   /// auth_failed, auth_busy, version_mismatch, peer_rejected.
   Result<void> connect(SteadyTime deadline);
   /// Switches to these addresses, and resends pending calls as after a disconnect. With an empty list, calls
-  /// wait for the next redirect. Does nothing if the addresses are unchanged.
+  /// wait for the next redirect. Does nothing if only their order differs, and stays connected if the
+  /// current server is the only one left.
   void redirect(std::vector<std::string> addresses);
   /// Redirects to an empty list, and returns the pending requests to be executed locally. They keep their
   /// sequence numbers, so that each is applied once.

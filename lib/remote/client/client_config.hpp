@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "node/node_budgets.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/entropy.hpp"
 #include "remote/login.hpp"
@@ -30,6 +31,13 @@ struct ClientConfig {
   std::vector<std::string> addresses;
   /// Limits the memory of asynchronous sends that have no answer yet.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+  /// With `forwards`: all calls are for this spread shard, and the addresses are those of its replicas. A
+  /// replica that is not the leader is left for the next one.
+  ShardId spread_shard = {};
+  /// If set, `max_waiting_bytes` applies to this total, to which the client adds its sends.
+  node::SharedTotal waiting_bytes = nullptr;
+  /// Allows sending the secret of a new access key over `tcp://` beyond this machine.
+  bool allows_plain_secrets = false;
 };
 
 }  // namespace peerq::remote

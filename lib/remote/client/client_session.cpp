@@ -14,9 +14,9 @@ constexpr std::uint64_t sequence_lead_max = limits::session_window - 24;
 /// Each shard keeps its own sessions. All are told, so that each can tell "expired" from "never opened".
 constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
-void add_session_requests(SessionId id, node::SessionRequest::Verb verb, SteadyTime now,
-                          ClientSession::Requests& out) {
-  for (const ShardId shard : session_shards) {
+void add_session_requests(std::span<const ShardId> shards, SessionId id, node::SessionRequest::Verb verb,
+                          SteadyTime now, ClientSession::Requests& out) {
+  for (const ShardId shard : shards) {
     node::SessionRequest& request = *out.emplace_back(std::make_shared<node::SessionRequest>());
     request.verb = verb;
     request.session = id;
@@ -31,6 +31,10 @@ const PendingCall* oldest_call_of(SessionId id, const CallTable& calls) {
 }
 
 }  // namespace
+
+std::span<const ShardId> ClientSession::shards() const noexcept {
+  return std::span(session_shards).first(is_for_data_ ? 1 : session_shards.size());
+}
 
 bool ClientSession::can_assign(const CallTable& calls) {
   if (!current_.is_open) return false;
@@ -49,8 +53,8 @@ void ClientSession::assign(PendingCall& call) noexcept {
 
 ClientSession::Requests ClientSession::open(SessionId id, const CallTable& calls, SteadyTime now) {
   Requests out = close(calls, now);
-  current_ = {.id = id, .replies_awaited = session_shards.size()};
-  add_session_requests(id, node::SessionRequest::Verb::open, now, out);
+  current_ = {.id = id, .replies_awaited = shards().size()};
+  add_session_requests(shards(), id, node::SessionRequest::Verb::open, now, out);
   return out;
 }
 
@@ -60,7 +64,7 @@ ClientSession::Requests ClientSession::close(const CallTable& calls, SteadyTime 
                                      [&](SessionId id) { return oldest_call_of(id, calls) != nullptr; });
   Requests out;
   for (auto id = unused; id != retired_.end(); ++id)
-    add_session_requests(*id, node::SessionRequest::Verb::close, now, out);
+    add_session_requests(shards(), *id, node::SessionRequest::Verb::close, now, out);
   retired_.erase(unused, retired_.end());
   return out;
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "remote/client/call_table.hpp"
@@ -16,6 +17,9 @@ namespace peerq::remote {
 class ClientSession {
  public:
   using Requests = std::vector<std::shared_ptr<node::SessionRequest>>;
+
+  /// With `is_for_data`, sessions are opened only in the data shard.
+  explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
   /// Whether `assign` may be called. A server remembers only the last requests of a session, so numbering
   /// stops before a pending call would be forgotten. Later calls then need a new session.
@@ -53,6 +57,9 @@ class ClientSession {
     Error error = {};
   };
 
+  std::span<const ShardId> shards() const noexcept;
+
+  bool is_for_data_;
   Current current_;
   std::vector<SessionId> retired_;
 };

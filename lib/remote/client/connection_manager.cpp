@@ -68,6 +68,16 @@ void ConnectionManager::connect() {
 
 std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::string> addresses,
                                                               node::Done& done) {
+  // A peer often reaches the leader before it learns who that is. Reconnecting would repeat its calls.
+  if (addresses.size() != 1 || !connector_.is_ready() || connector_.link().address != addresses.front())
+    return reconnect(std::move(addresses), done);
+  connector_.forget_other_addresses();
+  dispatcher_.backoff().unpause();
+  return nullptr;
+}
+
+std::shared_ptr<port::Connection> ConnectionManager::reconnect(std::vector<std::string> addresses,
+                                                               node::Done& done) {
   auto previous = connector_.reset(std::move(addresses));
   dispatcher_.backoff().unpause();
   dispatcher_.requeue_all(done);
@@ -226,7 +236,13 @@ void ConnectionManager::end_probe(std::uint64_t id, bool was_refused, ClientEffe
 }
 
 std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now, node::Done& done) {
-  if (dispatcher_.backoff().reconnect_at() <= now) return redirect(connector_.addresses(), done);
+  if (dispatcher_.backoff().reconnect_at() <= now) {
+    // The address that has refused goes last.
+    std::vector<std::string> addresses = connector_.addresses();
+    const auto refused = std::ranges::find(addresses, connector_.link().address);
+    if (refused != addresses.end()) std::ranges::rotate(addresses, std::next(refused));
+    return reconnect(std::move(addresses), done);
+  }
   auto leader = locator_.poll(dispatcher_.calls(), now);
   if (!leader) return nullptr;
   return leader->is_logged_in ? move_to(std::move(*leader), now, done) : std::move(leader->connection);
@@ -255,7 +271,8 @@ ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
     // the current address may also succeed sooner than the one that is in progress.
     std::vector<std::string> others = connector_.addresses();
     std::erase(others, connector_.link().address);
-    std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
+    // A forwarding peer keeps the order, in which the replica that has refused it last comes last.
+    if (!forwards_) std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (!connector_.is_ready()) others.push_back(connector_.link().address);
     search_.start(others, now);
   }

@@ -74,7 +74,8 @@ class ConnectionManager {
   /// Dials the next address. Requires that there is one, and no current link.
   void connect();
   /// Leaves the current server, and connects to the first of `addresses` if there is one. Returns the
-  /// previous connection, or null, for the caller to cancel.
+  /// previous connection, or null, for the caller to cancel. If the only address is that of the current
+  /// server, the connection stays.
   std::shared_ptr<port::Connection> redirect(std::vector<std::string> addresses, node::Done& done);
   /// Gives up moving to the leader, for good. Returns the connection to it, or null.
   std::shared_ptr<port::Connection> stop_following_leader() noexcept;
@@ -100,6 +101,8 @@ class ConnectionManager {
   SteadyTime next_deadline() const;
 
  private:
+  /// As `redirect`, but always with a new connection.
+  std::shared_ptr<port::Connection> reconnect(std::vector<std::string> addresses, node::Done& done);
   void become_ready(SteadyTime now);
   std::shared_ptr<port::Connection> move_to(ClientLink next, SteadyTime now, node::Done& done);
   void on_probe_pong(ClientLink& probe, const port::Pong& pong, SteadyTime now, ClientEffects& effects);

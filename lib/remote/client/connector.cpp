@@ -111,6 +111,11 @@ std::shared_ptr<port::Connection> Connector::reset(std::vector<std::string> addr
   return disconnect(Stage::waiting);
 }
 
+void Connector::forget_other_addresses() {
+  addresses_ = {link_.address};
+  next_address_ = 0;
+}
+
 std::shared_ptr<port::Connection> Connector::disconnect(Stage stage) noexcept {
   stage_ = stage;
   link_.id = 0;

@@ -60,6 +60,8 @@ class Connector {
   std::shared_ptr<port::Connection> lost(Error why, SteadyTime now);
   /// Starts over with these addresses, without scheduling a dial.
   std::shared_ptr<port::Connection> reset(std::vector<std::string> addresses);
+  /// Keeps the current link, and dials only its address from now on.
+  void forget_other_addresses();
   std::shared_ptr<port::Connection> close() noexcept { return disconnect(Stage::closed); }
 
  private:

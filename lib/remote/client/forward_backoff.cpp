@@ -13,7 +13,10 @@ constexpr Milliseconds forward_retry_pause{20};
 }  // namespace
 
 bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) {
-  if (code == errc::no_quorum && node::sends_messages(*call.request))
+  // A session is opened in the root, whose lack of a leader says nothing about the server.
+  const bool is_refused =
+      (code == errc::no_quorum || code == errc::closed) && call.request->kind != node::Kind::session;
+  if (leaves_follower_ ? is_refused : code == errc::no_quorum && node::sends_messages(*call.request))
     reconnect_at_ = std::min(reconnect_at_, now + forward_retry_pause);
   if (call.cancel_code != errc::ok) return false;
   const bool may_have_happened = code == errc::outcome_unknown || code == errc::node_failed;

@@ -14,6 +14,9 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ForwardBackoff {
  public:
+  /// With `leaves_follower`, any refusal ends the connection, so that another address is tried.
+  explicit ForwardBackoff(bool leaves_follower = false) noexcept : leaves_follower_(leaves_follower) {}
+
   /// Takes the result of a forwarded call. Returns whether the call is to be resent; it is then marked as
   /// unsent, and its shard is paused. A call that may have taken effect is treated as after a disconnect.
   bool should_retry(PendingCall& call, errc code, SteadyTime now);
@@ -32,6 +35,7 @@ class ForwardBackoff {
   void unpause() noexcept { paused_until_.clear(); }
 
  private:
+  bool leaves_follower_;
   /// The end of the last pause of each shard that has had one.
   std::map<ShardId, SteadyTime> paused_until_;
   std::vector<std::uint64_t> deferred_;

@@ -27,12 +27,17 @@ constexpr milliseconds peer_silence_max{2'000};
 /// Short, so that a restored network is noticed soon. Every fourth attempt allows for slow name resolution.
 constexpr milliseconds dial_timeout_short{2'000};
 constexpr milliseconds dial_timeout_long{10'000};
-/// With more than this unsent, messages are dropped. Flow control of entries and snapshots stays below it.
+/// With more than this unsent, entries and snapshot chunks are dropped. The flow control of one shard stays
+/// below it, but that of several together may not.
 constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
 /// The limit is higher on a link that carries very large frames, so that flow control stays below it there
 /// too.
 constexpr std::size_t unsent_frames_max = 4;
-static_assert((unsent_frames_max + 1) * peer_frame_bytes_max < port::ConnectionLimits().unsent_bytes_max);
+/// Heartbeats, votes and the other small messages are dropped only this far above the limit and the frame
+/// that has crossed it, so that busy shards cause no elections in others.
+constexpr std::size_t control_allowance = 1024 * 1024;
+static_assert((unsent_frames_max + 1) * peer_frame_bytes_max + 2 * control_allowance <
+              port::ConnectionLimits().unsent_bytes_max);
 /// A batch is split into frames of about this size, so that the receiver writes one while the next is in
 /// flight.
 constexpr std::size_t frame_bytes_target = 1024 * 1024;
@@ -48,6 +53,19 @@ std::size_t bytes_of(const port::PeerWord& message) {
   if (append == nullptr) return bytes;
   for (const auto& record : append->records) bytes += record.body.size() + 32;
   return bytes;
+}
+
+/// Removes the snapshot chunks and the entries. An AppendEntries remains as a heartbeat.
+void drop_bulk(std::vector<port::PeerWord>& messages) {
+  std::erase_if(messages, [](const port::PeerWord& message) {
+    const auto* chunk = std::get_if<port::StateChunk>(&message.what);
+    return chunk != nullptr && !chunk->bytes.empty();
+  });
+  for (port::PeerWord& message : messages) {
+    auto* raft = std::get_if<port::PeerMessage>(&message.what);
+    if (auto* append = raft == nullptr ? nullptr : std::get_if<port::AppendEntries>(&raft->body))
+      append->records.clear();
+  }
 }
 
 /// These errors all mean that the peer is down or cut off.
@@ -72,9 +90,11 @@ void PeerLink::send(std::vector<port::PeerWord>&& words) const {
       frame.words.push_back(std::move(*message));
     } while (++message != words.end() && bytes + bytes_of(*message) <= frame_bytes_target);
     if (bytes > largest_frame_) largest_frame_ = bytes;
-    if (connection->unsent_bytes() > std::max(messages_unsent_max, unsent_frames_max * largest_frame_))
-      return;
-    transmit(*connection, std::move(frame));
+    const std::size_t unsent = connection->unsent_bytes();
+    const std::size_t bulk_max = std::max(messages_unsent_max, unsent_frames_max * largest_frame_);
+    if (unsent > bulk_max + largest_frame_ + control_allowance) return;
+    if (unsent > bulk_max) drop_bulk(frame.words);
+    if (!frame.words.empty()) transmit(*connection, std::move(frame));
   }
 }
 

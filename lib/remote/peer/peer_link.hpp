@@ -46,7 +46,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   const port::Server& to() const noexcept { return to_; }
 
   /// Sends the messages in one frame, or in several if they are large. They are dropped if there is no
-  /// connection or its backlog is too long.
+  /// connection. With a long backlog, entries and snapshot chunks are dropped first.
   void send(std::vector<port::PeerWord>&& words) const;
   /// Returns nothing if there is no connection.
   std::optional<std::size_t> unsent_bytes() const;

@@ -86,11 +86,15 @@ void Router::leader_changed(node::LeaderChange change) {
   change.done();
 }
 
-Result<void> Router::close(SteadyTime deadline) {
+void Router::retire() {
   std::unique_lock lock(mutex_);
   const auto server = server_;
   lock.unlock();
   if (server != nullptr) server->retire();
+}
+
+Result<void> Router::close(SteadyTime deadline) {
+  retire();
   // Forwarded calls get only half of the time, so that the node has the rest.
   const SteadyTime now = clock().steady();
   Result<void> forwarded;
@@ -100,6 +104,9 @@ Result<void> Router::close(SteadyTime deadline) {
   }
   auto closed = config_.core->close(deadline);
   config_.links->close();
+  std::unique_lock lock(mutex_);
+  const auto server = server_;
+  lock.unlock();
   if (server != nullptr) server->close(deadline);
   return closed ? forwarded : closed;
 }

@@ -52,6 +52,7 @@ class Router final : public node::Service,
   void await_word(std::atomic<std::uint32_t>& word) override { config_.core->await_word(word); }
   void cancel(node::Cancellation cancellation) override { config_.core->cancel(std::move(cancellation)); }
 
+  void retire() override;
   /// Disconnects the clients first. A leader then transfers its leadership.
   Result<void> close(SteadyTime deadline) override;
   void abandon() override;

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "node/completion_batch.hpp"
+#include "node/monitoring/meters.hpp"
 #include "node/own_payloads.hpp"
 #include "node/routing/reorder_buffer.hpp"
 #include "remote/releases.hpp"
@@ -36,31 +37,52 @@ CallContext CallHandler::context(PrincipalId principal, bool is_forwarded) const
 }
 
 void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
-                          bool is_forwarded) {
-  auto made = request_of(call, frame, channel_->now(), context(principal, is_forwarded));
+                          PeerId forwarder) {
+  const bool is_forwarded = forwarder != PeerId();
+  const SteadyTime now = channel_->now();
+  auto made = request_of(call, frame, now, context(principal, is_forwarded));
   if (!made) return send_error(call.number, std::move(made).error());
   const auto& request = *made;
   request->call_number = call.number;
-  request->is_forwarded = is_forwarded;
+  if (!is_forwarded) {
+    if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);
+    node::start_metering(*request, meter_, now);
+  }
   if (is_forwarded && node::sends_messages(*request)) {
     if (forwarded_sends_ == nullptr) forwarded_sends_ = std::make_shared<node::ForwardingConnection>();
     request->forwarded_on = forwarded_sends_;
   }
+  if (request->is_forwarded && engine::is_spread(call.shard) && relays(forwarder, call.shard))
+    request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
   if (request->kind == node::Kind::send) request->wait_observer = shared_from_this();
-  const bool is_long_poll = (request->kind == node::Kind::receive && call.wait_ms > 0) ||
-                            node::asks(*request, port::Question::outcome);
+  const bool is_long_poll =
+      (request->kind == node::Kind::receive && call.wait_ms > 0) || node::is_waiting_query(*request);
   if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.
   Error refused;
   {
     const std::lock_guard lock(mutex_);
+    if (!tally_ && !is_forwarded && node::involves_spread(*request)) tally_.emplace();
     refused = calls_.add(request, is_long_poll);
     update_flow_control_locked();
   }
   if (refused.code == errc::limit_exceeded) return send_error(call.number, std::move(refused));
   if (refused.code != errc::ok) return channel_->refuse(std::move(refused));
   received_.push_back(std::move(*made));
+}
+
+/// A peer has a connection of its own for each spread shard.
+bool CallHandler::relays(PeerId forwarder, ShardId shard) {
+  if (!relays_until_) relays_until_ = channel_->service().admit_relay(forwarder, shard);
+  return *relays_until_ != SteadyTime() && channel_->now() < *relays_until_;
+}
+
+std::optional<port::Server> CallHandler::better_peer() {
+  std::unique_lock lock(mutex_);
+  const auto tally = tally_;
+  lock.unlock();
+  return tally ? tally->better_peer(channel_->service()) : channel_->service().leader();
 }
 
 void CallHandler::submit_received() {
@@ -88,6 +110,7 @@ void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
 void CallHandler::on_finished(node::Request& request) {
   std::unique_lock lock(mutex_);
   auto call = calls_.remove(request.call_number);
+  if (tally_) tally_->add(request);
   if (has_ended_) {
     lock.unlock();
     if (request.kind == node::Kind::receive) release(request);

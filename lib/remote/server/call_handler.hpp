@@ -6,6 +6,7 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "remote/server/open_calls.hpp"
 #include "remote/server/requests.hpp"
 #include "remote/server/server_channel.hpp"
+#include "remote/server/shard_tally.hpp"
 
 namespace peerq::remote {
 
@@ -23,9 +25,9 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
  public:
   explicit CallHandler(std::shared_ptr<ServerChannel> channel) noexcept : channel_(std::move(channel)) {}
 
-  /// Keeps a call of `principal` for `submit_received`. The call's views point into `frame`. `is_forwarded`:
-  /// a peer sent it.
-  void on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal, bool is_forwarded);
+  /// Keeps a call of `principal` for `submit_received`. The call's views point into `frame`. `forwarder`:
+  /// the peer that sent it; 0 = a client did.
+  void on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal, PeerId forwarder);
   /// Passes the calls to the node. **Thread** the connection's callbacks.
   void submit_received();
   void on_cancel(const port::CancelCall& cancel);
@@ -38,8 +40,11 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   /// Whether reading is paused because the node has much work for this client, and not because the client
   /// leaves too many bytes unread.
   bool is_throttled(std::size_t unsent_bytes);
+  /// The peer that the client should move to, if any.
+  std::optional<port::Server> better_peer();
 
  private:
+  bool relays(PeerId forwarder, ShardId shard);
   void on_finished(node::Request& request);
   void send_finished();
   void send_deliveries();
@@ -53,14 +58,21 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   const std::shared_ptr<ServerChannel> channel_;
   /// Shared by all forwarded sends of this connection, which keeps them in order. Created with the first.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
+  /// The meter of the client's user, from its first call on.
+  node::UserMeter* meter_ = nullptr;
   /// Open calls that the node does not have yet.
   std::vector<node::RequestPointer> received_;
+  /// Decided with the first forwarded call for a spread shard, so that no relayed send overtakes a refused
+  /// one.
+  std::optional<SteadyTime> relays_until_;
 
   /// Guards the fields below. While it is held, only the connection is called, which never calls back.
   std::mutex mutex_;
   bool has_ended_ = false;
   bool is_paused_ = false;
   OpenCalls calls_;
+  /// Empty until a client uses a spread queue.
+  std::optional<ShardTally> tally_;
   /// Finished calls other than receives. If there are any, a thread is about to call `send_finished`.
   std::vector<node::RequestPointer> finished_;
   /// Finished receives whose answers wait until the client has read earlier ones, and their payload bytes.

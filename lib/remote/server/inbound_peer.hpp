@@ -22,6 +22,8 @@ class InboundPeer {
 
   /// Whether the remote side has proved to be a peer. **Thread** any.
   bool is_logged_in() const noexcept { return is_logged_in_; }
+  /// Requires `is_logged_in`.
+  PeerId id() const noexcept { return id_; }
   /// Whether the hello asked for bootstrapping or joining.
   bool is_provisional() const noexcept { return provisional_ != nullptr; }
 

@@ -22,7 +22,7 @@ constexpr std::uint64_t receive_bytes_floor = 64 * 1024;
 
 /// Whether the node answers the request from its state, without waiting.
 bool is_query(const node::Request& request) {
-  return request.kind == node::Kind::query && !node::asks(request, port::Question::outcome) &&
+  return request.kind == node::Kind::query && !node::is_waiting_query(request) &&
          !node::asks(request, port::Question::cluster);
 }
 

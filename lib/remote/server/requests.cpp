@@ -10,6 +10,7 @@
 #include "node/retries.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/engine/commands/validate_users.hpp"
 
 namespace peerq::remote {
 
@@ -49,6 +50,11 @@ Error check_wait(WallTime outcome_until) {
   if (outcome_until.ms <= 0 && outcome_until.ms >= -limits::request_timeout_max.count()) return {};
   return invalid("the timeout of a request must be at most " +
                  std::to_string(limits::request_timeout_max.count()) + " ms");
+}
+
+/// Whether another peer makes the call itself, and not for a user.
+bool is_from_node(const CallContext& context) {
+  return context.is_forwarded && context.principal == PrincipalId();
 }
 
 /// Converts and validates each command that a client may send.
@@ -102,21 +108,17 @@ class RequestMaker {
     auto request = std::make_shared<node::ReceiveRequest>();
     request->queue = command.queue;
     request->erase = command.erase;
+    request->is_first_try = call_.is_first_try;
     request->bind_to_session = command.bind_to_session;
-    request->attempt_id = scoped_attempt_id(as_text(command.attempt_id));
+    // A forwarding peer has already prefixed the attempt id with its user.
+    const PrincipalId scope = context_.is_forwarded ? PrincipalId() : context_.principal;
+    request->attempt_id = node::scoped_attempt_id(scope, as_text(command.attempt_id));
     require(take_bounds(command, *request));
-    if (command.attempt_id.size() > limits::attempt_id_size_max)
-      require(out_of_range("the length of attempt_id", command.attempt_id.size(), 0,
-                           limits::attempt_id_size_max));
+    const std::size_t size_max =
+        context_.is_forwarded ? limits::owned_attempt_id_size_max : limits::attempt_id_size_max;
+    if (command.attempt_id.size() > size_max)
+      require(out_of_range("the length of attempt_id", command.attempt_id.size(), 0, size_max));
     return request;
-  }
-
-  /// Prefixes the id with the user, so that two users who choose the same id never get each other's leases. A
-  /// forwarding peer has already done this.
-  std::string scoped_attempt_id(std::string_view attempt_id) const {
-    const bool is_own = context_.principal == PrincipalId() || context_.is_forwarded || attempt_id.empty();
-    if (is_own) return std::string(attempt_id);
-    return std::to_string(context_.principal.value) + ' ' + std::string(attempt_id);
   }
 
   RequestPointer of(const engine::ReceiveSeveral& command) {
@@ -160,7 +162,9 @@ class RequestMaker {
 
   void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
             std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
-    const bool is_sealed = !context_.is_forwarded || context_.principal != PrincipalId();
+    // The peer that forwards a call to a part has checked the receipts, which name the whole queue.
+    const bool is_sealed =
+        !context_.is_forwarded || (context_.principal != PrincipalId() && !engine::is_spread(call_.shard));
     items.assign(from.begin(), from.end());
     for (auto& item : items) {
       if (next_proof_ == call_.proofs.size()) return require(errc::invalid_receipt);
@@ -272,12 +276,28 @@ class RequestMaker {
   RequestPointer of(const engine::RemoveUser& command) { return accept(command); }
   RequestPointer of(const engine::GrantRights& command) { return accept(command); }
   RequestPointer of(const engine::RevokeRights& command) { return accept(command); }
+  RequestPointer of(const engine::AddAccessKey& command) {
+    require(engine::validate(command));
+    return accept(command);
+  }
+  RequestPointer of(const engine::RemoveAccessKey& command) { return accept(command); }
 
   /// Clients may not use the verbs that are reserved for peers.
   RequestPointer of(const engine::ChangeMembers& command) {
     const bool is_claim = command.verb == engine::MemberVerb::claim;
     if (command.verb == engine::MemberVerb::begin || (is_claim && !context_.is_forwarded)) return nullptr;
     return accept(command);
+  }
+
+  RequestPointer of(const engine::ChangeShards& command) {
+    return command.verb == engine::ShardVerb::configure || is_from_node(context_) ? accept(command) : nullptr;
+  }
+  RequestPointer of(const engine::Configure& command) {
+    return is_from_node(context_) && engine::is_spread(call_.shard) ? node::make_routed_command(command)
+                                                                    : nullptr;
+  }
+  RequestPointer of(const engine::Arrive& command) {
+    return is_from_node(context_) ? node::make_routed_command(command) : nullptr;
   }
 
   RequestPointer of(const engine::CreateQueue& command) { return change_queue(command); }
@@ -315,9 +335,11 @@ class RequestMaker {
 /// outcome counts against no memory limit.
 RequestPointer query_of(port::Ask ask) {
   using port::Question;
-  ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
+  if (ask.question != Question::available) ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
   ask.page.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
-  if (ask.question != Question::find_queue && ask.question != Question::list_queues) ask.name = {};
+  const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues ||
+                        ask.question == Question::available;
+  if (!has_name) ask.name = {};
   if (ask.question == Question::outcome) ask.after = {};
   return node::make_query(ask);
 }
@@ -350,10 +372,14 @@ void seal_explanation(QueueId queue, const CallContext& context, port::Answer& a
 
 Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& frame, SteadyTime now,
                                   const CallContext& context) {
-  if (call.shard.value >= shard_count)
+  const bool names_spread = engine::is_spread(call.shard);
+  if (names_spread && !context.is_forwarded)
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
   Result<RequestPointer> made = errc::invalid_argument;
   if (const auto* ask = std::get_if<port::Ask>(&call.body)) {
+    const bool is_for_peers =
+        ask->question == port::Question::available || ask->question == port::Question::shard;
+    if (is_for_peers && !is_from_node(context)) return invalid("clients may not send this query");
     made = query_of(*ask);
   } else {
     made = RequestMaker(call, frame, now, context).make(std::get<engine::Command>(call.body));
@@ -362,8 +388,15 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   Request& request = **made;
   if (call.shard == catalog_shard && !node::is_for_node(request))
     return invalid("a queue operation was sent to the catalog shard");
+  if (!names_spread && call.shard > data_shard && node::involves_spread(request))
+    return invalid(fmt::format("shard {} does not exist", call.shard.value));
   request.source = frame;
-  request.shard = node::is_for_node(request) ? catalog_shard : call.shard;
+  request.shard = node::is_for_node(request) ? catalog_shard : names_spread ? data_shard : call.shard;
+  // The client of a spread shard opens its sessions at the peer that it has dialled, which need not lead the
+  // root.
+  const bool is_for_root = names_spread && request.kind == Kind::session;
+  request.is_forwarded = context.is_forwarded && !is_for_root;
+  if (names_spread && !is_for_root) request.spread_shard = call.shard;
   if (node::holds<engine::UpdateQueue>(request)) request.guard.expected_version = call.expected_version;
   request.guard.repeated = call.repeated && node::can_undo_later_change(request);
   if (call.first_sent_at > SteadyTime()) request.guard.first_sent_at = std::min(call.first_sent_at, now);

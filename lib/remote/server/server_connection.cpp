@@ -73,7 +73,7 @@ void ServerConnection::handle(const port::Hello& hello) {
   if (!peer_.on_hello(hello, greeting)) return;
   handshake_.hello = hello;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
-  greeting.features = hello.features & port::feature_guarded_calls;
+  greeting.features = hello.features & port::features_supported;
   channel_->config().entropy->fill(greeting.nonce);
   channel_->set_stage(Stage::login);
   channel_->send(greeting);
@@ -114,7 +114,7 @@ void ServerConnection::handle(const port::Ping& ping) {
   port::Pong pong{.number = ping.number, .now = channel_->now()};
   if (!is_peer()) {
     pong.has_no_leader = !channel_->service().reaches_leader();
-    if (!pong.has_no_leader) pong.leader = channel_->service().leader();
+    if (!pong.has_no_leader) pong.leader = calls_->better_peer();
   }
   channel_->send(pong);
 }
@@ -125,10 +125,10 @@ void ServerConnection::handle_call(const port::Call& call, const SharedBytes& fr
     return channel_->refuse(
         {errc::frame_invalid, "received a call from a peer that has not joined the cluster"});
   }
-  if (!is_peer()) return calls_->on_call(call, frame, principal_, false);
+  if (!is_peer()) return calls_->on_call(call, frame, principal_, PeerId());
   if (!peer_.check_membership()) return;
   if (!call.principal) return channel_->refuse({errc::frame_invalid, "a forwarded call names no user"});
-  calls_->on_call(call, frame, *call.principal, true);
+  calls_->on_call(call, frame, *call.principal, peer_.id());
 }
 
 void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) {

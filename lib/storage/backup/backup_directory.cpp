@@ -13,28 +13,51 @@
 #include "os/descriptors.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/shards/replica_directories.hpp"
 
 namespace peerq::storage {
 
 namespace {
 
 constexpr std::string_view backup_heading = "peerq backup ";
-/// Version 2 adds the line for the journal. A backup without a journal keeps version 1.
-constexpr std::uint32_t backup_version = 2;
+/// Version 2 adds the line for the journal, and 3 those for replicas. A backup has the lowest that it needs.
+constexpr std::uint32_t backup_version = 3;
 constexpr std::uint64_t backup_seed = 0x706565727162616b;
-constexpr std::size_t text_size_max = 1024;
+constexpr std::size_t text_size_max = 32 * 1024;
 
 Error not_a_backup(const std::string& directory, std::string_view why) {
   return {errc::data_dir_unsupported, fmt::format("{}: {}", directory, why)};
 }
 
+std::string file_text(const CopiedFile& file) { return fmt::format("{} {:016x}", file.bytes, file.checksum); }
+
+std::istream& operator>>(std::istream& in, CopiedFile& file) {
+  return in >> file.bytes >> std::hex >> file.checksum >> std::dec;
+}
+
 }  // namespace
 
+std::vector<port::ReplicaName> BackupManifest::replica_names() const {
+  std::vector<port::ReplicaName> names;
+  for (const CopiedReplica& replica : replicas) names.push_back(replica.name);
+  return names;
+}
+
+std::uint64_t BackupManifest::bytes() const noexcept {
+  std::uint64_t sum = root_bytes();
+  for (const CopiedReplica& one : replicas) sum += one.log.bytes + one.state.bytes + one.journal.bytes;
+  return sum;
+}
+
 std::string BackupManifest::text() const {
-  std::string out = fmt::format("{}{}\nformat {}\nmade_ms {}\nlog {} {:016x}\nstate {} {:016x}\n",
-                                backup_heading, journal ? backup_version : 1, format, made_ms, log.bytes,
-                                log.checksum, state.bytes, state.checksum);
-  if (journal) out += fmt::format("journal {} {:016x}\n", journal->bytes, journal->checksum);
+  const std::uint32_t version = !replicas.empty() ? 3 : journal ? 2 : 1;
+  std::string out = fmt::format("{}{}\nformat {}\nmade_ms {}\nlog {}\nstate {}\n", backup_heading, version,
+                                format, made_ms, file_text(log), file_text(state));
+  if (journal) out += fmt::format("journal {}\n", file_text(*journal));
+  for (const CopiedReplica& one : replicas) {
+    out += fmt::format("replica {} {} {} {} {}\n", one.name.shard.value, one.name.replica.value,
+                       file_text(one.log), file_text(one.state), file_text(one.journal));
+  }
   return out + fmt::format("sum {:016x}\n", checksum(backup_seed, as_bytes(out)));
 }
 
@@ -62,11 +85,12 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   std::string word;
   in >> word >> manifest.format;
   in >> word >> manifest.made_ms;
-  in >> word >> manifest.log.bytes >> std::hex >> manifest.log.checksum >> std::dec;
-  in >> word >> manifest.state.bytes >> std::hex >> manifest.state.checksum >> std::dec;
-  if (version == backup_version) {
-    CopiedFile& journal = manifest.journal.emplace();
-    in >> word >> journal.bytes >> std::hex >> journal.checksum;
+  in >> word >> manifest.log;
+  in >> word >> manifest.state;
+  if (version >= 2) in >> word >> manifest.journal.emplace();
+  while (in >> word && word == "replica") {
+    CopiedReplica& one = manifest.replicas.emplace_back();
+    in >> one.name.shard.value >> one.name.replica.value >> one.log >> one.state >> one.journal;
   }
   // Comparing the regenerated text validates the syntax and the checksum in one step.
   if (!in || manifest.text() != text) return Error(errc::corrupt, path + ": does not match its checksum");
@@ -74,6 +98,16 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
   return not_a_backup(directory,
                       fmt::format("the data has format {}, but this peerq reads up to {}; upgrade peerq",
                                   manifest.format, directory_format));
+}
+
+Result<std::string> make_replica_folders(const std::string& directory, port::ReplicaName name) {
+  const DataDirectory replica(directory + '/' + replica_path(name));
+  auto made = replica.make();
+  if (made) made = replica.make_folders();
+  if (made) made = sync_path(replica.path());
+  if (made) made = sync_name(replica.path());
+  if (!made) return std::move(made).error();
+  return replica.path();
 }
 
 Result<CopyTarget> CopyTarget::make(const std::string& path) {
@@ -116,8 +150,13 @@ void CopyTarget::remove() const noexcept {
 Result<void> CopyTarget::finish_backup(const BackupManifest& manifest) {
   const std::string marker = path_ + "/" + copying_file;
   const std::string name = path_ + "/" + backup_file;
-  for (const char* folder : {"/log", "/state"}) {
-    if (auto synced = sync_path(path_ + folder); !synced) return synced;
+  std::vector<std::string> stores{path_};
+  for (const CopiedReplica& replica : manifest.replicas)
+    stores.push_back(path_ + '/' + replica_path(replica.name));
+  for (const std::string& store : stores) {
+    for (const char* folder : {"/log", "/state"}) {
+      if (auto synced = sync_path(store + folder); !synced) return synced;
+    }
   }
   if (auto written = write_short_file(marker, manifest.text()); !written) return written;
   if (std::rename(marker.c_str(), name.c_str()) != 0) return file_error(errno, name, "cannot be created");

@@ -6,15 +6,18 @@
 //   <directory>/log/data.mdb    as in a data directory
 //   <directory>/log/journal     since format 5; only the frames that log/data.mdb does not cover
 //   <directory>/state/data.mdb
+//   <directory>/shards/<shard>-<replica>/   the same three files for each spread shard
 //   <directory>/BACKUP          the manifest; renamed from COPYING once the backup is complete
 
 #include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
+#include "peerq/port/replica_stores.hpp"
 
 namespace peerq::storage {
 
@@ -29,6 +32,14 @@ struct CopiedFile {
   friend bool operator==(const CopiedFile&, const CopiedFile&) = default;
 };
 
+/// The files of one spread shard, as a replica of it had them.
+struct CopiedReplica {
+  port::ReplicaName name;
+  CopiedFile log = {};
+  CopiedFile state = {};
+  CopiedFile journal = {};
+};
+
 /// The contents of the BACKUP file.
 struct BackupManifest {
   /// The format of the data files, as in the FORMAT file of a data directory.
@@ -39,13 +50,24 @@ struct BackupManifest {
   CopiedFile state;
   /// None before format 5.
   std::optional<CopiedFile> journal = {};
+  /// One for each spread shard.
+  std::vector<CopiedReplica> replicas = {};
 
+  std::vector<port::ReplicaName> replica_names() const;
+  /// The size of all files, and of the root's alone.
+  std::uint64_t bytes() const noexcept;
+  std::uint64_t root_bytes() const noexcept {
+    return log.bytes + state.bytes + journal.value_or(CopiedFile()).bytes;
+  }
   /// The text of the BACKUP file, which ends with a checksum of the other lines.
   std::string text() const;
   /// Reads and verifies the manifest in `directory`.
   /// **Errors** data_dir_unsupported: not a backup, incomplete, or written by a newer version; corrupt.
   static Result<BackupManifest> read(const std::string& directory);
 };
+
+/// Durably creates the folders of a replica in a `CopyTarget`, and returns its path.
+Result<std::string> make_replica_folders(const std::string& directory, port::ReplicaName name);
 
 /// A directory that receives a copy. Unless the copy was finished, the destructor removes what was created.
 /// **Thread** one at a time.

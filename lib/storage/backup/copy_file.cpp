@@ -27,24 +27,19 @@ bool is_zero(std::span<const std::byte> bytes) noexcept {
   return bytes[0] == std::byte{0} && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;
 }
 
-/// A bitmap of the free pages, indexed by page number.
-Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
-  std::vector<bool> out(frozen.meta.last_page + 1, false);
-  bool damaged = false;
-  TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](auto, auto) { damaged = true; });
-  lists.keys_are_numbers();
-  while (const auto row = lists.next()) {
-    // A free list is a count followed by the page numbers.
-    const std::size_t extent = row->value.size() / 8;
-    const auto count = extent == 0 ? 0 : page_number_at<std::uint64_t>(row->value.data());
-    damaged = damaged || count >= extent;
-    for (std::size_t i = 1; !damaged && i <= count; ++i) {
-      const auto number = page_number_at<std::uint64_t>(row->value.data() + i * 8);
-      if (number < out.size()) out[number] = true;
-    }
+Result<CopiedFile> copy_whole_file(const PageFile& from, const std::string& to, RateLimiter& limiter) {
+  auto writer = BlockWriter::create(to);
+  if (!writer) return std::move(writer).error();
+  const std::uint64_t size = from.size();
+  std::vector<std::byte> block;
+  for (std::uint64_t offset = 0; offset < size; offset += copy_block_size) {
+    block.resize(std::min<std::uint64_t>(copy_block_size, size - offset));
+    auto done = from.read(offset, block);
+    if (done) done = writer->put(block);
+    if (done) done = writer->flush(limiter);
+    if (!done) return std::move(done).error();
   }
-  if (damaged) return Error(errc::corrupt, frozen.file.path() + ": a list of free pages is damaged");
-  return out;
+  return writer->finish(limiter);
 }
 
 }  // namespace
@@ -130,43 +125,41 @@ Result<CopiedFile> BlockWriter::finish(RateLimiter& limiter) {
   return copied_;
 }
 
-Result<void> read_blocks(const FrozenFile& frozen,
-                         const std::function<Result<void>(std::span<const std::byte>)>& put) {
-  auto free = free_pages(frozen);
-  if (!free) return std::move(free).error();
-  const std::uint64_t page_size = frozen.meta.page_size;
-  std::vector<std::byte> block(copy_block_size);
-  for (std::uint64_t offset = 0; offset < frozen.meta.bytes(); offset += copy_block_size) {
-    block.assign(std::min<std::uint64_t>(copy_block_size, frozen.meta.bytes() - offset), std::byte{0});
-    const std::uint64_t first = offset / page_size;
-    const std::uint64_t end = first + block.size() / page_size;
-    for (std::uint64_t page = first; page < end;) {
-      std::uint64_t used_end = page;
-      while (used_end < end && !(*free)[used_end]) ++used_end;
-      const auto extent = std::span(block).subspan((page - first) * page_size, (used_end - page) * page_size);
-      if (auto got = frozen.file.read(page * page_size, extent); !got) return got;
-      page = used_end;
-      while (page < end && (*free)[page]) ++page;
+Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
+  std::vector<bool> out(frozen.meta.last_page + 1, false);
+  bool damaged = false;
+  TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](auto, auto) { damaged = true; });
+  lists.keys_are_numbers();
+  while (const auto row = lists.next()) {
+    // A free list is a count followed by the page numbers.
+    const std::size_t extent = row->value.size() / 8;
+    const auto count = extent == 0 ? 0 : page_number_at<std::uint64_t>(row->value.data());
+    damaged = damaged || count >= extent;
+    for (std::size_t i = 1; !damaged && i <= count; ++i) {
+      const auto number = page_number_at<std::uint64_t>(row->value.data() + i * 8);
+      if (number < out.size()) out[number] = true;
     }
-    if (offset == 0) std::memcpy(block.data(), frozen.meta_pages.data(), frozen.meta_pages.size());
-    if (auto taken = put(block); !taken) return taken;
   }
-  return {};
+  if (damaged) return Error(errc::corrupt, frozen.file.path() + ": a list of free pages is damaged");
+  return out;
 }
 
-Result<CopiedFile> copy_whole_file(const PageFile& from, const std::string& to, RateLimiter& limiter) {
-  auto writer = BlockWriter::create(to);
-  if (!writer) return std::move(writer).error();
-  const std::uint64_t size = from.size();
-  std::vector<std::byte> block;
-  for (std::uint64_t offset = 0; offset < size; offset += copy_block_size) {
-    block.resize(std::min<std::uint64_t>(copy_block_size, size - offset));
-    auto done = from.read(offset, block);
-    if (done) done = writer->put(block);
-    if (done) done = writer->flush(limiter);
-    if (!done) return std::move(done).error();
+Result<void> read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,
+                        std::span<std::byte> block) {
+  std::ranges::fill(block, std::byte{0});
+  const std::uint64_t page_size = frozen.meta.page_size;
+  const std::uint64_t first = offset / page_size;
+  const std::uint64_t end = first + block.size() / page_size;
+  for (std::uint64_t page = first; page < end;) {
+    std::uint64_t used_end = page;
+    while (used_end < end && !free[used_end]) ++used_end;
+    const auto extent = block.subspan((page - first) * page_size, (used_end - page) * page_size);
+    if (auto got = frozen.file.read(page * page_size, extent); !got) return got;
+    page = used_end;
+    while (page < end && free[page]) ++page;
   }
-  return writer->finish(limiter);
+  if (offset == 0) std::memcpy(block.data(), frozen.meta_pages.data(), frozen.meta_pages.size());
+  return {};
 }
 
 Result<void> restore_file(const std::string& from, const std::string& to, const CopiedFile& expected,

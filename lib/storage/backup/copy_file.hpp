@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -18,7 +17,7 @@
 
 namespace peerq::storage {
 
-inline constexpr std::size_t copy_block_size = std::size_t{1} << 20;
+inline constexpr std::size_t copy_block_size = port::PinnedStore::block_size;
 
 /// Limits the write rate of a copy and reports its progress. **Thread** one at a time.
 class RateLimiter {
@@ -82,13 +81,12 @@ struct FrozenFile {
   std::shared_ptr<void> hold;
 };
 
-/// Calls `put` with every block in order. Free pages are passed as zeros.
-/// **Errors** corrupt, node_failed, and those of `put`.
-Result<void> read_blocks(const FrozenFile& frozen,
-                         const std::function<Result<void>(std::span<const std::byte>)>& put);
+/// A bitmap of the free pages, indexed by page number. **Errors** corrupt.
+Result<std::vector<bool>> free_pages(const FrozenFile& frozen);
 
-/// Copies a file as it is. **Errors** corrupt, node_failed: it cannot be read; those of BlockWriter.
-Result<CopiedFile> copy_whole_file(const PageFile& from, const std::string& to, RateLimiter& limiter);
+/// Fills the block that starts at `offset`. Free pages become zeros. **Errors** corrupt, node_failed.
+Result<void> read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,
+                        std::span<std::byte> block);
 
 /// Copies a file out of a backup and verifies it against `expected`.
 /// **Errors** corrupt: size or checksum differ; node_failed: the file cannot be read; those of BlockWriter.

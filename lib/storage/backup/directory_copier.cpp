@@ -6,11 +6,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
+#include <optional>
 #include <utility>
 
 #include "os/descriptors.hpp"
-#include "storage/backup/backup_directory.hpp"
+#include "storage/backup/backup_writer.hpp"
 #include "storage/backup/copy_file.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"
@@ -26,11 +26,6 @@ constexpr int freeze_tries = 100'000;
 constexpr int damaged_tries = 10;
 /// The old pages that a backup pins may take the available space divided by this.
 constexpr std::uint64_t pinned_divisor = 2;
-
-std::int64_t wall_clock_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-}
 
 /// Pins the file at its last commit with a read transaction.
 Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
@@ -54,6 +49,78 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
   return Error(errc::corrupt, file->path() + ": the meta pages do not match LMDB's last commit");
 }
 
+struct FrozenStore {
+  FrozenFile log;
+  FrozenFile state;
+  /// None before format 5.
+  std::optional<PageFile> journal = {};
+  /// From its identity; 0 if that cannot be read.
+  PeerId peer = {};
+};
+
+class PinnedDirectory final : public port::PinnedStore {
+ public:
+  /// `available_bytes` is the space that the state has now.
+  PinnedDirectory(FrozenStore frozen, std::uint32_t format, std::shared_ptr<LmdbEnvironment> log,
+                  std::shared_ptr<LmdbEnvironment> state, std::uint64_t available_bytes)
+      : log_(std::move(log)),
+        state_(std::move(state)),
+        frozen_(std::move(frozen)),
+        files_{.format = format,
+               .peer = frozen_.peer,
+               .bytes = {frozen_.log.meta.bytes(), frozen_.state.meta.bytes(),
+                         frozen_.journal ? frozen_.journal->size() : 0}},
+        available_bytes_(available_bytes) {}
+
+  const port::PinnedFiles& files() const noexcept override { return files_; }
+
+  Result<SharedBytes> read(port::StoreFile file, std::uint64_t offset) override {
+    const bool is_released = file == port::StoreFile::log && frozen_.log.hold == nullptr;
+    if (is_released || offset >= files_.size(file) || offset % block_size != 0)
+      return Error(errc::invalid_argument, fmt::format("the pinned file has no block at byte {}", offset));
+    auto [block, room] =
+        SharedBytes::allocate(std::min<std::uint64_t>(block_size, files_.size(file) - offset));
+    auto got = file == port::StoreFile::journal ? frozen_.journal->read(offset, room)
+               : file == port::StoreFile::log   ? read_pages(frozen_.log, free_in_log_, offset, room)
+                                                : read_pages(frozen_.state, free_in_state_, offset, room);
+    if (!got) return std::move(got).error();
+    return std::move(block);
+  }
+
+  void release_log() override { frozen_.log.hold.reset(); }
+
+  Result<void> poll() override {
+    const auto kept = state_->freed_since(frozen_.state.meta.transaction);
+    if (!kept) return kept.error();
+    if (*kept <= available_bytes_ / pinned_divisor) return {};
+    return Error(errc::storage_full,
+                 fmt::format("{}: the backup was aborted because it kept {} MiB of old pages from being "
+                             "reused, with {} MiB free; raise its rate limit or free disk space",
+                             state_->folder(), *kept >> 20, available_bytes_ >> 20));
+  }
+
+ private:
+  static Result<void> read_pages(const FrozenFile& frozen, std::vector<bool>& free, std::uint64_t offset,
+                                 std::span<std::byte> block) {
+    if (free.empty()) {
+      auto found = free_pages(frozen);
+      if (!found) return std::move(found).error();
+      free = std::move(*found);
+    }
+    return read_block(frozen, free, offset, block);
+  }
+
+  /// They outlive the read transactions in `frozen_`.
+  const std::shared_ptr<LmdbEnvironment> log_;
+  const std::shared_ptr<LmdbEnvironment> state_;
+  FrozenStore frozen_;
+  const port::PinnedFiles files_;
+  const std::uint64_t available_bytes_;
+  /// Empty until the first read of the file, so that pinning is quick.
+  std::vector<bool> free_in_log_;
+  std::vector<bool> free_in_state_;
+};
+
 class DirectoryCopier final : public port::StoreCopier {
  public:
   DirectoryCopier(std::shared_ptr<LmdbEnvironment> log, std::shared_ptr<LmdbEnvironment> state,
@@ -63,44 +130,35 @@ class DirectoryCopier final : public port::StoreCopier {
   Result<std::uint64_t> copy(const std::string& directory, port::CopyOptions options) override {
     auto target = CopyTarget::make(directory);
     if (!target) return std::move(target).error();
-    BackupManifest manifest{.format = 0, .made_ms = wall_clock_ms(), .log = {}, .state = {}};
-    const std::string staged_path = journal_path(directory + "/log") + ".staged";
-    auto frozen = freeze_all(staged_path, options.as_it_is);
+    auto pinned = pin_files(directory, options.as_it_is);
+    if (!pinned) return std::move(pinned).error();
+    std::vector<PinnedShard> root;
+    root.push_back({ShardId(), std::move(*pinned)});
+    const auto manifest = write_backup_files(*target, std::move(root), std::move(options));
+    if (!manifest) return manifest.error();
+    if (auto finished = target->finish_backup(*manifest); !finished) return std::move(finished).error();
+    return manifest->bytes();
+  }
+
+  Result<std::unique_ptr<port::PinnedStore>> pin(const std::string& scratch_folder) override {
+    return pin_files(scratch_folder.empty() ? log_->folder() : scratch_folder, false);
+  }
+
+ private:
+  Result<std::unique_ptr<port::PinnedStore>> pin_files(const std::string& scratch_folder,
+                                                       bool as_it_is) const {
+    const std::string staged_path = scratch_folder + "/journal.staged";
+    auto frozen = freeze_all(staged_path, as_it_is);
+    (void)::unlink(staged_path.c_str());  // `frozen` keeps it open
     if (!frozen) return std::move(frozen).error();
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->folder())).format();
     if (!format) return format.error();
-    manifest.format = *format != 0 ? *format : directory_format;
-    auto& [log, state, journal] = *frozen;
-    (void)::unlink(staged_path.c_str());  // `journal` keeps it open
-    const std::uint64_t bytes = log.meta.bytes() + state.meta.bytes() + (journal ? journal->size() : 0);
-    RateLimiter limiter(options.bytes_per_second, with_space_check(state.meta.transaction, options.look),
-                        options.check ? 2 * bytes : bytes);
-    auto copied = copy_log(std::move(log), directory, limiter);
-    if (!copied) return std::move(copied).error();
-    manifest.log = *copied;
-    copied = copy_state(std::move(state), directory, limiter);
-    if (!copied) return std::move(copied).error();
-    manifest.state = *copied;
-    if (journal) {
-      copied = copy_whole_file(*journal, journal_path(directory + "/log"), limiter);
-      if (!copied) return std::move(copied).error();
-      manifest.journal = *copied;
-    }
-    if (options.check) {
-      if (auto checked = check(directory, bytes, options.look); !checked) return std::move(checked).error();
-    }
-    if (auto finished = target->finish_backup(manifest); !finished) return std::move(finished).error();
-    return bytes;
+    const std::uint64_t available_bytes =
+        space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->available_bytes(DataFile::state);
+    return std::unique_ptr<port::PinnedStore>(std::make_unique<PinnedDirectory>(
+        std::move(*frozen), *format != 0 ? *format : directory_format, log_, state_, available_bytes));
   }
-
- private:
-  struct FrozenStore {
-    FrozenFile log;
-    FrozenFile state;
-    /// None before format 5.
-    std::optional<PageFile> journal = {};
-  };
 
   /// Pins the state first, so that the log has every entry that the state has applied. If a checkpoint
   /// finishes in between and the log is trimmed past this state, both are pinned again.
@@ -135,6 +193,7 @@ class DirectoryCopier final : public port::StoreCopier {
     if (auto read = inspect_log(log_view, false, found); !read) return std::move(read).error();
     if (auto read = inspect_applied(state_view, found); !read) return std::move(read).error();
     if (found.damages.count() != 0) return Error(errc::corrupt, found.damages.first().front().what);
+    if (found.identity) store.peer = found.identity->identity.peer;
     if (found.identity && found.identity->journal) {
       if (auto staged = stage_journal(store, staged_path, found); !staged || !*staged) return staged;
     }
@@ -167,58 +226,6 @@ class DirectoryCopier final : public port::StoreCopier {
     if (!file) return std::move(file).error();
     store.journal = std::move(*file);
     return true;
-  }
-
-  /// Copies at full speed and flushes afterwards, because the reader pins about ten more pages with each
-  /// commit of the log.
-  static Result<CopiedFile> copy_log(FrozenFile log, const std::string& directory, RateLimiter& limiter) {
-    auto writer = BlockWriter::create(directory + "/log/data.mdb");
-    if (!writer) return std::move(writer).error();
-    auto read = read_blocks(log, [&](auto block) { return writer->put(block); });
-    if (!read) return std::move(read).error();
-    log.hold.reset();
-    if (auto out = writer->flush(limiter); !out) return std::move(out).error();
-    return writer->finish(limiter);
-  }
-
-  static Result<CopiedFile> copy_state(FrozenFile state, const std::string& directory, RateLimiter& limiter) {
-    auto writer = BlockWriter::create(directory + "/state/data.mdb");
-    if (!writer) return std::move(writer).error();
-    auto read = read_blocks(state, [&](auto block) {
-      auto put = writer->put(block);
-      return put ? writer->flush(limiter) : put;
-    });
-    if (!read) return std::move(read).error();
-    return writer->finish(limiter);
-  }
-
-  /// Wraps the caller's progress callback with a check that aborts the backup when pinning the state at
-  /// `commit` takes too much of the available space.
-  port::Look with_space_check(std::uint64_t commit, port::Look& look) {
-    const std::uint64_t available_bytes =
-        space_ == nullptr ? free_bytes_of(state_->descriptor()) : space_->available_bytes(DataFile::state);
-    return [this, commit, available_bytes, &look](std::uint64_t done, std::uint64_t all) -> Result<void> {
-      if (auto proceed = look ? look(done, all) : Result<void>(); !proceed) return proceed;
-      const auto kept = state_->freed_since(commit);
-      if (!kept) return kept.error();
-      if (*kept <= available_bytes / pinned_divisor) return {};
-      return Error(errc::storage_full,
-                   fmt::format("{}: the backup was aborted because it kept {} MiB of old pages from being "
-                               "reused, with {} MiB free; raise its rate limit or free disk space",
-                               state_->folder(), *kept >> 20, available_bytes >> 20));
-    };
-  }
-
-  /// Reads the copy back and verifies every checksum in it.
-  static Result<void> check(const std::string& directory, std::uint64_t copied, port::Look& look) {
-    auto found = inspect_store(directory, {.check = true, .damages_max = 1, .look = [&](auto done, auto) {
-                                             return look ? look(copied + done, 2 * copied) : Result<void>();
-                                           }});
-    if (!found) return std::move(found).error();
-    if (found->damages.count() == 0) return {};
-    const Damage& first = found->damages.first().front();
-    return Error(errc::corrupt,
-                 fmt::format("the copy of {}, at byte {}: {}", first.file, first.offset, first.what));
   }
 
   std::shared_ptr<LmdbEnvironment> log_;

@@ -17,10 +17,16 @@ std::shared_ptr<port::StoreCopier> make_directory_copier(std::shared_ptr<LmdbEnv
                                                          std::shared_ptr<LmdbEnvironment> state,
                                                          std::shared_ptr<DiskSpace> space);
 
+struct ExternalCopier {
+  std::shared_ptr<port::StoreCopier> copier;
+  /// A node of another process has the directory open.
+  bool is_in_use = false;
+};
+
 /// A copier for a directory that no node of this process has open. A closed directory stays locked while the
 /// copier exists; one that another process has open is read as an additional LMDB reader.
 /// **Errors** data_dir_unsupported: not a data directory; data_dir_locked: a node of this process has it
 /// open; corrupt.
-Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::string& directory);
+Result<ExternalCopier> make_external_copier(const std::string& directory);
 
 }  // namespace peerq::storage

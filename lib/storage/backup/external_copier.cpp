@@ -60,7 +60,7 @@ Result<void> check_closed(const DataDirectory& directory) {
 
 }  // namespace
 
-Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::string& path) {
+Result<ExternalCopier> make_external_copier(const std::string& path) {
   const DataDirectory directory(path);
   const auto found = directory.format();
   if (!found) return found.error();
@@ -85,7 +85,7 @@ Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::strin
   }
   std::shared_ptr<void> keep_alive = lock ? *lock : nullptr;
   // The maps leave space for the files to grow while a node runs on them.
-  const std::uint64_t map_size = address_share(2 * joined_map_size).bytes / 2;
+  const std::uint64_t map_size = lock ? 0 : address_share(2 * joined_map_size).bytes / 2;
   const auto join = [&](const std::string& folder) {
     return LmdbEnvironment::join({.folder = folder,
                                   .map_size = std::max<std::uint64_t>(map_size, 1),
@@ -96,7 +96,7 @@ Result<std::shared_ptr<port::StoreCopier>> make_external_copier(const std::strin
   if (!log) return std::move(log).error();
   auto state = join(directory.state_folder());
   if (!state) return std::move(state).error();
-  return make_directory_copier(std::move(*log), std::move(*state), nullptr);
+  return ExternalCopier{make_directory_copier(std::move(*log), std::move(*state), nullptr), !lock};
 }
 
 }  // namespace peerq::storage

@@ -6,8 +6,22 @@
 #include "storage/backup/copy_file.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/journal/journal_log.hpp"
+#include "storage/shards/replica_directories.hpp"
 
 namespace peerq::storage {
+
+namespace {
+
+Result<void> restore_store(const std::string& from, const std::string& to, const CopiedFile& log,
+                           const CopiedFile& state, const std::optional<CopiedFile>& journal,
+                           RateLimiter& limiter) {
+  auto copied = restore_file(from + "/log/data.mdb", to + "/log/data.mdb", log, limiter);
+  if (copied) copied = restore_file(from + "/state/data.mdb", to + "/state/data.mdb", state, limiter);
+  if (!copied || !journal) return copied;
+  return restore_file(journal_path(from + "/log"), journal_path(to + "/log"), *journal, limiter);
+}
+
+}  // namespace
 
 Result<std::unique_ptr<RestoredDirectory>> RestoredDirectory::copy(const std::string& from,
                                                                    const std::string& to,
@@ -27,22 +41,20 @@ Result<std::unique_ptr<RestoredDirectory>> RestoredDirectory::copy(const std::st
 Result<void> RestoredDirectory::fill(const std::string& from, const BackupManifest& manifest,
                                      port::CopyOptions options) {
   const std::string& to = target_.path();
-  format_ = manifest.format;
-  const std::uint64_t bytes =
-      manifest.log.bytes + manifest.state.bytes + manifest.journal.value_or(CopiedFile()).bytes;
+  manifest_ = manifest;
+  const std::uint64_t bytes = manifest.bytes();
   const auto look = [&](std::uint64_t done, std::uint64_t) {
     return options.look ? options.look(done, 2 * bytes) : Result<void>();
   };
   RateLimiter limiter(options.bytes_per_second, look, bytes);
-  if (auto copied = restore_file(from + "/log/data.mdb", to + "/log/data.mdb", manifest.log, limiter);
-      !copied)
+  if (auto copied = restore_store(from, to, manifest.log, manifest.state, manifest.journal, limiter); !copied)
     return copied;
-  if (auto copied = restore_file(from + "/state/data.mdb", to + "/state/data.mdb", manifest.state, limiter);
-      !copied)
-    return copied;
-  if (manifest.journal) {
+  for (const CopiedReplica& one : manifest.replicas) {
+    const auto path = make_replica_folders(to, one.name);
+    if (!path) return path.error();
     auto copied =
-        restore_file(journal_path(from + "/log"), journal_path(to + "/log"), *manifest.journal, limiter);
+        restore_store(from + '/' + replica_path(one.name), *path, one.log, one.state, one.journal, limiter);
+    if (copied) copied = DataDirectory(*path).complete(manifest.format);
     if (!copied) return copied;
   }
   auto store = open_closed_store(
@@ -66,7 +78,7 @@ Result<void> RestoredDirectory::finish(const port::Identity& identity,
           : store_.log->commit(writes, now);
   if (!written) return written;
   store_.log.reset();
-  if (auto completed = DataDirectory(target_.path()).complete(format_); !completed) return completed;
+  if (auto completed = DataDirectory(target_.path()).complete(manifest_.format); !completed) return completed;
   return target_.finish_restore();
 }
 

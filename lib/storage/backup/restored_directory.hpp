@@ -19,13 +19,15 @@ namespace peerq::storage {
 /// **Thread** one at a time; blocks on the disk.
 class RestoredDirectory {
  public:
-  /// Copies and verifies the backup. `file_system` must outlive the object.
+  /// Copies the backup, and verifies its files and the contents of the root. `file_system` must outlive the
+  /// object.
   /// **Errors** invalid_argument: `to` is not empty; data_dir_unsupported: `from` is not a complete backup,
   /// or `to` cannot hold a data directory; corrupt; storage_full; those of `options.look`.
   static Result<std::unique_ptr<RestoredDirectory>> copy(const std::string& from, const std::string& to,
                                                          port::CopyOptions options,
                                                          port::FileSystem& file_system);
 
+  const BackupManifest& manifest() const noexcept { return manifest_; }
   const InspectedStore& found() const noexcept { return store_.found; }
   port::Log& log() noexcept { return *store_.log; }
 
@@ -40,8 +42,8 @@ class RestoredDirectory {
   Result<void> fill(const std::string& from, const BackupManifest& manifest, port::CopyOptions options);
 
   CopyTarget target_;
-  /// The format of the backup, which the restored directory keeps.
-  std::uint32_t format_ = 0;
+  /// The restored directory keeps its format.
+  BackupManifest manifest_;
   DiskSpace space_;
   ClosedStore store_;
 };

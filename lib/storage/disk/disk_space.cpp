@@ -20,6 +20,11 @@ constexpr std::uint64_t capacity_min = std::uint64_t{16} << 10;
 constexpr std::uint64_t capacity_max = std::uint64_t{1} << 40;
 /// Holes are filled if they take at most the free disk space divided by this.
 constexpr std::uint64_t holes_divisor = 4;
+/// What a store claims for its folders, its lock files and the file system's extent blocks.
+constexpr std::uint64_t small_files_bytes = std::uint64_t{128} << 10;
+
+/// About what new messages take in the log and the state together.
+constexpr std::uint64_t in_both_files(std::uint64_t bytes) noexcept { return 2 * bytes + bytes / 2; }
 
 /// Also true of blocks that are allocated but were never written.
 bool may_have_holes(int descriptor) {
@@ -30,7 +35,7 @@ bool may_have_holes(int descriptor) {
 }  // namespace
 
 DiskSpace::DiskSpace(Options options, port::FileSystem& file_system)
-    : options_(std::move(options)), file_system_(&file_system) {
+    : options_(std::move(options)), file_system_(&file_system), max_bytes_(options_.max_bytes) {
   files_[index(DataFile::log)].reserve = options_.log_reserve;
   files_[index(DataFile::state)].reserve = options_.state_reserve;
 }
@@ -55,6 +60,7 @@ void DiskSpace::allocate_reserve(Options options, const std::string& reserve_pat
   options_ = options;
   files_[index(DataFile::log)].reserve = options_.log_reserve;
   files_[index(DataFile::state)].reserve = options_.state_reserve;
+  update_claim();
   fill_holes();
   std::uint64_t outside = 0;
   for (File& file : files_) {
@@ -64,6 +70,35 @@ void DiskSpace::allocate_reserve(Options options, const std::string& reserve_pat
   }
   reserve_file_.open(reserve_path, outside);
   refill_reserve_file();
+  update_claim();
+}
+
+void DiskSpace::set_share(std::unique_ptr<DiskShare::Member> member) {
+  const std::lock_guard lock(mutex_);
+  share_ = std::move(member);
+}
+
+std::uint64_t DiskSpace::promised(const File& file) const noexcept {
+  const std::uint64_t unwritten = unwritten_.load(std::memory_order_relaxed);
+  return &file == files_.data() ? journalled_bytes_.load() : unwritten + unwritten / 2;
+}
+
+void DiskSpace::update_claim() {
+  max_bytes_ = options_.max_bytes;
+  if (share_ == nullptr || max_bytes_ == 0) return;
+  std::uint64_t used = small_files_bytes + journal_bytes_ + reserve_file_.held();
+  std::uint64_t wanted = used;
+  for (const File& file : files_) {
+    const std::uint64_t least = &file == files_.data() ? log_size_min() : 0;
+    used += file.size();
+    wanted += std::max({file.size(), file.live + promised(file) + file.reserve, least});
+  }
+  max_bytes_ = share_->claim(options_.max_bytes, used, wanted);
+  if (max_bytes_ < options_.max_bytes) max_bytes_ -= small_files_bytes;
+}
+
+bool DiskSpace::claim_sends(std::uint64_t bytes) {
+  return share_ == nullptr || options_.max_bytes == 0 || share_->claim_sends(in_both_files(bytes));
 }
 
 /// Makes sparse files ordinary ones if the disk can easily afford it.
@@ -122,6 +157,7 @@ bool DiskSpace::allocate(File& file, std::uint64_t size) {
   const auto done = file_system_->preallocate(file.descriptor, size);
   if (done) {
     file.allocated = size;
+    update_claim();
     return true;
   }
   if (done.error() == errc::not_supported) {
@@ -141,11 +177,14 @@ std::uint64_t DiskSpace::file_limit_left(const File& file) const noexcept {
 }
 
 std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
-  if (options_.max_bytes == 0) return std::numeric_limits<std::uint64_t>::max();
+  if (max_bytes_ == 0) return std::numeric_limits<std::uint64_t>::max();
   const File& log = files_[index(DataFile::log)];
-  const std::uint64_t least = &file == &log ? 0 : std::max(log_size_min(), log.live + journalled_bytes_);
-  const std::uint64_t used = std::max(log.end, least) + files_[index(DataFile::state)].end + journal_bytes_;
-  const std::uint64_t left = options_.max_bytes - std::min(options_.max_bytes, used);
+  const std::uint64_t least = std::max(log_size_min(), log.live + journalled_bytes_);
+  const File& state = files_[index(DataFile::state)];
+  const std::uint64_t used =
+      journal_bytes_ + (&file == &log ? log.end + state.end + held_ahead(state)
+                                      : std::max(log.end + held_ahead(log), least) + state.end);
+  const std::uint64_t left = max_bytes_ - std::min(max_bytes_, used);
   return &file == &log ? std::max(left, log_size_min() - std::min(log_size_min(), log.end)) : left;
 }
 
@@ -170,7 +209,7 @@ void DiskSpace::top_up(File& file, std::uint64_t bytes) {
   if (file.allocated_ahead() >= missing || missing > limit_left(file)) return;
   if (missing - file.allocated_ahead() > disk_left()) return;
   // Allocate extra so that one call serves many commits: each call adds a journal entry to the next sync.
-  const std::uint64_t more = missing + file.reserve;
+  const std::uint64_t more = missing + file.step(std::max(bytes, file.end / 16));
   if (more <= limit_left(file) && may_allocate_ahead(file) && allocate(file, file.end + more)) return;
   allocate(file, file.end + missing);
 }
@@ -178,6 +217,7 @@ void DiskSpace::top_up(File& file, std::uint64_t bytes) {
 bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
   free_blocks_for(bytes);
   const std::lock_guard lock(mutex_);
+  update_claim();
   File& file = files_[index(which)];
   const bool fits_inside = bytes <= file.free_inside() / 2;  // free pages are scattered
   if (!fits_inside && bytes > limit_left(file)) return false;
@@ -194,12 +234,45 @@ bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
 void DiskSpace::committed(DataFile which, std::uint64_t end_bytes, std::uint64_t live_bytes) {
   const std::lock_guard lock(mutex_);
   File& file = files_[index(which)];
+  if (end_bytes < file.end) file.untruncated = std::max(file.untruncated, file.end);
   file.end = std::max(end_bytes, live_bytes);
   file.live = live_bytes;
   file.allocated = std::max(file.allocated, file.end);
   if (!file.in_place) measure(file);
+  update_claim();
   top_up(file, 0);
   refill_reserve_file();
+}
+
+std::uint64_t DiskSpace::surplus(DataFile which, std::uint64_t freeable) const {
+  const std::lock_guard lock(mutex_);
+  const File& file = files_[index(which)];
+  const std::uint64_t live = file.live - std::min(file.live, freeable);
+  const std::uint64_t needed = file.needed(is_worth_compacting(file.end, live) ? live : file.end, live);
+  return file.size() - std::min(file.size(), needed);
+}
+
+std::uint64_t DiskSpace::kept_bytes(DataFile which) const {
+  const std::lock_guard lock(mutex_);
+  const File& file = files_[index(which)];
+  return file.end + std::min(file.needed(file.end, file.live + promised(file)) - file.end, limit_left(file));
+}
+
+bool DiskSpace::has_blocks_beyond(DataFile which, std::uint64_t offset) const {
+  const std::lock_guard lock(mutex_);
+  const File& file = files_[index(which)];
+  return file.in_place && file.allocated > offset;
+}
+
+void DiskSpace::truncated(DataFile which, std::uint64_t size, bool is_final) {
+  const std::lock_guard lock(mutex_);
+  File& file = files_[index(which)];
+  file.untruncated = is_final ? 0 : size;
+  file.allocated = std::min(file.allocated, size);
+  if (!file.in_place) measure(file);
+  cached_queries_left_ = 0;
+  update_claim();
+  top_up(file, promised(file));
 }
 
 bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes,
@@ -207,13 +280,13 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
   const File& log_file = files_[index(DataFile::log)];
   const std::uint64_t used =
       std::max(log_file.end, log_size_min()) + files_[index(DataFile::state)].end + journal_bytes_;
-  const std::uint64_t excess = options_.max_bytes == 0 ? 0 : used - std::min(used, options_.max_bytes);
+  const std::uint64_t excess = max_bytes_ == 0 ? 0 : used - std::min(used, max_bytes_);
   std::uint64_t grow = 0;
   std::uint64_t blocks = 0;
   for (const File& file : files_) {
     const bool log = &file == files_.data();
     // A log that cannot grow to twice its reserve has to do with less, or it might never fit a send again.
-    const std::uint64_t reserve = log && options_.max_bytes != 0
+    const std::uint64_t reserve = log && max_bytes_ != 0
                                       ? std::min(file.reserve, (file.end + shared_limit_left(file)) / 2)
                                       : file.reserve;
     // Pages beyond the limit are left to checkpoints. If sends filled them, the file would keep growing.
@@ -224,7 +297,7 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
     const bool extends_file = log && need + log_bytes > file.free_inside();
     if (extends_file) missing = std::max(missing, log_bytes + reserve / 2);
     if (missing > limit_left(file)) return false;
-    grow += missing;
+    grow += log ? missing : missing - std::min(missing, held_ahead(file));
     blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : need;
   }
   return grow <= shared_limit_left(log_file) && blocks <= disk_left;
@@ -233,6 +306,7 @@ bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_byte
 std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
   unwritten_.store(unwritten, std::memory_order_relaxed);
+  update_claim();
   const std::uint64_t journalled = journalled_bytes_;
   std::uint64_t left = disk_obtainable();
   left -= std::min(left, reserve_file_.missing());
@@ -246,12 +320,17 @@ std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
       available_bytes += step;
   }
   // Allocate blocks for accepted messages now, in case another program fills the disk.
-  top_up(files_[index(DataFile::log)], journalled);
-  top_up(files_[index(DataFile::state)], unwritten + unwritten / 2);
+  for (File& file : files_) top_up(file, promised(file));
+  if (share_ != nullptr && max_bytes_ != 0) share_->offer(in_both_files(available_bytes));
   return available_bytes;
 }
 
 bool DiskSpace::may_grow_journal(std::uint64_t bytes) { return send_capacity(unwritten_) >= bytes; }
+
+std::uint32_t DiskSpace::stores() const {
+  const std::lock_guard lock(mutex_);
+  return share_ != nullptr ? share_->stores() : 1;
+}
 
 bool DiskSpace::is_in_place(DataFile file) const {
   const std::lock_guard lock(mutex_);

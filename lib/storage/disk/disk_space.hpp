@@ -18,16 +18,24 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <mutex>
 #include <string>
 
 #include "peerq/port/file_system.hpp"
+#include "storage/disk/disk_share.hpp"
 #include "storage/disk/reserve_file.hpp"
 
 namespace peerq::storage {
 
 /// The two files that grow.
 enum class DataFile : std::uint8_t { log = 0, state = 1 };
+
+/// Whether compacting a file gains twice what it moves, or gains a fifth of the file and moves little.
+constexpr bool is_worth_compacting(std::uint64_t end_bytes, std::uint64_t live_bytes) noexcept {
+  constexpr std::uint64_t little = std::uint64_t{32} << 20;
+  return live_bytes <= end_bytes / 3 || (live_bytes <= little && live_bytes <= end_bytes / 5 * 4);
+}
 
 /// Accounts for the space of both data files. **Thread** any.
 class DiskSpace {
@@ -55,6 +63,12 @@ class DiskSpace {
   /// threads use them. `reserve_path` names the ReserveFile, which exists only if it is needed.
   void allocate_reserve(Options options, const std::string& reserve_path);
 
+  /// From now on `max_bytes` is shared with the other members; null ends that. Call it while no other thread
+  /// calls `claim_sends`.
+  void set_share(std::unique_ptr<DiskShare::Member> member);
+  /// See port::Store::claim_room.
+  bool claim_sends(std::uint64_t bytes);
+
   /// Allocates blocks for `bytes` more in the file, and returns whether they can be written. The caller must
   /// not have a write transaction on either file.
   bool prepare(DataFile file, std::uint64_t bytes);
@@ -71,6 +85,8 @@ class DiskSpace {
 
   /// Whether the journal can take `bytes` more without using space that the other files need.
   bool may_grow_journal(std::uint64_t bytes);
+  /// How many stores of this node share the disk, with this one.
+  std::uint32_t stores() const;
 
   /// Whether overwriting a page of the file needs no new block.
   bool is_in_place(DataFile file) const;
@@ -88,6 +104,15 @@ class DiskSpace {
   /// Whether a file will reach its own size limit before `max_bytes` is reached or the disk is full.
   bool is_bound_by_file_limit();
 
+  /// What compacting and truncating the file would return, if `freeable` of its live bytes were freed first.
+  std::uint64_t surplus(DataFile file, std::uint64_t freeable) const;
+  /// The size to which the file can be truncated without losing pages, the reserve or promised space.
+  std::uint64_t kept_bytes(DataFile file) const;
+  /// Whether blocks are preallocated beyond this offset.
+  bool has_blocks_beyond(DataFile file, std::uint64_t offset) const;
+  /// Records that the file has no blocks beyond `size`. `is_final` is false if more will be truncated.
+  void truncated(DataFile file, std::uint64_t size, bool is_final);
+
   std::uint64_t end_bytes(DataFile file) const;
   std::uint64_t live_bytes(DataFile file) const;
 
@@ -100,6 +125,8 @@ class DiskSpace {
     std::uint64_t live = 0;
     /// The offset up to which blocks are allocated.
     std::uint64_t allocated = 0;
+    /// After a compaction has lowered `end`: the size that is still to be truncated. Otherwise 0.
+    std::uint64_t untruncated = 0;
     /// False once the file system has refused preallocation as unsupported.
     bool can_allocate = true;
     /// Overwriting a page needs no new block. If false, `allocated` is the total size of the file's blocks.
@@ -113,6 +140,15 @@ class DiskSpace {
     }
     std::uint64_t free_inside() const noexcept { return end - live; }
     std::uint64_t allocated_ahead() const noexcept { return allocated > end ? allocated - end : 0; }
+    std::uint64_t size() const noexcept { return std::max({end, allocated, untruncated}); }
+    /// How much more to allocate, so that one call serves many commits. A small file takes little.
+    std::uint64_t step(std::uint64_t bytes) const noexcept {
+      return std::clamp(bytes, reserve / 16, reserve);
+    }
+    /// The space that the file needs with these pages.
+    std::uint64_t needed(std::uint64_t end_bytes, std::uint64_t live_bytes) const noexcept {
+      return in_place ? std::max(end_bytes, live_bytes + reserve) + step(end_bytes / 16) : end_bytes;
+    }
   };
 
   static std::size_t index(DataFile file) noexcept { return static_cast<std::size_t>(file); }
@@ -127,9 +163,15 @@ class DiskSpace {
   /// The free disk space after the blocks of free pages are returned.
   std::uint64_t disk_obtainable();
   /// How much the file may grow under `max_bytes`; preallocated blocks do not count as growth. The state must
-  /// leave the log its minimum size, because files never shrink. A checkpoint is never refused and can take
-  /// that space; the log may then reach its minimum size anyway, because otherwise nothing could be deleted.
+  /// leave the log its minimum size, because a busy file does not shrink. A checkpoint is never refused and
+  /// can take that space; the log may then reach its minimum size anyway, because otherwise nothing could be
+  /// deleted.
   std::uint64_t shared_limit_left(const File& file) const noexcept;
+  /// Beside other stores, the blocks that a file has allocated ahead count against the limit for the other
+  /// file. Otherwise the excess of all stores would add up.
+  std::uint64_t held_ahead(const File& file) const noexcept {
+    return max_bytes_ < options_.max_bytes ? file.allocated_ahead() : 0;
+  }
   /// How much the file may grow under its own size limit.
   std::uint64_t file_limit_left(const File& file) const noexcept;
   /// The smaller of `shared_limit_left` and `file_limit_left`.
@@ -142,7 +184,14 @@ class DiskSpace {
   /// Preallocates blocks for the file's reserve plus `bytes`, if the limits and the disk allow it.
   void top_up(File& file, std::uint64_t bytes);
 
+  /// The space that the journal's records will take in the log, or the deltas in the state.
+  std::uint64_t promised(const File& file) const noexcept;
+  /// Updates this store's claim in the share, and `max_bytes_`.
+  void update_claim();
+
   Options options_;
+  /// Null unless the limit is shared.
+  std::unique_ptr<DiskShare::Member> share_;
   port::FileSystem* file_system_;
   /// As reported to `set_journal`.
   std::atomic<std::uint64_t> journal_bytes_{0};
@@ -152,6 +201,8 @@ class DiskSpace {
   /// Guards the members that are not atomic.
   mutable std::mutex mutex_;
   std::array<File, 2> files_;
+  /// The part of `Options::max_bytes` that other stores leave; 0 = no limit.
+  std::uint64_t max_bytes_;
   ReserveFile reserve_file_;
   /// Bytes written since `sync_free_space`.
   std::uint64_t unreported_ = 0;

@@ -24,9 +24,12 @@ namespace {
 #if defined(__SANITIZE_THREAD__) || defined(PEERQ_THREAD_SANITIZER)
 constexpr std::uint64_t state_map_max = std::uint64_t{64} << 30;
 constexpr std::uint64_t log_map_max = std::uint64_t{16} << 30;
+/// The largest map of the state of one store of many.
+constexpr std::uint64_t shared_map_max = std::uint64_t{4} << 30;
 #else
 constexpr std::uint64_t state_map_max = std::uint64_t{1} << 40;
 constexpr std::uint64_t log_map_max = std::uint64_t{256} << 30;
+constexpr std::uint64_t shared_map_max = std::uint64_t{512} << 30;
 #endif
 constexpr std::uint64_t map_min = std::uint64_t{4} << 20;
 /// A multiple of every page size.
@@ -35,6 +38,8 @@ constexpr std::uint64_t map_unit = std::uint64_t{64} << 10;
 constexpr std::uint64_t map_slack_max = std::uint64_t{64} << 20;
 /// What an existing log must be able to grow by, so that a full queue can be drained.
 constexpr std::uint64_t log_growth_min = std::uint64_t{2} << 20;
+/// When address space is scarce, one store of many takes its share divided by this.
+constexpr std::uint64_t many_stores_divisor = 8;
 
 bool can_map(std::uint64_t bytes) noexcept {
   void* const start = mmap(nullptr, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -98,18 +103,25 @@ AddressShare address_share(std::uint64_t wanted) {
   return share;
 }
 
-Result<MapPlan> plan_maps(DataFileSizes files, std::uint64_t max_disk_bytes) {
+Result<MapPlan> plan_maps(DataFileSizes files, const MapBounds& bounds) {
   MapPlan plan{.log = {.map_size = log_map_max}, .state = {.map_size = state_map_max}, .limit = {}};
-  if (max_disk_bytes != 0) {
-    const std::uint64_t most = std::min(state_map_max, std::max(max_disk_bytes, files.log + files.state));
+  if (bounds.max_disk_bytes != 0) {
+    const std::uint64_t most =
+        std::min(state_map_max, std::max(bounds.max_disk_bytes, files.log + files.state));
     plan.log.map_size = std::min(log_map_max, most + map_slack_max);
     plan.state.map_size = std::min(state_map_max, most + map_slack_max);
   }
+  // Twice the disk, which may be enlarged while the store is open.
+  const std::uint64_t part = std::clamp(2 * bounds.disk_size, state_map_max / 16, shared_map_max);
+  if (bounds.is_one_of_many && part < plan.state.map_size)
+    plan.state = limited_map(part, files.state, files.log);
+  if (bounds.is_one_of_many && part / 4 < plan.log.map_size)
+    plan.log = limited_map(part / 4, files.log + log_growth_min, 0);
   // PageGuard maps the state a second time, and also the log at the size it has when it is opened.
   const std::uint64_t log_guard = files.log + files.log / 2;
   AddressShare share = address_share(plan.log.map_size + 2 * plan.state.map_size + log_guard);
   if (!share.limit.empty()) {
-    const std::uint64_t fifth = share.bytes / 5;
+    const std::uint64_t fifth = share.bytes / (bounds.is_one_of_many ? 5 * many_stores_divisor : 5);
     plan.log = limited_map(std::min(plan.log.map_size, fifth), files.log + log_growth_min, 0);
     // Recovery moves the contents of the log into the state.
     plan.state = limited_map(std::min(plan.state.map_size, 2 * fifth), files.state, files.log);

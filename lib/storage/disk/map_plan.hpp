@@ -44,8 +44,18 @@ struct DataFileSizes {
   std::uint64_t state = 0;
 };
 
+/// What bounds the size of a store.
+struct MapBounds {
+  /// 0 = no limit.
+  std::uint64_t max_disk_bytes = 0;
+  /// The size of the file system; 0 if it is unknown.
+  std::uint64_t disk_size = 0;
+  /// The process may open dozens of such stores, so the maps are sized by the disk.
+  bool is_one_of_many = false;
+};
+
 /// Plans the maps under the current limits. Existing data is always mapped in full, even beyond the share.
 /// **Errors** limit_exceeded: `ulimit -f` is too low for the files.
-Result<MapPlan> plan_maps(DataFileSizes files, std::uint64_t max_disk_bytes);
+Result<MapPlan> plan_maps(DataFileSizes files, const MapBounds& bounds);
 
 }  // namespace peerq::storage

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/engine/rows/moving_rows.hpp"
 #include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
@@ -275,8 +276,9 @@ class StateInspection {
       found.greatest_number = std::max(found.greatest_number, row.number_floor);
     });
     if (!read) return read;
-    return each<engine::QueueRow>(
-        shard, [&](const engine::QueueKey& key, const engine::QueueRow& row) { counters_[key.queue] = row; });
+    return each<engine::QueueRow>(shard, [&](const engine::QueueKey& key, const engine::QueueRow& row) {
+      (engine::is_spread(key.queue) ? out_->parts : counters_)[key.queue] = row;
+    });
   }
 
   Result<void> read_catalog() {
@@ -289,6 +291,7 @@ class StateInspection {
     if (!read) return read;
     return each<engine::CatalogCountersRow>(catalog_shard, [&](auto&, const engine::CatalogCountersRow& row) {
       out_->next_queue = row.next_queue;
+      out_->shard_map = row.shards;
     });
   }
 

@@ -7,6 +7,7 @@
 
 #include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/disk/truncation_lock.hpp"
 #include "storage/inspect/inspected_file.hpp"
 #include "storage/integrity/page_guard.hpp"
 
@@ -76,7 +77,7 @@ class Attempt {
     if (!file->is_intact(*meta)) changed_ = true;
     const bool good = !changed_ && out_.damages.count() == damages;
     if (!options_->check || !good) return {};
-    auto checked = check_pages(name);
+    auto checked = check_pages(*file, name);
     if (!file->is_intact(*meta)) changed_ = true;
     return checked;
   }
@@ -120,7 +121,8 @@ class Attempt {
   }
 
   /// Checks that every page is either in use or free, and not both.
-  Result<void> check_pages(const char* name) {
+  Result<void> check_pages(const PageFile& file, const char* name) {
+    const TruncationLock lock(file.descriptor(), TruncationLock::Mode::read);
     auto guard = PageGuard::open(*directory_ + "/" + name);
     if (!guard) return add_error(name, guard.error());
     if (*guard == nullptr) return {};

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,10 +34,11 @@ class Damages {
     ++count_;
     if (first_.size() < kept_max_) first_.push_back(std::move(damage));
   }
-  void add(const Damages& others) {
+  /// `folder` is put before the path of each finding.
+  void add(const Damages& others, const std::string& folder = {}) {
     count_ += others.count_;
     for (const Damage& one : others.first_) {
-      if (first_.size() < kept_max_) first_.push_back(one);
+      if (first_.size() < kept_max_) first_.push_back({folder + one.file, one.offset, one.what});
     }
   }
   std::uint64_t count() const noexcept { return count_; }
@@ -82,6 +84,10 @@ struct InspectedStore {
   std::uint64_t journal_bytes = 0;
   std::uint64_t state_bytes = 0;
   Damages damages;
+  /// The spread shards as of the catalog's last checkpoint.
+  engine::ShardMap shard_map;
+  /// In a replica of a spread shard: the counters of each queue's part, by the id of the part.
+  std::map<QueueId, engine::QueueRow> parts;
 
   std::uint64_t bytes() const noexcept { return log_bytes + journal_bytes + state_bytes; }
 };

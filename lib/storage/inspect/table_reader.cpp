@@ -13,15 +13,7 @@ TableReader::TableReader(const PageFile& file, const PageMeta& meta, const PageT
 
 /// Describes what is wrong with the page; null if it is valid.
 const char* TableReader::fault_of(const Level& level, std::uint64_t number) const {
-  const PageView page = view(level);
-  const bool leaf = depth_ == tree_.depth;
-  if (page.number() != number) return "has the header of a different page";
-  if (page.flags() != (leaf ? page_is_leaf : page_is_branch)) return "has the wrong page type";
-  if (!page.is_valid(meta_.last_page, numbers_)) return "its contents are damaged";
-  const std::size_t first = leaf ? 0 : 1;
-  const bool fits = (!level.low || key_order(*level.low, page.key(first), numbers_) <= 0) &&
-                    (!level.high || key_order(page.key(page.count() - 1), *level.high, numbers_) < 0);
-  return fits ? nullptr : "holds keys that are out of order";
+  return view(level).fault(number, depth_ == tree_.depth, meta_.last_page, level.low, level.high, numbers_);
 }
 
 /// Reads the page as the next level. Returns false if it is corrupt.

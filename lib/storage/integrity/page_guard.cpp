@@ -113,14 +113,8 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
     return damaged(number, "lies outside the file");
   if (checked_[number]) return {};
   const PageView page(base_ + number * page_size_, page_size_);
-  if (page.number() != number) return damaged(number, "has the header of a different page");
-  if (page.flags() != (leaf ? page_is_leaf : page_is_branch))
-    return damaged(number, "has the wrong page type");
-  if (!page.is_valid(last_page_, false)) return damaged(number, "its contents are damaged");
-  const std::size_t first = leaf ? 0 : 1;
-  const bool fits = (!low || key_order(*low, page.key(first)) <= 0) &&
-                    (!high || key_order(page.key(page.count() - 1), *high) < 0);
-  if (!fits) return damaged(number, "holds keys that are out of order");
+  if (const char* fault = page.fault(number, leaf, last_page_, low, high, false))
+    return damaged(number, fault);
   for (std::size_t at = 0; leaf && at < page.count(); ++at) {
     if (page.node_flags(at) != node_is_large) continue;
     const auto length = overflow_length(page, at);
@@ -203,16 +197,8 @@ class PageGuard::Walk {
                     std::optional<Bytes> high, Visit& visit) {
     if (auto taken = take(number, 1); !taken) return taken;
     const PageView view(guard_->base_ + number * guard_->page_size_, guard_->page_size_);
-    if (view.number() != number) return guard_->damaged(number, "has the header of a different page");
-    if (view.flags() != (levels == 1 ? page_is_leaf : page_is_branch)) {
-      return guard_->damaged(number, "has the wrong page type");
-    }
-    if (!view.is_valid(guard_->last_page_, numbers_))
-      return guard_->damaged(number, "its contents are damaged");
-    const std::size_t first = levels == 1 ? 0 : 1;
-    const bool fits = (!low || key_order(*low, view.key(first), numbers_) <= 0) &&
-                      (!high || key_order(view.key(view.count() - 1), *high, numbers_) < 0);
-    if (!fits) return guard_->damaged(number, "holds keys that are out of order");
+    if (const char* fault = view.fault(number, levels == 1, guard_->last_page_, low, high, numbers_))
+      return guard_->damaged(number, fault);
     ++(levels == 1 ? found_.leaf_pages : found_.branch_pages);
     for (std::size_t at = 0; at < view.count(); ++at) {
       const auto from = at == 0 ? low : std::optional(view.key(at));
@@ -305,7 +291,7 @@ Result<PageTrees> PageGuard::read_trees(const PageTree& main) {
   auto walked =
       Walk(*this, used, false).tree(main, [&](const PageView& view, std::size_t at) -> Result<void> {
         if (view.node_flags(at) != node_is_table) return {};
-        const auto tree = view.data_size(at) == 48 ? read_page_tree(view.data(at)) : std::nullopt;
+        const auto tree = view.data_size(at) == page_tree_size ? read_page_tree(view.data(at)) : std::nullopt;
         if (!tree) return damaged(view.number(), "a table descriptor is damaged");
         out.emplace(as_text(view.key(at)), *tree);
         return {};
@@ -338,6 +324,11 @@ Result<void> PageGuard::check_start(bool whole) {
   pages += static_cast<std::uint64_t>(std::count(free.begin(), free.end(), true));
   if (pages != last_page_ + 1) return damaged(meta->free.root, "pages are neither in use nor free, or both");
   return {};
+}
+
+void PageGuard::forget_checks() {
+  const std::lock_guard lock(mutex_);
+  checked_.assign(checked_.size(), false);
 }
 
 Result<PageTrees> PageGuard::trees(std::uint64_t transaction) {

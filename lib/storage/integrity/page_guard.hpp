@@ -66,6 +66,9 @@ class PageGuard {
   /// Skips the check if `seen` contains the key, and updates `seen` otherwise.
   Result<void> check_key(const PageTree& tree, Bytes key, PageRange& seen);
 
+  /// Has every page checked again before its next use.
+  void forget_checks();
+
  private:
   /// The result of descending to a leaf.
   struct Descent {

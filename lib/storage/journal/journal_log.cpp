@@ -111,6 +111,7 @@ JournalLog::JournalLog(LmdbLog& lmdb, DiskSpace& space, std::unique_ptr<JournalF
       journal_(std::move(scan)),
       is_torn_(journal_.is_torn),
       mover_([this] { return move_if_due(); }) {
+  logged_bytes_ = lmdb.usage().live_bytes + journal_.index.record_bytes();
   report_space();
 }
 
@@ -138,6 +139,7 @@ Result<void> JournalLog::close(Closing closing) {
 }
 
 Result<void> JournalLog::commit(const std::vector<port::LogWrite>& writes) {
+  const std::lock_guard committing(committing_);
   // A truncation must not overlap a move, which could copy the truncated records.
   const bool truncates =
       std::ranges::any_of(writes, [](const auto& write) { return write.cut_from.has_value(); });
@@ -147,8 +149,56 @@ Result<void> JournalLog::commit(const std::vector<port::LogWrite>& writes) {
     const std::lock_guard moving(moving_);
     if (auto done = commit_exclusively(writes); !done) return done;
   }
+  logged_bytes_.fetch_add(frame_size(writes), std::memory_order_relaxed);
   schedule_moves();
   return {};
+}
+
+Result<port::ShrinkProgress> JournalLog::shrink(std::uint64_t end_sequence) {
+  std::unique_lock moving(moving_);
+  std::unique_lock lock(mutex_);
+  if (failure_.code != errc::ok) return failure_;
+  const bool is_long = journal_.ring.used_bytes() > move_bytes_max;
+  const bool has_old_frames = journal_.ring.sequence_after(0) < end_sequence;
+  lock.unlock();
+  if (is_long && !has_old_frames) return port::ShrinkProgress::done;
+  if (is_long) {
+    if (auto moved = move_oldest(); !moved) return std::move(moved).error();
+    return port::ShrinkProgress::advanced;
+  }
+  moving.unlock();
+  const std::lock_guard committing(committing_);
+  moving.lock();
+  lock.lock();
+  if (failure_.code != errc::ok) return failure_;
+  lock.unlock();
+  if (journal_.file_size > journal_frames_begin) {
+    if (auto emptied = bypass({}, journal_frames_begin); !emptied) return std::move(emptied).error();
+    peak_bytes_ = 0;
+  }
+  buffer_ = {};
+  // It needs no sync, and a failure does no harm: the mark makes all frames obsolete.
+  if (const auto resized = file_->resize(journal_frames_begin); !resized)
+    return Error(errc::data_dir_unsupported, resized.error().detail);
+  return port::ShrinkProgress::done;
+}
+
+Result<port::ShrinkProgress> JournalLog::shrink_lmdb(
+    const std::function<Result<port::ShrinkProgress>()>& step) {
+  const std::lock_guard moving(moving_);
+  std::unique_lock lock(mutex_);
+  if (failure_.code != errc::ok) return failure_;
+  const bool trims = is_trimming();
+  const std::uint64_t needed = oldest_needed_sequence();
+  lock.unlock();
+  if (trims) {
+    if (auto moved = move_before(needed); !moved) return std::move(moved).error();
+    return port::ShrinkProgress::advanced;
+  }
+  auto progress = step();
+  secured_bytes_ = 0;  // a truncation releases blocks that were allocated ahead
+  if (!progress && progress.error() == errc::node_failed) return fail(progress.error());
+  return progress;
 }
 
 /// Appends with `moving_` held, making room as needed, or else bypasses the journal.
@@ -214,7 +264,9 @@ bool JournalLog::secure_lmdb_space(std::uint64_t bytes) {
 /// The size of the file for a frame of `size` bytes that ends beyond it; the present size if it may not grow.
 std::uint64_t JournalLog::grown_size(std::uint64_t frame_end, std::uint64_t size) {
   const std::uint64_t present = journal_.file_size;
-  const std::uint64_t padding = size < unpadded_frame_min ? std::clamp(present, growth_min, growth_max) : 0;
+  // The journals of a node grow at the same time, and the commits of each wait behind the zeros of all.
+  const std::uint64_t most = std::max(round_up_to_blocks(growth_max / space_->stores()), unpadded_frame_min);
+  const std::uint64_t padding = size < unpadded_frame_min ? std::clamp(present, growth_min, most) : 0;
   const std::uint64_t wanted = std::min(frame_end + padding, size_limit_);
   return frame_end <= wanted && space_->may_grow_journal(wanted - present) ? wanted : present;
 }
@@ -251,8 +303,7 @@ bool JournalLog::is_crowded() const noexcept {
 }
 
 bool JournalLog::is_move_due() const noexcept {
-  return failure_.code == errc::ok &&
-         (is_crowded() || journal_.index.has_pending_trim() || lmdb_->has_trimmed_records());
+  return failure_.code == errc::ok && (is_crowded() || is_trimming());
 }
 
 /// The frames before it hold only obsolete records and metadata.
@@ -424,6 +475,14 @@ Result<LogIndex> JournalLog::read_some(ShardId shard, LogIndex first, LogIndex l
   const auto& now = journal_.index.records(shard);
   if (std::ranges::find(now, places.front()) != now.end()) return unreadable_record(shard, first);
   return first;
+}
+
+JournalLog::Activity JournalLog::activity() const {
+  const std::lock_guard lock(mutex_);
+  return {.file_bytes = journal_.file_size,
+          .logged_bytes = logged_bytes_.load(std::memory_order_relaxed),
+          .end_sequence = journal_.ring.end_sequence(),
+          .is_trimming = is_trimming()};
 }
 
 port::LogUsage JournalLog::usage() const {

@@ -10,12 +10,14 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <vector>
 
 #include "peerq/port/log.hpp"
+#include "peerq/port/store.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/journal/background_task.hpp"
 #include "storage/journal/journal_reader.hpp"
@@ -54,6 +56,25 @@ class JournalLog final : public port::Log {
   Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) override;
   port::LogUsage usage() const override;
 
+  struct Activity {
+    std::uint64_t file_bytes = 0;
+    /// The size of the records at open, plus that of all frames and bypasses since.
+    std::uint64_t logged_bytes = 0;
+    /// The sequence number of the next frame.
+    std::uint64_t end_sequence = 0;
+    /// Whether the LMDB log still has trimmed records to remove.
+    bool is_trimming = false;
+  };
+  Activity activity() const;
+
+  /// One step of port::Store::shrink. Moves a part of the frames before `end_sequence`; in the end, empties
+  /// the journal and truncates its file. It gives that up if many frames have followed, because commits wait
+  /// for the last step. **Thread** any.
+  Result<port::ShrinkProgress> shrink(std::uint64_t end_sequence);
+  /// Removes some trimmed records from the LMDB log. If there are none, it calls `step` while nothing commits
+  /// to the LMDB log. **Thread** any.
+  Result<port::ShrinkProgress> shrink_lmdb(const std::function<Result<port::ShrinkProgress>()>& step);
+
   /// Whether the journal ends with an incomplete frame, which is not part of the log.
   bool is_torn() const noexcept { return is_torn_; }
   /// Blocks until the background thread has ended.
@@ -85,6 +106,9 @@ class JournalLog final : public port::Log {
   // With `mutex_` held.
   bool prefers_growth(std::uint64_t size) const noexcept;
   bool is_crowded() const noexcept;
+  bool is_trimming() const noexcept {
+    return journal_.index.has_pending_trim() || lmdb_->has_trimmed_records();
+  }
   bool is_move_due() const noexcept;
   std::uint64_t oldest_needed_sequence() const noexcept;
   void report_space() noexcept;
@@ -97,6 +121,8 @@ class JournalLog final : public port::Log {
   /// The size up to which the file may grow.
   const std::uint64_t size_limit_;
 
+  /// Its holder is *the committing thread*. Taken before `moving_`.
+  std::mutex committing_;
   /// Held around every commit to the LMDB log and the update of `journal_` that follows. Taken before
   /// `mutex_`.
   std::mutex moving_;
@@ -108,6 +134,7 @@ class JournalLog final : public port::Log {
   Error failure_;
   /// How many bytes the LMDB log is known to have space for. Each of its commits resets this.
   std::atomic<std::uint64_t> secured_bytes_{0};
+  std::atomic<std::uint64_t> logged_bytes_{0};
 
   // Only the committing thread uses these four.
   /// An incomplete frame has the next sequence number. Nothing is appended until a bypass has skipped that

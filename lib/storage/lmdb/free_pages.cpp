@@ -10,10 +10,8 @@
 
 namespace peerq::storage {
 
-namespace {
-
-/// The id of the oldest commit that a reader holds, or `last` if that is older. LMDB lists readers only as
-/// text: a heading, then lines of process, thread and commit, with "-" for an idle reader.
+/// LMDB lists readers only as text: a heading, then lines of process, thread and commit, with "-" for an idle
+/// reader.
 std::uint64_t oldest_commit_in_use(const LmdbEnvironment& environment, std::uint64_t last) {
   const auto visit = [](const char* line, void* context) {
     std::istringstream fields(line);
@@ -26,6 +24,8 @@ std::uint64_t oldest_commit_in_use(const LmdbEnvironment& environment, std::uint
   };
   return mdb_reader_list(environment.get(), visit, &last) < 0 ? 0 : last;
 }
+
+namespace {
 
 /// The pages freed by commits before the oldest one in use, in ascending order. This is LMDB's own rule for
 /// reuse (mdb_page_alloc).

@@ -1,12 +1,16 @@
 #pragma once
 // Returning the blocks of LMDB's free pages to the file system.
 
+#include <cstdint>
 #include <memory>
 
 #include "storage/disk/disk_space.hpp"
 #include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
+
+/// The id of the oldest commit that a reader in any process holds, or `last` if that is older.
+std::uint64_t oldest_commit_in_use(const LmdbEnvironment& environment, std::uint64_t last);
 
 /// Punches holes at the pages that LMDB's next transaction may overwrite: those that no reader in any process
 /// and neither meta page refers to. Waits for a write transaction in progress, so the caller must not have

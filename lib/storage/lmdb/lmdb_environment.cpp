@@ -78,8 +78,11 @@ Result<std::shared_ptr<LmdbEnvironment>> LmdbEnvironment::open(const Options& op
   if (*guard != nullptr && !PEERQ_PLANTED(checksum_skipped)) {
     if (auto good = (*guard)->check_start(options.check_all); !good) return std::move(good).error();
   }
+  auto counter = CommitCounter::map(options.folder);
+  if (!counter) return std::move(counter).error();
   auto opened = open_with(options, 0);
   if (!opened) return opened;
+  (*opened)->commit_counter_ = std::move(*counter);
   (*opened)->check_readers();
   if (*guard == nullptr) guard = PageGuard::open(file, options.guard_map_size);
   if (!guard) return std::move(guard).error();
@@ -133,7 +136,10 @@ Result<LmdbTransaction> LmdbEnvironment::begin_write() {
   MDB_txn* transaction = nullptr;
   const int code = mdb_txn_begin(environment_, nullptr, 0, &transaction);
   if (code != 0) return lmdb_error(code, folder_);
-  return LmdbTransaction(transaction);
+  LmdbTransaction begun(transaction);
+  if (refuses_writes_)
+    return Error(errc::node_failed, folder_ + ": an earlier write failed; check the disk and restart");
+  return begun;
 }
 
 Result<LmdbTransaction> LmdbEnvironment::begin_read() const {

@@ -17,6 +17,7 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
 #include "storage/integrity/page_guard.hpp"
+#include "storage/lmdb/commit_counter.hpp"
 
 namespace peerq::storage {
 
@@ -121,7 +122,7 @@ class LmdbEnvironment {
   static Result<std::shared_ptr<LmdbEnvironment>> open(const Options& options);
 
   /// Opens, read-only, an environment that another process may have open. Opens no tables and checks no
-  /// pages, so there is no `guard`. This process must not have the environment open.
+  /// pages, so there is no `guard` and no `commit_counter`. This process must not have the environment open.
   /// **Errors** those of `open`.
   static Result<std::shared_ptr<LmdbEnvironment>> join(const Options& options);
 
@@ -152,6 +153,9 @@ class LmdbEnvironment {
   /// The trees of the tables, indexed by handle. `commit` must be the id of the last commit.
   Result<std::vector<PageTree>> trees(std::uint64_t commit) const;
   PageGuard& guard() const noexcept { return *guard_; }
+  CommitCounter& commit_counter() const noexcept { return *commit_counter_; }
+  /// After a write outside LMDB has failed: `begin_write` fails from now on.
+  void refuse_writes() noexcept { refuses_writes_ = true; }
 
   /// The page usage of the opened tables, as the transaction sees it.
   Result<LmdbPages> pages(const LmdbTransaction& transaction) const;
@@ -192,6 +196,8 @@ class LmdbEnvironment {
   int process_ = 0;
   std::uint64_t page_size_ = 4096;
   std::unique_ptr<PageGuard> guard_;
+  std::unique_ptr<CommitCounter> commit_counter_;
+  std::atomic<bool> refuses_writes_{false};
   std::shared_ptr<const LmdbEnvironment> dependency_;
   /// Table names by handle. The vector is never resized, so other threads can read it while tables are added.
   std::vector<std::string> names_;

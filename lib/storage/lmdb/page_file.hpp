@@ -20,6 +20,8 @@ class PageFile {
   /// **Errors** corrupt: the file is missing; node_failed.
   static Result<PageFile> open(const std::string& path);
 
+  PageFile(std::string path, Descriptor file) : path_(std::move(path)), file_(std::move(file)) {}
+
   /// Fills `out` from `offset`. **Errors** corrupt: the file is too short; node_failed.
   Result<void> read(std::uint64_t offset, std::span<std::byte> out) const;
 
@@ -31,11 +33,10 @@ class PageFile {
   bool is_intact(const PageMeta& meta) const;
 
   std::uint64_t size() const;
+  int descriptor() const noexcept { return file_.number(); }
   const std::string& path() const noexcept { return path_; }
 
  private:
-  PageFile(std::string path, Descriptor file) : path_(std::move(path)), file_(std::move(file)) {}
-
   std::string path_;
   Descriptor file_;
 };

@@ -66,6 +66,26 @@ Error damaged_page(const std::string& path, std::uint64_t number, const char* wh
 
 std::optional<PageTree> read_page_tree(const std::byte* at) noexcept { return read_tree(at, 0); }
 
+void write_page_tree(std::byte* at, const PageTree& tree) noexcept {
+  set_page_number_at(at + 6, tree.depth);
+  set_page_number_at(at + 8, tree.branch_pages);
+  set_page_number_at(at + 16, tree.leaf_pages);
+  set_page_number_at(at + 24, tree.overflow_pages);
+  set_page_number_at(at + 32, tree.rows);
+  set_page_number_at(at + 40, tree.root);
+}
+
+std::string write_meta_header(const PageMeta& meta, Bytes page) {
+  std::string out(as_text(page.first(meta_size)));
+  auto* const start = reinterpret_cast<std::byte*>(out.data());
+  set_page_number_at(start, meta.transaction % 2);
+  write_page_tree(start + page_header_size + 24, meta.free);
+  write_page_tree(start + page_header_size + 72, meta.main);
+  set_page_number_at(start + page_header_size + 120, meta.last_page);
+  set_page_number_at(start + transaction_at, meta.transaction);
+  return out;
+}
+
 /// Each commit writes the meta page that matches the parity of its id, so the two always hold consecutive
 /// ids.
 Result<PageMeta> read_newest_meta(const std::string& path, Bytes start) {

@@ -45,8 +45,13 @@ struct PageMeta {
 /// How much of the start of the file covers both meta pages at any page size.
 inline constexpr std::size_t meta_pages_size = std::size_t{2} * 65536;
 
-/// Decodes a table's 48-byte descriptor; none if it is inconsistent.
+/// The size of a table's descriptor.
+inline constexpr std::size_t page_tree_size = 48;
+
+/// Decodes a table's descriptor; none if it is inconsistent.
 std::optional<PageTree> read_page_tree(const std::byte* at) noexcept;
+/// Stores the root and the statistics in a descriptor, whose flags stay.
+void write_page_tree(std::byte* at, const PageTree& tree) noexcept;
 
 /// The newer of the two meta pages. `start` is the start of the file, up to `meta_pages_size` bytes.
 /// **Errors** corrupt, version_mismatch.
@@ -55,6 +60,9 @@ Result<PageMeta> read_newest_meta(const std::string& path, Bytes start);
 /// Builds both meta pages for a copy of the file as of the commit `meta`, whose own meta page is `page`. The
 /// other page, which is LMDB's fallback, gets the same contents under the preceding commit id.
 std::string write_meta_pages(const PageMeta& meta, Bytes page);
+
+/// The used start of the meta page for the commit `meta`. `page` is an earlier meta page of the same file.
+std::string write_meta_header(const PageMeta& meta, Bytes page);
 
 /// A corrupt error of the form `path: page 7: what`.
 Error damaged_page(const std::string& path, std::uint64_t number, const char* what);

@@ -35,4 +35,15 @@ bool PageView::is_valid(std::uint64_t last_page, bool numbers) const noexcept {
   return taken == size_ - upper();  // nodes are contiguous
 }
 
+const char* PageView::fault(std::uint64_t expected, bool is_leaf, std::uint64_t last_page,
+                            const std::optional<Bytes>& low, const std::optional<Bytes>& high,
+                            bool numbers) const noexcept {
+  if (number() != expected) return "has the header of a different page";
+  if (flags() != (is_leaf ? page_is_leaf : page_is_branch)) return "has the wrong page type";
+  if (!is_valid(last_page, numbers)) return "its contents are damaged";
+  const bool fits = (!low || key_order(*low, key(is_leaf ? 0 : 1), numbers) <= 0) &&
+                    (!high || key_order(key(count() - 1), *high, numbers) < 0);
+  return fits ? nullptr : "holds keys that are out of order";
+}
+
 }  // namespace peerq::storage

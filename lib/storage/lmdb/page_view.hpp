@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <cstring>
+#include <optional>
 
 #include "peerq/base/bytes.hpp"
 
@@ -23,6 +24,17 @@ Number page_number_at(const std::byte* at) noexcept {
   Number out{};
   std::memcpy(&out, at, sizeof(out));
   return out;
+}
+
+template <class Number>
+void set_page_number_at(std::byte* at, Number number) noexcept {
+  std::memcpy(at, &number, sizeof(number));
+}
+
+/// Sets the page number in a node of a branch.
+inline void set_child_in_node(std::byte* node, std::uint64_t child) noexcept {
+  set_page_number_at(node, static_cast<std::uint32_t>(child));
+  set_page_number_at(node + 4, static_cast<std::uint16_t>(child >> 32));
 }
 
 /// Compares keys as LMDB does. Pass `numbers` for the free lists, whose keys are integers.
@@ -79,6 +91,16 @@ class PageView {
   /// Whether the bounds and all nodes lie within the page, the keys ascend, and no page number exceeds
   /// `last_page`. `numbers` is as for `key_order`.
   bool is_valid(std::uint64_t last_page, bool numbers) const noexcept;
+  /// What is wrong with this as page `expected` of a tree, with keys in [low, high); null if nothing is.
+  const char* fault(std::uint64_t expected, bool is_leaf, std::uint64_t last_page,
+                    const std::optional<Bytes>& low, const std::optional<Bytes>& high,
+                    bool numbers) const noexcept;
+
+  /// Where a node and its data lie in the page.
+  std::size_t node_offset(std::size_t at) const noexcept { return pointer(at); }
+  std::size_t data_offset(std::size_t at) const noexcept {
+    return static_cast<std::size_t>(data(at) - page_);
+  }
 
  private:
   std::uint16_t half(std::size_t at) const noexcept { return page_number_at<std::uint16_t>(page_ + at); }

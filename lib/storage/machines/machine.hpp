@@ -219,6 +219,9 @@ class CatalogMachineOver final
   std::optional<engine::QueueConfig> find(QueueId queue) override {
     return this->guarded_or(std::optional<engine::QueueConfig>{}, [&] { return this->engine_.find(queue); });
   }
+  WallTime created(std::string_view name) override {
+    return this->guarded_or(WallTime{}, [&] { return this->engine_.created(name); });
+  }
   std::vector<engine::QueueConfig> list(std::string_view prefix, std::string_view after,
                                         std::size_t max) override {
     return this->guarded_or(std::vector<engine::QueueConfig>{},
@@ -238,6 +241,9 @@ class CatalogMachineOver final
   }
   std::vector<engine::MemberInfo> members() override {
     return this->guarded_or(std::vector<engine::MemberInfo>{}, [&] { return this->engine_.members(); });
+  }
+  engine::ShardMap shards() override {
+    return this->guarded_or(engine::ShardMap{}, [&] { return this->engine_.shards(); });
   }
 };
 

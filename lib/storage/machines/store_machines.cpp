@@ -18,18 +18,19 @@ Result<std::unique_ptr<StoreMachines>> StoreMachines::open(Dependencies dependen
     auto log = machines->dependencies_.log->state(ShardId(shard));
     if (!log) return std::move(log).error();
     machines->generations_[shard] = log->snapshot.generation;
+    if (!machines->has_machine(ShardId(shard))) continue;
     // The interval shard is not replicated, so no other peer could repair it.
     const bool may_be_damaged = machines->dependencies_.opens_damaged && ShardId(shard) != interval_shard;
     if (auto made = machines->make(ShardId(shard), may_be_damaged); !made) return std::move(made).error();
   }
   static_assert(memory_shard.value == durable_shards);
-  machines->queues_.push_back(make_memory_queue_machine());
+  if (machines->has_machine(memory_shard)) machines->queues_.push_back(make_memory_queue_machine());
   machines->dependencies_.budget->poll_disk_space();
   return machines;
 }
 
 port::QueueMachine& StoreMachines::queues(ShardId shard) noexcept {
-  PEERQ_ASSERT(shard.value >= 1 && shard.value < queues_.size());
+  PEERQ_ASSERT(shard.value < queues_.size() && queues_[shard.value] != nullptr);
   return *queues_[shard.value];
 }
 
@@ -64,12 +65,14 @@ Result<void> StoreMachines::check_bounds(ShardId shard, const port::StateMachine
 }
 
 Result<void> StoreMachines::refresh(ShardId shard) {
-  return shard.value < durable_shards ? dependencies_.state->refresh(shard) : Result<void>();
+  return shard.value < durable_shards && has_machine(shard) ? dependencies_.state->refresh(shard)
+                                                            : Result<void>();
 }
 
 Result<std::unique_ptr<port::StateReceiver>> StoreMachines::receive(ShardId shard) {
   if (shard.value >= durable_shards)
     return Error(errc::not_supported, "an in-memory shard cannot install a snapshot");
+  if (!has_machine(shard)) return Error(errc::not_supported, "this store has only the data shard");
   const std::lock_guard lock(mutex_);
   const bool is_free = claims_[shard.value].expired() && !dependencies_.state->has_staging_rows(shard);
   if (!is_free) return std::unique_ptr<port::StateReceiver>();

@@ -33,6 +33,7 @@ class StoreMachines {
     QueueId first_queue;
     /// See port::StoreOptions.
     bool opens_damaged = false;
+    bool has_only_data = false;
     /// The store's location, for error messages.
     std::string place;
   };
@@ -53,13 +54,16 @@ class StoreMachines {
 
  private:
   explicit StoreMachines(Dependencies dependencies) : dependencies_(std::move(dependencies)) {}
+  bool has_machine(ShardId shard) const noexcept {
+    return !dependencies_.has_only_data || shard == data_shard;
+  }
   Result<void> make(ShardId shard, bool may_be_damaged);
   Result<void> check_bounds(ShardId shard, const port::StateMachine& machine) const;
   Result<bool> has_obsolete_tables(ShardId shard);
 
   Dependencies dependencies_;
   std::unique_ptr<port::CatalogMachine> catalog_;
-  /// By shard; the catalog's element is null.
+  /// By shard; null for the catalog and for a shard without a machine.
   std::vector<std::unique_ptr<port::QueueMachine>> queues_;
   /// Guards the members below. Only a shard's strand changes its elements, so it may read them unlocked.
   std::mutex mutex_;

@@ -1,6 +1,7 @@
 #include "storage/tables/delta_budget.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace peerq::storage {
 
@@ -33,16 +34,40 @@ DeltaLimits DeltaLimits::of(std::size_t memory_budget, std::uint64_t capacity,
   return out;
 }
 
-DeltaBudget::DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes)
-    : limits_(limits), available_bytes_(std::move(available_bytes)), dirty_pages_now_(limits.dirty_pages) {}
+DeltaBudget::DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes,
+                         std::shared_ptr<DeltaShare> share)
+    : limits_(limits),
+      available_bytes_(std::move(available_bytes)),
+      share_(std::move(share)),
+      dirty_pages_now_(limits.dirty_pages) {
+  if (share_ != nullptr) ++share_->stores;
+}
+
+DeltaBudget::~DeltaBudget() {
+  if (share_ == nullptr) return;
+  share_->bytes -= total();
+  --share_->stores;
+}
+
+void DeltaBudget::set_bytes(std::atomic<std::size_t>& figure, std::size_t bytes) noexcept {
+  if (share_ != nullptr)
+    share_->bytes.fetch_add(bytes - figure.load(unordered), unordered);  // may wrap around
+  figure.store(bytes, unordered);
+}
+
+bool DeltaBudget::exceeds_share(std::size_t own, std::size_t factor) const noexcept {
+  const std::size_t stores = share_ != nullptr ? share_->stores.load(unordered) : 1;
+  if (stores == 1 || share_->bytes.load(unordered) < factor * share_->freeze_bytes) return false;
+  return own >= factor * std::max(share_->freeze_bytes / stores, freeze_pages_min * limits_.page_size);
+}
 
 void DeltaBudget::set_active(ShardId shard, std::size_t bytes, std::size_t dirty_pages) noexcept {
-  usage_[shard.value].active.store(bytes, unordered);
+  set_bytes(usage_[shard.value].active, bytes);
   usage_[shard.value].dirty.store(dirty_pages, unordered);
 }
 
 void DeltaBudget::set_frozen(ShardId shard, std::size_t bytes) noexcept {
-  usage_[shard.value].frozen.store(bytes, unordered);
+  set_bytes(usage_[shard.value].frozen, bytes);
 }
 
 std::size_t DeltaBudget::sum(Figure figure) const noexcept {
@@ -61,7 +86,8 @@ std::size_t DeltaBudget::total() const noexcept { return sum(&Usage::active) + s
 
 bool DeltaBudget::freeze_due(ShardId shard, std::size_t dirty_pages, std::uint64_t log_bytes) const noexcept {
   if (dirty_pages >= dirty_pages_now_.load(unordered) || log_bytes >= limits_.log_bytes) return true;
-  if (sum(&Usage::active) < limits_.freeze_bytes) return false;
+  const std::size_t active = sum(&Usage::active);
+  if (active < limits_.freeze_bytes && !exceeds_share(active, 1)) return false;
   return usage_[shard.value].active.load(unordered) >= largest(&Usage::active);
 }
 
@@ -72,7 +98,8 @@ bool DeltaBudget::small_freeze_due(ShardId shard, std::size_t dirty_pages) const
 
 bool DeltaBudget::exceeded() const noexcept {
   if (sum(&Usage::frozen) == 0) return false;
-  return total() >= limits_.total_bytes || largest(&Usage::dirty) >= limits_.dirty_pages_max;
+  return total() >= limits_.total_bytes || largest(&Usage::dirty) >= limits_.dirty_pages_max ||
+         exceeds_share(total(), 2);
 }
 
 /// An entry is merged again each time its table grows fourfold, so eight times what was added keeps up with

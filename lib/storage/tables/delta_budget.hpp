@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/unique_function.hpp"
@@ -38,6 +39,18 @@ struct DeltaLimits {
                         std::size_t page_size = 4096) noexcept;
 };
 
+/// One memory budget for the deltas of all stores of a node. While they exceed it together, each store is
+/// held to an equal part of it; otherwise only to its own limits. **Thread** any.
+struct DeltaShare {
+  explicit DeltaShare(std::size_t memory_budget) noexcept : freeze_bytes(memory_budget / 4) {}
+
+  /// Checkpoints are due at this size of all deltas, and entries wait at twice that.
+  const std::size_t freeze_bytes;
+  /// The active and frozen deltas of all stores, and the number of these stores.
+  std::atomic<std::size_t> bytes{0};
+  std::atomic<std::size_t> stores{0};
+};
+
 /// Tracks the deltas of the durable shards against DeltaLimits.
 /// **Thread** any, but the setters of a shard only on its strand. The figures of other shards may be slightly
 /// out of date, which can shift a checkpoint by a few entries.
@@ -46,7 +59,12 @@ class DeltaBudget {
   /// Returns how many more bytes the state file can take. Several threads may call it at once.
   using AvailableBytes = UniqueFunction<std::uint64_t()>;
 
-  DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes);
+  /// `share` may be null.
+  DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes,
+              std::shared_ptr<DeltaShare> share = nullptr);
+  DeltaBudget(const DeltaBudget&) = delete;
+  DeltaBudget& operator=(const DeltaBudget&) = delete;
+  ~DeltaBudget();
 
   const DeltaLimits& limits() const noexcept { return limits_; }
 
@@ -64,6 +82,8 @@ class DeltaBudget {
   MergeLimits merge_limits(std::uint64_t run_bytes);
   /// Active and frozen bytes of all shards.
   std::size_t total() const noexcept;
+  /// The size of the pages that writing the active deltas would change or free.
+  std::uint64_t dirty_bytes() const noexcept { return std::uint64_t{sum(&Usage::dirty)} * limits_.page_size; }
 
   /// Queries the available disk space. When it is low, checkpoints become smaller, so that their new pages
   /// fit before the old ones are freed.
@@ -82,10 +102,16 @@ class DeltaBudget {
   /// The sum and the maximum of a figure over all shards.
   std::size_t sum(Figure figure) const noexcept;
   std::size_t largest(Figure figure) const noexcept;
+  /// Sets a figure that counts in the share.
+  void set_bytes(std::atomic<std::size_t>& figure, std::size_t bytes) noexcept;
+  /// Whether all stores have `factor` times the share's limit, and `own` is at least this store's part of
+  /// that.
+  bool exceeds_share(std::size_t own, std::size_t factor) const noexcept;
 
   std::array<Usage, durable_shards> usage_;
   DeltaLimits limits_;
   AvailableBytes available_bytes_;
+  const std::shared_ptr<DeltaShare> share_;
   /// `limits_.dirty_pages`, reduced while disk space is low.
   std::atomic<std::size_t> dirty_pages_now_;
 };

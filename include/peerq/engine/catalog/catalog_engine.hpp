@@ -1,15 +1,17 @@
 #pragma once
 // The state machine of the catalog shard. It holds the names, ids and configurations of all queues, the users
-// and their rights, and the desired cluster membership. Data shards learn its decisions through `Configure`
-// and confirm them with `Configured`.
+// and their rights, the desired cluster membership and the shard map. Data shards learn its decisions through
+// `Configure` and confirm them with `Configured`.
 //
 // Invariants:
 // - A queue's dead-letter queue exists and has a `CatalogSourceRow` for it.
 // - Queue ids and principal ids are never reused.
 // - A deleted queue's name is free at once, but the deletion is kept until its shard has confirmed it.
+// - Every shard of a spread queue is in the shard map, which counts the queue there.
 // - Every grant belongs to an existing user.
+// - No two access keys have the same id.
 //
-// The methods are defined in catalog_engine_{apply,dead_letter}.ipp. Users and their rights are a
+// The methods are defined in catalog_engine_{apply,dead_letter,spread}.ipp. Users and their rights are a
 // separate part, `CatalogUsers`.
 
 #include <cstddef>
@@ -47,6 +49,8 @@ class CatalogEngine {
 
   std::optional<QueueConfig> find(std::string_view name) const;
   std::optional<QueueConfig> find(QueueId queue) const;
+  /// When the queue was created; 0 if there is none.
+  WallTime created(std::string_view name) const;
   /// Up to `max` queues whose names start with `prefix` and follow `after`.
   std::vector<QueueConfig> list(std::string_view prefix, std::string_view after, std::size_t max) const;
   /// The configurations that data shards have not confirmed: live queues by name, then deleted ones by id.
@@ -56,7 +60,8 @@ class CatalogEngine {
   std::vector<UserInfo> users() const { return users_.list(); }
   /// The desired membership, ordered by address. Empty until the first membership change.
   std::vector<MemberInfo> members() const;
-  /// The id that the next queue will get.
+  ShardMap shards() const { return counters_.load().shards; }
+  /// The counter of queue ids; see `is_assigned`.
   QueueId next_queue() const { return counters_.load().next_queue; }
   /// The catalog has no timers.
   NextDue next_due() const { return {}; }
@@ -70,6 +75,7 @@ class CatalogEngine {
   void execute(const Configured& command, Reply& reply);
   void execute(const NewEpoch& command, Reply& reply);
   void execute(const ChangeMembers& command, Reply& reply);
+  void execute(const ChangeShards& command, Reply& reply);
   void execute(const PutUser& put, Reply& reply) {
     finish(put.name, users_.put(put, header_.stamps.wall), reply);
   }
@@ -77,6 +83,10 @@ class CatalogEngine {
   void execute(const GrantRights& grant, Reply& reply) { finish(grant.user, users_.grant(grant), reply); }
   void execute(const RevokeRights& revoke, Reply& reply) {
     finish(revoke.user, users_.revoke(revoke), reply);
+  }
+  void execute(const AddAccessKey& add, Reply& reply) { finish(add.user, users_.add_access_key(add), reply); }
+  void execute(const RemoveAccessKey& remove, Reply& reply) {
+    finish(remove.user, users_.remove_access_key(remove), reply);
   }
   void execute(const Tick&, Reply&) {}
   template <class Body>
@@ -89,7 +99,7 @@ class CatalogEngine {
   void create_new(const CreateQueue& command, Reply& reply);
   void change_options(CatalogQueueRow row, const QueueOptions& options, Reply& reply);
   std::optional<CatalogQueueRow> find_queue(std::string_view name, QueueId queue, Reply& reply) const;
-  CatalogQueueRow insert_queue(std::string_view name, const QueueOptions& options, QueueId dead_letter);
+  CatalogQueueRow insert_queue(QueueConfig config);
   void save_queue(const CatalogQueueRow& row);
   std::optional<CatalogQueueRow> find_by_id(QueueId queue) const;
   static void reply_with(const CatalogQueueRow& row, Reply& reply);
@@ -102,15 +112,20 @@ class CatalogEngine {
     /// The dead-letter queue does not exist and must be created.
     bool missing = false;
   };
-  DeadLetterTarget check_dead_letter(std::string_view name, QueueId source,
-                                     const QueueOptions& options) const;
+  DeadLetterTarget check_dead_letter(const QueueConfig& source) const;
   Error check_chain(QueueId source, const CatalogQueueRow& target) const;
   std::size_t longest_source_chain(QueueId queue, std::size_t hops) const;
-  QueueId ensure_dead_letter(const DeadLetterTarget& target, const QueueOptions& options, Reply& reply);
+  QueueId ensure_dead_letter(const DeadLetterTarget& target, const QueueConfig& source, Reply& reply);
   void link(QueueId source, QueueId target);
   void unlink(QueueId source, QueueId target);
   std::optional<QueueId> first_source(QueueId target, QueueId after) const;
   void unlink_sources(QueueId target, Reply& reply);
+
+  // Spread queues.
+  Error place(const CreateQueue& command, ShardMap& map, QueueConfig& config) const;
+  void count_parts(ShardMap map, const QueueConfig& config, bool is_added);
+  void save_shards(ShardMap map);
+  void unconfirm_spread_queues();
 
   T* tables_;
   detail::CatalogCounters<T> counters_;
@@ -125,3 +140,4 @@ class CatalogEngine {
 
 #include "peerq/engine/catalog/catalog_engine_apply.ipp"
 #include "peerq/engine/catalog/catalog_engine_dead_letter.ipp"
+#include "peerq/engine/catalog/catalog_engine_spread.ipp"

@@ -55,15 +55,23 @@ void CatalogEngine<T>::execute(const CreateQueue& command, Reply& reply) {
 
 template <Tables T>
 void CatalogEngine<T>::create_new(const CreateQueue& command, Reply& reply) {
-  const DeadLetterTarget target = check_dead_letter(command.name, QueueId{0}, command.options);
+  QueueConfig config{.id = {}, .version = 1, .name = std::string(command.name), .options = command.options};
+  ShardMap map = shards();
+  if (Error error = place(command, map, config); error.code != errc::ok)
+    return detail::fail(reply, std::move(error));
+  const DeadLetterTarget target = check_dead_letter(config);
   if (target.error.code != errc::ok) return detail::fail(reply, target.error);
   const std::uint64_t more = target.missing ? 2 : 1;
   if (counters_.load().queue_count + more > limits::queues_max) {
     return detail::fail(reply, limit_reached(limits::queues_max, "queues"));
   }
-  const QueueId dead_letter = ensure_dead_letter(target, command.options, reply);
-  const CatalogQueueRow row = insert_queue(command.name, command.options, dead_letter);
-  if (dead_letter.value != 0) link(row.config.id, dead_letter);
+  count_parts(std::move(map), config, true);
+  config.dead_letter = ensure_dead_letter(target, config, reply);
+  // A dead-letter queue that is created with the first queue of a family is the older of the two.
+  if (target.missing && config.shards.size() == 1 && config.family == QueueId())
+    config.family = config.dead_letter;
+  const CatalogQueueRow row = insert_queue(std::move(config));
+  if (row.config.dead_letter.value != 0) link(row.config.id, row.config.dead_letter);
   reply_with(row, reply);
 }
 
@@ -81,6 +89,8 @@ void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
   fixed.home = wanted.home;
   fixed.partitions = wanted.partitions;
   fixed.deduplication_scope = wanted.deduplication_scope;
+  // It decides which part gets a message.
+  if (row->config.shards.size() > 1) fixed.content_based_deduplication = wanted.content_based_deduplication;
   if (const std::string difference = first_difference(now, fixed); !difference.empty()) {
     return detail::fail(
         reply, {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"});
@@ -92,17 +102,16 @@ void CatalogEngine<T>::execute(const UpdateQueue& command, Reply& reply) {
 template <Tables T>
 void CatalogEngine<T>::change_options(CatalogQueueRow row, const QueueOptions& options, Reply& reply) {
   QueueConfig& config = row.config;
-  if (options.dead_letter_queue != config.options.dead_letter_queue) {
-    const DeadLetterTarget target = check_dead_letter(config.name, config.id, options);
+  if (std::exchange(config.options, options).dead_letter_queue != options.dead_letter_queue) {
+    const DeadLetterTarget target = check_dead_letter(config);
     if (target.error.code != errc::ok) return detail::fail(reply, target.error);
     if (target.missing && counters_.load().queue_count + 1 > limits::queues_max) {
       return detail::fail(reply, limit_reached(limits::queues_max, "queues"));
     }
     if (config.dead_letter.value != 0) unlink(config.id, config.dead_letter);
-    config.dead_letter = ensure_dead_letter(target, options, reply);
+    config.dead_letter = ensure_dead_letter(target, config, reply);
     if (config.dead_letter.value != 0) link(config.id, config.dead_letter);
   }
-  config.options = options;
   ++config.version;
   save_queue(row);
   reply_with(row, reply);
@@ -155,7 +164,9 @@ void CatalogEngine<T>::execute(const Configured& command, Reply&) {
   }
   const QueueKey key{command.queue};
   const auto removed = tables_->template find<CatalogRemovedRow>(key);
-  if (removed && command.version >= removed->config.version) tables_->template erase<CatalogRemovedRow>(key);
+  if (!removed || command.version < removed->config.version) return;
+  tables_->template erase<CatalogRemovedRow>(key);
+  count_parts(shards(), removed->config, false);
 }
 
 /// After a restore, moves new queue ids beyond those that the original may have assigned (S58).
@@ -178,20 +189,20 @@ std::optional<CatalogQueueRow> CatalogEngine<T>::find_queue(std::string_view nam
   return std::nullopt;
 }
 
+/// Assigns the id. A spread queue without a family starts one.
 template <Tables T>
-CatalogQueueRow CatalogEngine<T>::insert_queue(std::string_view name, const QueueOptions& options,
-                                               QueueId dead_letter) {
+CatalogQueueRow CatalogEngine<T>::insert_queue(QueueConfig config) {
   CatalogCountersRow totals = counters_.load();
+  const bool has_shards = !config.shards.empty();
+  config.id = take_queue_id(totals.next_queue, has_shards);
+  if (has_shards && config.family == QueueId()) config.family = config.id;
+  config.options.placement = has_shards ? QueuePlacement::spread : QueuePlacement::unset;
+  config.options.beside.clear();
   CatalogQueueRow row;
-  row.config.id = totals.next_queue;
-  row.config.version = 1;
-  row.config.name = name;
-  row.config.options = options;
-  row.config.dead_letter = dead_letter;
+  row.config = std::move(config);
   row.created = header_.stamps.wall;
   tables_->template insert<CatalogQueueRow>(TextKey{row.config.name}, row);
   tables_->template insert<CatalogIdRow>(QueueKey{row.config.id}, CatalogIdRow{row.config.name});
-  ++totals.next_queue.value;
   ++totals.queue_count;
   counters_.save(totals);
   return row;
@@ -224,6 +235,12 @@ std::optional<QueueConfig> CatalogEngine<T>::find(std::string_view name) const {
   auto row = tables_->template find<CatalogQueueRow>(TextKey{std::string(name)});
   if (!row) return std::nullopt;
   return std::move(row->config);
+}
+
+template <Tables T>
+WallTime CatalogEngine<T>::created(std::string_view name) const {
+  const auto row = tables_->template find<CatalogQueueRow>(TextKey{std::string(name)});
+  return row ? row->created : WallTime{};
 }
 
 template <Tables T>

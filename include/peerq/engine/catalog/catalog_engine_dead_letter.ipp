@@ -9,17 +9,18 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// Resolves and checks `options.dead_letter_queue` for the queue `name`. `source` is its id, or 0 if it is
-/// not created yet.
+/// Resolves and checks the `dead_letter_queue` of a queue, whose id is 0 if it is not created yet.
 template <Tables T>
 typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
-    std::string_view name, QueueId source, const QueueOptions& options) const {
+    const QueueConfig& queue) const {
+  const QueueId source = queue.id;
+  const QueueOptions& options = queue.options;
   const std::string& wanted = options.dead_letter_queue;
   const auto refuse = [&](errc code, std::string why) {
     return DeadLetterTarget{{code, "dead_letter_queue \"" + wanted + "\" " + std::move(why)}, {}, false};
   };
   if (wanted.empty()) return {};
-  if (wanted == name) return refuse(errc::invalid_argument, "must not be the queue itself");
+  if (wanted == queue.name) return refuse(errc::invalid_argument, "must not be the queue itself");
   const auto row = tables_->template find<CatalogQueueRow>(TextKey{wanted});
   if (!row) {
     const bool fits = source.value == 0 || longest_source_chain(source, 0) < limits::dead_letter_chain_max;
@@ -36,6 +37,11 @@ typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
     return refuse(errc::invalid_argument, "is less durable (" + detail::shown(target.durability).show() +
                                               ") than its source (" +
                                               detail::shown(options.durability).show() + ")");
+  }
+  // Each part sends its dead letters to one part, and a group must stay in the part that its id selects.
+  if (row->config.shards.size() > 1 && !is_beside(row->config, queue)) {
+    return refuse(errc::invalid_argument,
+                  "is on several shards; create the queue beside it, or use one with a single partition");
   }
   if (Error error = check_chain(source, *row); error.code != errc::ok)
     return refuse(error.code, error.detail);
@@ -75,20 +81,24 @@ std::size_t CatalogEngine<T>::longest_source_chain(QueueId queue, std::size_t ho
   return most;
 }
 
-/// Returns the id of the dead-letter queue, creating it with default options if it is missing.
+/// Returns the id of the dead-letter queue, creating it with default options if it is missing. That of a
+/// spread queue is on its first shard.
 template <Tables T>
-QueueId CatalogEngine<T>::ensure_dead_letter(const DeadLetterTarget& target, const QueueOptions& options,
+QueueId CatalogEngine<T>::ensure_dead_letter(const DeadLetterTarget& target, const QueueConfig& source,
                                              Reply& reply) {
   if (!target.missing) {
     const auto row = target.queue.value != 0 ? find_by_id(target.queue) : std::nullopt;
     if (row && row->confirmed < row->config.version) reply.to_configure.push_back({row->config, false});
     return target.queue;
   }
-  QueueOptions defaults;
-  defaults.type = options.type;
-  defaults.durability = options.durability;
-  defaults.home = options.home;
-  const CatalogQueueRow row = insert_queue(options.dead_letter_queue, defaults, QueueId{0});
+  QueueConfig config{.id = {}, .version = 1, .name = source.options.dead_letter_queue, .options = {}};
+  config.options.type = source.options.type;
+  config.options.durability = source.options.durability;
+  config.options.home = source.options.home;
+  if (!source.shards.empty()) config.shards = {source.shards.front()};
+  if (source.shards.size() == 1) config.family = source.family;
+  count_parts(shards(), config, true);
+  const CatalogQueueRow row = insert_queue(std::move(config));
   reply.to_configure.push_back({row.config, false});
   return row.config.id;
 }

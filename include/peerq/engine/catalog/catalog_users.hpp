@@ -96,6 +96,35 @@ class CatalogUsers {
     return {};
   }
 
+  Error add_access_key(const AddAccessKey& command) {
+    if (Error error = validate(command); error.code != errc::ok) return error;
+    auto user = find_row(command.user);
+    if (!user) return no_such_user(command.user);
+    if (const StoredAccessKey* had = user->find_access_key(command.id)) {
+      if (had->secret == command.secret) return {};
+      return {errc::in_use, "user " + in_quotes(command.user) + " already has the access key " +
+                                in_quotes(command.id) + " with another secret; remove it first"};
+    }
+    if (user->access_keys.size() >= limits::user_access_keys_max)
+      return limit_reached(limits::user_access_keys_max, "access keys per user");
+    if (const auto owner = owner_of_access_key(command.id))
+      return {errc::in_use, "access key " + in_quotes(command.id) + " belongs to user " + in_quotes(*owner)};
+    user->access_keys.push_back({std::string(command.id), std::string(command.secret)});
+    tables_->template update<UserRow>(TextKey{std::string(command.user)}, *user);
+    return {};
+  }
+
+  /// As with `revoke`, removing a key that the user does not have is an error.
+  Error remove_access_key(const RemoveAccessKey& command) {
+    auto user = find_row(command.user);
+    if (!user) return no_such_user(command.user);
+    const auto is_named = [&](const StoredAccessKey& key) { return key.id == command.id; };
+    if (std::erase_if(user->access_keys, is_named) == 0)
+      return {errc::invalid_argument, "user " + in_quotes(command.user) + " has no access key with this id"};
+    tables_->template update<UserRow>(TextKey{std::string(command.user)}, *user);
+    return {};
+  }
+
   std::optional<UserInfo> find(std::string_view name) const {
     auto row = find_row(name);
     if (!row) return std::nullopt;
@@ -119,6 +148,17 @@ class CatalogUsers {
  private:
   std::optional<UserRow> find_row(std::string_view name) const {
     return tables_->template find<UserRow>(TextKey{std::string(name)});
+  }
+
+  /// Reads every user. Keys are added rarely and users are limited, so no table indexes the ids.
+  std::optional<std::string> owner_of_access_key(std::string_view id) const {
+    const TextKey end{"\x7f"};
+    TextKey from;
+    while (auto found = tables_->template first<UserRow>(from, end)) {
+      if (found->row.find_access_key(id) != nullptr) return std::move(found->key.text);
+      from.text = found->key.text + '\0';
+    }
+    return std::nullopt;
   }
 
   /// Adds `change` (1 or -1) to the pattern counts. Only an increase can fail, at a limit.

@@ -90,8 +90,11 @@ class MemberChange {
   Error add() {
     if (Error error = validate_peer_address(command_.address); error.code != errc::ok) return error;
     const MemberInfo* const existing = find_by_address(command_.address);
-    if (existing == nullptr) return insert({.peer = {}, .votes = command_.votes, .replaces = {}});
-    if (existing->row.votes == command_.votes && existing->row.replaces == PeerId(0)) return {};
+    const MemberRow row{
+        .peer = {}, .votes = command_.votes, .replaces = {}, .holds_shards = command_.holds_shards};
+    if (existing == nullptr) return insert(row);
+    const bool is_same = existing->row.votes == row.votes && existing->row.holds_shards == row.holds_shards;
+    if (is_same && existing->row.replaces == PeerId(0)) return {};
     return invalid("the cluster already has a peer at " + existing->address +
                    "; promote, replace or remove it");
   }
@@ -129,7 +132,10 @@ class MemberChange {
       return invalid("peer " + text_of(command_.peer) + " is already being replaced by a new peer at " +
                      replacement->address + "; remove that address first");
     }
-    const MemberRow row{.peer = {}, .votes = old->row.votes, .replaces = command_.peer};
+    const MemberRow row{.peer = {},
+                        .votes = old->row.votes,
+                        .replaces = command_.peer,
+                        .holds_shards = old->row.holds_shards};
     if (existing == old) return old->row = row, Error();
     if (existing != nullptr) return invalid("the cluster already has a peer at " + existing->address);
     return insert(row);

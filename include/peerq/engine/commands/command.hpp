@@ -14,6 +14,7 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/rights.hpp"
+#include "peerq/base/shard_options.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/config.hpp"
 
@@ -22,11 +23,15 @@ inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 4;
+inline constexpr std::uint16_t entry_version = 6;
 /// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
 inline constexpr std::uint16_t entry_version_base = 3;
 /// From this version on, a redrive is refunded for a message that its target refuses.
 inline constexpr std::uint16_t entry_version_refunds = 4;
+/// From this version on, the catalog has spread queues and their shards.
+inline constexpr std::uint16_t entry_version_shards = 5;
+/// From this version on, users have access keys.
+inline constexpr std::uint16_t entry_version_access_keys = 6;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -332,11 +337,19 @@ struct Tick {};
 
 // Commands of the catalog shard.
 
+/// A peer that can store replicas of spread shards.
+struct ShardHolder {
+  PeerId peer;
+  bool is_reachable = true;
+};
+
 struct CreateQueue {
   std::string_view name;
   QueueOptions options;
   /// The caller did not choose `options.home`, so it applies only if the queue is new.
   bool any_home = false;
+  /// Set by the proposer if a new queue is to be spread over shards of its own choice.
+  std::span<const ShardHolder> holders = {};
 };
 
 struct UpdateQueue {
@@ -394,6 +407,22 @@ struct RevokeRights {
   Rights rights;
 };
 
+/// Gives a user an access key. It also succeeds if the user has this id with this secret already.
+struct AddAccessKey {
+  std::string_view user;
+  std::string_view id;
+  std::string_view secret;
+
+  friend bool operator==(const AddAccessKey&, const AddAccessKey&) = default;
+};
+
+struct RemoveAccessKey {
+  std::string_view user;
+  std::string_view id;
+
+  friend bool operator==(const RemoveAccessKey&, const RemoveAccessKey&) = default;
+};
+
 /// A kind of membership change. The values are stored on disk.
 enum class MemberVerb : std::uint8_t {
   add = 0,      ///< adds a peer at `address` that has not joined yet
@@ -425,26 +454,69 @@ struct ChangeMembers {
   bool votes = true;
   /// The current members, filled in by the proposer. A catalog without a desired membership starts from them.
   std::span<const PresentMember> present = {};
+  /// add: a learner is to store replicas of spread shards, as voters do.
+  bool holds_shards = false;
 };
 
-using CommandBody = std::variant<Tick, Send, Receive, Settle, Kick, Purge, Configure, CreateQueue,
-                                 UpdateQueue, PauseQueue, DeleteQueue, Configured, NewEpoch, ReceiveSeveral,
-                                 Cancel, Transact, ChangeGroup, StartRedrive, StopRedrive, Arrive, Moved,
-                                 OpenSession, CloseSession, PutSchedule, ExtendSchedule, RemoveSchedule,
-                                 SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights, ChangeMembers>;
+/// A kind of change of the shard map. The values are stored on disk.
+enum class ShardVerb : std::uint8_t {
+  configure = 0,  ///< sets `options`
+  move = 1,       ///< `replica` is to leave and `peer` is to get a new one; either may be 0
+  finish = 2,     ///< the shard's Raft group has completed the move
+  keep = 3,       ///< `replica` is not to leave after all
+  lead = 4,       ///< `peer` should lead
+  lose = 5,       ///< the files of `replica` are gone
+  retire = 6,     ///< removes a shard that has no queue
+  gather = 7      ///< in a new epoch: `peer` has the only replica of each shard, with ids from `replica` on
+};
+
+struct ChangeShards {
+  ShardVerb verb = ShardVerb::configure;
+  ShardId shard = {};
+  /// The shard must still have this version. Not used by `configure`, `lose` and `gather`.
+  std::uint64_t version = 0;
+  ReplicaId replica = {};
+  PeerId peer = {};
+  ShardOptions options = {};
+
+  friend bool operator==(const ChangeShards&, const ChangeShards&) = default;
+};
+
+using CommandBody =
+    std::variant<Tick, Send, Receive, Settle, Kick, Purge, Configure, CreateQueue, UpdateQueue, PauseQueue,
+                 DeleteQueue, Configured, NewEpoch, ReceiveSeveral, Cancel, Transact, ChangeGroup,
+                 StartRedrive, StopRedrive, Arrive, Moved, OpenSession, CloseSession, PutSchedule,
+                 ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
+                 ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey>;
 
 struct Command {
   Origin origin;
   CommandBody body;
 };
 
+/// Whether a version without spread shards would misread the command.
+inline bool concerns_shards(const CommandBody& body) noexcept {
+  if (const auto* create = std::get_if<CreateQueue>(&body))
+    return !create->holders.empty() || !create->options.beside.empty();
+  const auto* change = std::get_if<ChangeMembers>(&body);
+  return change != nullptr ? change->holds_shards : std::holds_alternative<ChangeShards>(body);
+}
+
+inline bool concerns_access_keys(const CommandBody& body) noexcept {
+  return std::holds_alternative<AddAccessKey>(body) || std::holds_alternative<RemoveAccessKey>(body);
+}
+
 /// The lowest entry version under which these commands follow the current rules.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
+  std::uint16_t version = entry_version_base;
   for (const Command& command : commands) {
+    if (concerns_access_keys(command.body)) return entry_version_access_keys;
+    if (concerns_shards(command.body)) version = entry_version_shards;
     const auto* moved = std::get_if<Moved>(&command.body);
-    if (moved != nullptr && moved->refused != errc::ok) return entry_version_refunds;
+    if (moved != nullptr && moved->refused != errc::ok && version < entry_version_refunds)
+      version = entry_version_refunds;
   }
-  return entry_version_base;
+  return version;
 }
 
 /// A decoded entry: views into `bytes`.

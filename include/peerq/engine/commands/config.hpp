@@ -3,9 +3,11 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/queue_options.hpp"
+#include "peerq/engine/commands/spread_ids.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -21,11 +23,20 @@ struct QueueConfig {
   /// The queue that `options.dead_letter_queue` names, or 0.
   QueueId dead_letter = {};
   bool paused = false;
+  /// Of a spread queue, in the catalog only: the shard of each part. They are distinct and never change.
+  std::vector<ShardId> shards = {};
+  /// Of a spread queue: the first of the queues that were created beside each other.
+  QueueId family = {};
 
   friend bool operator==(const QueueConfig&, const QueueConfig&) = default;
 };
 
-/// The shard on which a queue of this durability lives.
+/// Whether two spread queues are of one family, so that their parts of the same number share a shard.
+inline bool is_beside(const QueueConfig& a, const QueueConfig& b) noexcept {
+  return !a.shards.empty() && a.family == b.family;
+}
+
+/// The shard that the calls for a queue of this durability name. It stores the queue unless that is spread.
 constexpr ShardId shard_of(Durability durability) noexcept {
   switch (durability) {
     case Durability::sync: return data_shard;

@@ -169,7 +169,7 @@ struct MemberInfo {
   MemberRow row;
 };
 
-/// The fields of a user that are safe to show: no password hash.
+/// The fields of a user that are safe to show: no password hash and no secret.
 struct UserSummary {
   std::string name;
   PrincipalId principal;
@@ -177,6 +177,8 @@ struct UserSummary {
   bool has_password = false;
   std::vector<PublicKey> keys;
   std::vector<std::pair<std::string, Rights>> rights;
+  /// The ids of the access keys.
+  std::vector<std::string> access_keys = {};
 };
 
 /// Selects a page of messages. `peek` shows ready messages (S28), and `list` shows every state.

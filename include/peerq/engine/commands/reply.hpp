@@ -125,6 +125,8 @@ struct Effects {
   std::vector<std::string> users;
   /// A membership command succeeded, so the desired membership may have changed.
   bool members = false;
+  /// The shard map has changed.
+  bool shards = false;
   /// Queues that were deleted, whether or not the shard knew them.
   std::vector<QueueId> deleted;
   std::vector<Event> events;
@@ -143,7 +145,7 @@ struct Effects {
     calendars.clear();
     schedules.clear();
     users.clear();
-    members = false;
+    members = shards = false;
     deleted.clear();
     events.clear();
     more_due = reclaims = false;

@@ -51,7 +51,7 @@ struct StoredReply {
     if (!has_config) return;
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) reply.config.emplace();
     detail::layout_config(archive, *reply.config);
-    detail::layout_second_options(archive, reply.config->options);
+    detail::layout_later_fields(archive, *reply.config);
   }
 
  private:

@@ -81,8 +81,8 @@ ShownValue shown(const Enum& value) {
   return {static_cast<std::int64_t>(value), std::string(text_of(value))};
 }
 
-/// Calls `visit(name, value of a, value of b)` for every option except tags, until it returns false. The
-/// order is that of the table in docs/reference.md.
+/// Calls `visit(name, value of a, value of b)` for every option except tags and placement, until it returns
+/// false. The order is that of the table in docs/reference.md.
 template <class Visit>
 void visit_pairs(const QueueOptions& a, const QueueOptions& b, Visit visit) {
 #define PEERQ_FIELD(name, field) \
@@ -161,6 +161,11 @@ inline void check_kind(const QueueOptions& options, OptionsCheck& check) {
   check.require(options.home == 0 || options.durability != Durability::sync, errc::invalid_argument,
                 "home requires durability interval or memory; a sync queue is stored on all peers");
   check.range("partitions", shown(options.partitions), shown(1), shown_number(limits::partitions_max));
+  check.require(options.placement <= QueuePlacement::spread, errc::invalid_argument,
+                "placement must be unset, shared or spread");
+  const bool is_placed = options.placement == QueuePlacement::spread || !options.beside.empty();
+  check.require(!is_placed || options.durability == Durability::sync, errc::invalid_argument,
+                "placement spread and beside require durability sync");
 }
 
 inline void check_sizes(const QueueOptions& options, OptionsCheck& check) {
@@ -309,14 +314,17 @@ inline Error validate(const QueueOptions& options) {
   detail::check_windows(options, check);
   detail::check_tags(options, check);
   if (Error error = check.take(); error.code != errc::ok) return error;
-  if (options.dead_letter_queue.empty()) return {};
-  Error error = validate_name(options.dead_letter_queue);
-  if (error.code != errc::ok) error.detail.insert(0, "dead_letter_queue ");
-  return error;
+  const auto check_name = [](std::string_view field, const std::string& name) {
+    Error error = name.empty() ? Error() : validate_name(name);
+    if (error.code != errc::ok) error.detail.insert(0, std::string(field) + " ");
+    return error;
+  };
+  Error error = check_name("dead_letter_queue", options.dead_letter_queue);
+  return error.code != errc::ok ? error : check_name("beside", options.beside);
 }
 
 /// Describes the first differing option as "name is <value of a>, not <value of b>", or returns an empty
-/// string. Tags are ignored (S6).
+/// string. Tags and placement are ignored (S6).
 inline std::string first_difference(const QueueOptions& a, const QueueOptions& b) {
   std::string out;
   detail::visit_pairs(a, b, [&](std::string_view name, const auto& of_a, const auto& of_b) {
@@ -328,9 +336,11 @@ inline std::string first_difference(const QueueOptions& a, const QueueOptions& b
   return out;
 }
 
-/// Returns `wanted` with the home of the existing queue, unless `wanted` explicitly names a home.
+/// Returns `wanted` with the placement of the existing queue, and with its home unless `wanted` names one.
 inline QueueOptions at_home(const QueueOptions& there, QueueOptions wanted, bool any_home = false) {
   if (any_home || wanted.home == 0) wanted.home = there.home;
+  wanted.placement = there.placement;
+  wanted.beside.clear();
   return wanted;
 }
 

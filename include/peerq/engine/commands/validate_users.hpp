@@ -1,6 +1,7 @@
 #pragma once
-// Validates user names, password hashes and the patterns of grants.
+// Validates user names, password hashes, access keys and the patterns of grants.
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <string>
@@ -69,6 +70,28 @@ inline Error validate(const PutUser& put) {
   }
   if (!put.keys || put.keys->size() <= limits::user_keys_max) return {};
   return out_of_range("the number of a user's keys", put.keys->size(), 0, limits::user_keys_max);
+}
+
+/// An id has no character that separates the parts of a signature's credential.
+/// **Errors** invalid_argument; the detail includes neither the secret nor the id, which may be a misplaced
+/// secret.
+inline Error validate(const AddAccessKey& add) {
+  constexpr std::string_view id_characters =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.@+";
+  if (add.id.empty() || add.id.size() > limits::access_key_id_size_max ||
+      add.id.find_first_not_of(id_characters) != std::string_view::npos) {
+    return {errc::invalid_argument, "the id of an access key must be 1 to " +
+                                        std::to_string(limits::access_key_id_size_max) +
+                                        " letters, digits or characters of -_.@+"};
+  }
+  const auto is_printable = [](char character) { return character > ' ' && character <= '~'; };
+  if (add.secret.empty() || add.secret.size() > limits::access_key_secret_size_max ||
+      !std::all_of(add.secret.begin(), add.secret.end(), is_printable)) {
+    return {errc::invalid_argument, "the secret of an access key must be 1 to " +
+                                        std::to_string(limits::access_key_secret_size_max) +
+                                        " printable ASCII characters without spaces"};
+  }
+  return {};
 }
 
 }  // namespace v1

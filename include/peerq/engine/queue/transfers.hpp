@@ -11,6 +11,7 @@
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/engine/queue/redrives.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
@@ -39,6 +40,8 @@ class Transfers {
     if (before && command.after != 0 && command.after != before->last) {
       return fail(reply, errc::invalid_argument, "a transfer before this one is missing");
     }
+    if (is_second_copy(command))
+      return write_row<TransferRow>(tables_, before.has_value(), chain, TransferRow{command.transfer});
     IncomingMessage incoming{queue->id, command.id, command.priority, std::string(as_text(command.group_id)),
                              {},        {}};
     if (!decode_row(command.note, incoming.note)) return fail(reply, errc::invalid_argument, "a bad note");
@@ -123,6 +126,22 @@ class Transfers {
   }
 
  private:
+  /// A recovery can join spread shards of different ages, and the older one then sends a message again under
+  /// a new number. A shard can store an id only once, because the id is the key of the payload.
+  bool is_second_copy(const Arrive& command) const {
+    if (!(is_spread(command.queue) || is_spread(command.from)) || queues_.epoch().receipt_epoch == 0)
+      return false;
+    const MessageKey key{command.id.incarnation, command.id.sequence};
+    if (const auto row = tables_.template find<MessageRow>(key); row && row->id(key) == command.id)
+      return true;
+    const ForeignRow::Key end{QueueId{~std::uint64_t{0}}, {}};
+    for (ForeignRow::Key from{QueueId{0}, command.id};;) {
+      const auto found = tables_.template first<ForeignRow>(from, end);
+      if (!found || found->key.id == command.id) return found.has_value();
+      from.queue.value = found->key.queue.value + (found->key.id < command.id ? 0 : 1);
+    }
+  }
+
   /// Erases the row but keeps the payload. Returns the source queue, or null if it is deleted.
   QueueContext* erase_moving(const MovingRow::Key& key, const MovingRow& moving) {
     tables_.template erase<MovingRow>(key);

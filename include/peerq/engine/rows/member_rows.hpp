@@ -23,6 +23,8 @@ struct MemberRow {
   bool drained = false;
   /// The peer that is removed once this one has joined; 0 = none.
   PeerId replaces;
+  /// As a learner, it stores replicas of spread shards. A voter always does.
+  bool holds_shards = false;
 
   friend bool operator==(const MemberRow&, const MemberRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -30,6 +32,7 @@ struct MemberRow {
     archive.field(row.votes);
     archive.field(row.drained);
     archive.field(row.replaces);
+    if (archive.more(row.holds_shards)) archive.field(row.holds_shards);
   }
 };
 

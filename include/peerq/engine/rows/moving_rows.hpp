@@ -151,5 +151,11 @@ struct RedriveRow {
   }
 };
 
+/// Whether the redrive has reached neither its limit nor the end of its scan. If it is finished nonetheless,
+/// it was stopped.
+inline bool has_work_left(const RedriveRow& row) noexcept {
+  return row.left != 0 && (row.lane != 0 || row.number < row.ends[0]);
+}
+
 }  // namespace v1
 }  // namespace peerq::engine

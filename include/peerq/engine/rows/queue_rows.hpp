@@ -10,6 +10,7 @@
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/rows/group_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
+#include "peerq/engine/rows/shard_map.hpp"
 
 namespace peerq::engine {
 inline namespace v1 {
@@ -342,14 +343,21 @@ void layout_options(auto& archive, auto& options) {
   layout_tags(archive, options.tags);
 }
 
-/// The fields that the second format added. They must be last in their row.
-void layout_second_options(auto& archive, auto& options) {
+/// The fields that later formats added. They must be last in their row.
+void layout_later_fields(auto& archive, auto& config) {
+  auto& options = config.options;
+  const bool has_shards = !config.shards.empty();
   layout_half(archive, options.rate.per_second_thousandths, 32);
   layout_half(archive, options.group_rate.per_second_thousandths, 32);
   layout_windows(archive, options.windows);
-  if (archive.more(options.deduplication_scope != DeduplicationScope::queue || options.home != 0))
+  if (archive.more(options.deduplication_scope != DeduplicationScope::queue || options.home != 0 ||
+                   has_shards))
     archive.field(options.deduplication_scope);
-  if (archive.more(options.home != 0)) archive.field(options.home);
+  if (archive.more(options.home != 0 || has_shards)) archive.field(options.home);
+  if (!archive.more(has_shards)) return;
+  archive.field(options.placement);
+  archive.field(config.family);
+  layout_list(archive, config.shards);
 }
 
 void layout_config(auto& archive, auto& config) {
@@ -367,8 +375,9 @@ void layout_config_end(auto& archive, auto& config) {
   constexpr std::uint64_t half = 0xffff'ffff;
   const bool needed = options.rate.per_second_thousandths > half ||
                       options.group_rate.per_second_thousandths > half || !options.windows.empty() ||
-                      options.deduplication_scope != DeduplicationScope::queue || options.home != 0;
-  if (archive.more(needed)) layout_second_options(archive, config.options);
+                      options.deduplication_scope != DeduplicationScope::queue || options.home != 0 ||
+                      !config.shards.empty();
+  if (archive.more(needed)) layout_later_fields(archive, config);
 }
 
 }  // namespace detail
@@ -480,6 +489,7 @@ struct CatalogRemovedRow {
   }
 };
 
+/// What the catalog has only once: its counters and the shard map.
 struct CatalogCountersRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::catalog_counters;
@@ -492,15 +502,17 @@ struct CatalogCountersRow {
   std::uint64_t user_count = 0;
   /// The number of `UserRightRow`s.
   std::uint64_t pattern_count = 0;
+  ShardMap shards = {};
 
   friend bool operator==(const CatalogCountersRow&, const CatalogCountersRow&) = default;
   static void layout(auto& archive, auto& row) {
     archive.field(row.next_queue);
     archive.field(row.queue_count);
-    if (!archive.more(row.last_principal.value != 0)) return;
+    if (!archive.more(row.last_principal.value != 0 || row.shards.is_used())) return;
     archive.field(row.last_principal);
     archive.field(row.user_count);
     archive.field(row.pattern_count);
+    if (archive.more(row.shards.is_used())) ShardMap::layout(archive, row.shards);
   }
 };
 

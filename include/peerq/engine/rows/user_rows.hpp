@@ -3,6 +3,7 @@
 
 #include <compare>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <vector>
 
@@ -13,6 +14,15 @@
 
 namespace peerq::engine {
 inline namespace v1 {
+
+/// An access key. Its id is unique among all users.
+struct StoredAccessKey {
+  std::string id;
+  /// Stored as it is, because checking a signature needs it. It must never be shown or logged.
+  std::string secret;
+
+  friend bool operator==(const StoredAccessKey&, const StoredAccessKey&) = default;
+};
 
 /// A user, by name.
 struct UserRow {
@@ -30,6 +40,16 @@ struct UserRow {
   WallTime created;
   /// The number of this user's `UserRightRow`s.
   std::uint32_t patterns = 0;
+  /// Oldest first. A row without any has the layout of the versions that do not know them.
+  std::vector<StoredAccessKey> access_keys;
+
+  /// Returns null if the user has no access key with this id.
+  const StoredAccessKey* find_access_key(std::string_view id) const noexcept {
+    for (const StoredAccessKey& key : access_keys) {
+      if (key.id == id) return &key;
+    }
+    return nullptr;
+  }
 
   friend bool operator==(const UserRow&, const UserRow&) = default;
   static void layout(auto& archive, auto& row) {
@@ -47,6 +67,17 @@ struct UserRow {
     }
     archive.field(row.created);
     archive.field(row.patterns);
+    if (!archive.more(!row.access_keys.empty())) return;
+    auto access_key_count = static_cast<std::uint8_t>(row.access_keys.size());
+    archive.field(access_key_count);
+    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
+      if (access_key_count == 0) archive.refuse();
+      row.access_keys.resize(access_key_count);
+    }
+    for (auto& key : row.access_keys) {
+      archive.text(key.id);
+      archive.text(key.secret);
+    }
   }
 };
 

@@ -1,0 +1,21 @@
+#pragma once
+// The settings for the shards of spread queues. They apply to a whole cluster.
+
+#include <cstdint>
+
+#include "peerq/base/limits.hpp"
+
+namespace peerq {
+
+struct ShardOptions {
+  /// Whether a new `sync` queue whose `placement` is unset is spread.
+  bool spread_by_default = false;
+  /// How many peers store each shard: 3 or 5. A cluster with fewer peers stores it on all of them.
+  std::uint32_t replicas = limits::replicas_default;
+  /// New queues get new shards until the peers have this many replicas on average: 1 to 64.
+  std::uint32_t replicas_per_peer = limits::replicas_per_peer_default;
+
+  friend bool operator==(const ShardOptions&, const ShardOptions&) = default;
+};
+
+}  // namespace peerq

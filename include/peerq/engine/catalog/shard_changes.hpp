@@ -1,0 +1,169 @@
+#pragma once
+// The changes of the shard map: shards for a new queue, and the steps that move replicas.
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/rows/shard_map.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::engine {
+inline namespace v1 {
+
+/// How many replicas a shard should have if `peers` peers can store one.
+constexpr std::size_t replica_target(const ShardOptions& options, std::size_t peers) noexcept {
+  return std::max<std::size_t>(std::min<std::size_t>(options.replicas, peers), 1);
+}
+
+/// Over how many shards new queues are spread.
+constexpr std::size_t shard_target(const ShardOptions& options, std::size_t peers) noexcept {
+  const std::size_t shards = options.replicas_per_peer * peers / replica_target(options, peers);
+  return std::clamp<std::size_t>(shards, 1, limits::shards_max);
+}
+
+/// **Errors** invalid_argument.
+inline Error validate(const ShardOptions& options) {
+  if (options.replicas != 3 && options.replicas != 5)
+    return {errc::invalid_argument,
+            "replicas is " + std::to_string(options.replicas) + ", but must be 3 or 5"};
+  if (options.replicas_per_peer >= 1 && options.replicas_per_peer <= limits::shards_max) return {};
+  return out_of_range("replicas_per_peer", options.replicas_per_peer, 1, limits::shards_max);
+}
+
+namespace detail {
+
+/// Places a new shard on the reachable peers that have the fewest replicas.
+inline void add_shard(ShardMap& map, std::span<const ShardHolder> holders) {
+  const auto count = [&map](auto has) { return std::ranges::count_if(map.shards, has); };
+  const auto by_replicas = [&](const ShardHolder& holder) {
+    return std::pair(!holder.is_reachable, count([&](const auto& one) { return one.on(holder.peer); }));
+  };
+  const auto by_leaders = [&](const ShardHolder& holder) {
+    return std::pair(!holder.is_reachable, count([&](const auto& one) { return one.leader == holder.peer; }));
+  };
+  // The rotation breaks ties differently each time, so that the same peers do not always share their shards.
+  std::vector<ShardHolder> chosen(holders.begin(), holders.end());
+  std::ranges::rotate(chosen,
+                      chosen.begin() + static_cast<std::ptrdiff_t>(map.shards.size() % chosen.size()));
+  std::ranges::stable_sort(chosen, {}, by_replicas);
+  chosen.resize(replica_target(map.options, chosen.size()));
+
+  ShardPlace shard{.id = ShardId(++map.last_shard.value)};
+  shard.leader = std::ranges::min_element(chosen, {}, by_leaders)->peer;
+  for (const ShardHolder& holder : chosen)
+    shard.replicas.push_back({.id = ReplicaId(++map.last_replica.value), .peer = holder.peer});
+  shard.founders = shard.replicas;
+  map.shards.push_back(std::move(shard));
+}
+
+inline Error impossible_step(const ShardPlace& shard) {
+  return {errc::invalid_argument, "this step does not fit shard " + std::to_string(shard.id.value)};
+}
+
+inline Error begin_move(const ChangeShards& change, ShardPlace& shard, ReplicaId& last_replica) {
+  const auto source = std::ranges::find(shard.replicas, change.replica, &ReplicaPlace::id);
+  const bool has_source = source != shard.replicas.end() && source->stays();
+  const ReplicaPlace* const occupant = shard.on(change.peer);
+  const bool is_free = occupant == nullptr || (occupant->id == change.replica && occupant->is_lost);
+  const bool fits = change.peer != PeerId()
+                        ? shard.replicas.size() < limits::peers_max
+                        : has_source && std::ranges::count_if(shard.replicas, &ReplicaPlace::stays) > 1;
+  if (has_source != (change.replica != ReplicaId()) || !is_free || !fits) return impossible_step(shard);
+  if (has_source) source->stage = ReplicaStage::leaving;
+  if (change.peer != PeerId())
+    shard.replicas.push_back({ReplicaId(++last_replica.value), change.peer, ReplicaStage::joining});
+  return {};
+}
+
+inline void finish_move(ShardPlace& shard) {
+  std::erase_if(shard.replicas, [](const ReplicaPlace& replica) { return !replica.stays(); });
+  for (ReplicaPlace& replica : shard.replicas) replica.stage = ReplicaStage::member;
+  if (shard.on(shard.leader) == nullptr) shard.leader = shard.replicas.front().peer;
+}
+
+inline Error keep_replica(ReplicaId id, ShardPlace& shard) {
+  const auto replica = std::ranges::find(shard.replicas, id, &ReplicaPlace::id);
+  if (replica == shard.replicas.end() || shard.on(replica->peer) != &*replica) return impossible_step(shard);
+  replica->stage = ReplicaStage::member;
+  return {};
+}
+
+inline Error gather_shards(const ChangeShards& change, ShardMap& map) {
+  if (change.replica <= map.last_replica || change.peer == PeerId())
+    return {errc::invalid_argument, "gathering the shards needs a peer and new replica ids"};
+  map.last_replica = ReplicaId(change.replica.value - 1);
+  for (ShardPlace& shard : map.shards) {
+    shard.replicas = {{.id = ReplicaId(++map.last_replica.value), .peer = change.peer}};
+    shard.founders = shard.replicas;
+    shard.leader = change.peer;
+    ++shard.version;
+  }
+  return {};
+}
+
+}  // namespace detail
+
+/// Chooses distinct shards for the parts of a new queue: new ones while there are fewer than `shard_target`,
+/// and otherwise those with the fewest queues. Returns at most `parts`. `holders` must not be empty.
+inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
+                                          std::size_t parts) {
+  const std::size_t target = shard_target(map.options, holders.size());
+  parts = std::min(parts, target);
+  const auto empty = static_cast<std::size_t>(std::ranges::count(map.shards, 0U, &ShardPlace::queues));
+  for (std::size_t free = empty; free < parts && map.shards.size() < target; ++free)
+    detail::add_shard(map, holders);
+  std::vector<const ShardPlace*> open;
+  for (const ShardPlace& shard : std::span(map.shards).first(std::min(target, map.shards.size())))
+    open.push_back(&shard);
+  std::ranges::stable_sort(open, {}, &ShardPlace::queues);
+  std::vector<ShardId> chosen;
+  for (const ShardPlace* shard : std::span(open).first(parts)) chosen.push_back(shard->id);
+  if (PEERQ_PLANTED(parts_share_shard)) chosen.back() = chosen.front();
+  return chosen;
+}
+
+/// Applies the change to `map`, which stays unchanged on an error.
+/// **Errors** invalid_argument; in_use: the shard has changed since the step was planned.
+inline Error apply_change(const ChangeShards& change, ShardMap& map) {
+  if (change.verb == ShardVerb::configure) {
+    Error error = validate(change.options);
+    if (error.code == errc::ok) map.options = change.options;
+    return error;
+  }
+  if (change.verb == ShardVerb::gather) return detail::gather_shards(change, map);
+  ShardPlace* const shard = map.find(change.shard);
+  const bool is_current =
+      shard != nullptr && (change.verb == ShardVerb::lose || change.version == shard->version);
+  if (!is_current || (change.verb == ShardVerb::retire && shard->queues != 0))
+    return {errc::in_use, "shard " + std::to_string(change.shard.value) + " has changed meanwhile"};
+  Error error;
+  switch (change.verb) {
+    case ShardVerb::move: error = detail::begin_move(change, *shard, map.last_replica); break;
+    case ShardVerb::finish: detail::finish_move(*shard); break;
+    case ShardVerb::keep: error = detail::keep_replica(change.replica, *shard); break;
+    case ShardVerb::lead:
+      if (shard->on(change.peer) == nullptr) return detail::impossible_step(*shard);
+      shard->leader = change.peer;
+      break;
+    case ShardVerb::lose:
+      for (ReplicaPlace& replica : shard->replicas)
+        replica.is_lost = replica.is_lost || replica.id == change.replica;
+      break;
+    case ShardVerb::retire:
+      std::erase_if(map.shards, [&](const ShardPlace& one) { return one.id == change.shard; });
+      return {};
+    case ShardVerb::configure:
+    case ShardVerb::gather: break;
+  }
+  if (error.code == errc::ok) ++shard->version;
+  return error;
+}
+
+}  // namespace v1
+}  // namespace peerq::engine

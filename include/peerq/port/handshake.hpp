@@ -1,0 +1,83 @@
+#pragma once
+// The first messages of a connection: Hello, Greeting, Login, then Welcome or Refusal. See protocol.hpp.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "peerq/base/errc.hpp"
+#include "peerq/base/ids.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/base/time.hpp"
+#include "peerq/port/membership.hpp"
+
+namespace peerq::port {
+
+/// The protocol versions that this library supports.
+inline constexpr std::uint16_t protocol_version_min = 1;
+inline constexpr std::uint16_t protocol_version_max = 1;
+/// Feature bit: the server checks `Call::expected_version` and `Call::repeated`. Others would ignore them.
+inline constexpr std::uint64_t feature_guarded_calls = 1;
+/// Feature bit: the server knows spread queues. Others would ignore `QueueOptions::placement`.
+inline constexpr std::uint64_t feature_shards = 2;
+/// Feature bit: the server knows access keys. Others would drop the connection.
+inline constexpr std::uint64_t feature_access_keys = 4;
+/// The features of this version.
+inline constexpr std::uint64_t features_supported =
+    feature_guarded_calls | feature_shards | feature_access_keys;
+
+using Nonce = std::array<std::byte, 32>;
+
+/// The client's first frame.
+struct Hello {
+  std::uint16_t version_min = protocol_version_min;
+  std::uint16_t version_max = protocol_version_max;
+  std::uint64_t features = 0;        ///< supported by the client; the greeting has the common ones
+  std::optional<ClusterId> cluster;  ///< the cluster that the client requires; unset = any
+  Nonce nonce{};
+};
+
+/// The server's first frame.
+struct Greeting {
+  /// The version that both sides use from now on.
+  std::uint16_t version = protocol_version_max;
+  std::uint64_t features = 0;
+  ClusterId cluster;
+  PeerId peer;
+  Nonce nonce{};
+};
+
+enum class LoginMethod : std::uint8_t {
+  none,      ///< relies on the identity that the transport has verified
+  password,  ///< `proof` is the password
+  key,       ///< `proof` is an Ed25519 signature over both hellos and the channel
+  peer       ///< a cluster member; `proof` is a signature with the cluster key, if required
+};
+
+struct Login {
+  LoginMethod method = LoginMethod::none;
+  std::string user;
+  std::string proof;
+  /// Set only with `LoginMethod::peer`.
+  PeerId peer = {};
+};
+
+struct Welcome {
+  PrincipalId principal;
+  /// The server's monotonic clock; see `Pong`.
+  SteadyTime now;
+  /// Sent only to a peer: the server's own proof, and the cluster members that the server knows.
+  std::string proof = {};
+  std::vector<Server> peers = {};
+  LogIndex peers_as_of = {};  ///< the log entry that lists `peers`
+};
+
+/// The last frame before the connection ends.
+struct Refusal {
+  Error error;
+};
+
+}  // namespace peerq::port

@@ -1,0 +1,83 @@
+// NodeAccess: credentials, rights, and handles that act as a user.
+
+#include "peerq/node_access.hpp"
+
+#include <memory>
+#include <string>
+
+#include "api/acting_user.hpp"
+#include "api/node_state.hpp"
+#include "security/credentials.hpp"
+
+namespace peerq {
+
+namespace {
+
+using KnownUsers = std::shared_ptr<const port::Permissions>;
+
+/// Returns this peer's copy of the users, if logins can be checked against it.
+Result<KnownUsers> known_users(const detail::NodeState& state) {
+  if (state.forked()) return errc::forked;
+  if (state.ended()) return errc::closed;
+  if (state.core().is_outsider()) return detail::not_a_member();
+  KnownUsers users = state.core().permissions();
+  if (users->are_known()) return users;
+  return Error(errc::no_quorum, "this peer cannot check users until it has caught up with a leader");
+}
+
+/// A peer that is behind may not know of a new user, password or key, so its rejection is not final.
+Error no_match(const port::Permissions& users, errc rejection) {
+  if (users.freshness() == port::Freshness::current) return rejection;
+  return {errc::no_quorum, "there is no match among this peer's users, which may be out of date"};
+}
+
+UserIdentity identity_of_user(const port::User& user) {
+  return {.id = user.principal().value, .name = user.name(), .administrator = user.administrator()};
+}
+
+}  // namespace
+
+NodeAccess::NodeAccess(const Node& node) : state_(detail::Access::state(node)) {}
+
+UserHandle NodeAccess::as(const UserIdentity& user) const {
+  return detail::Access::user_handle(std::make_shared<detail::NodeState>(state_, PrincipalId(user.id)));
+}
+
+Result<UserIdentity> NodeAccess::find_user(std::uint64_t id) const {
+  if (id == 0 && !state_->forked() && !state_->ended()) return UserIdentity{.id = 0, .administrator = true};
+  const auto users = known_users(*state_);
+  if (!users) return users.error();
+  const auto user = (*users)->find(PrincipalId(id));
+  if (user == nullptr) return no_match(**users, errc::user_not_found);
+  return identity_of_user(*user);
+}
+
+Rights NodeAccess::rights(const UserIdentity& user, std::string_view queue) const {
+  if (user.id == 0) return Rights::all();
+  const auto users = known_users(*state_);
+  return users ? (*users)->rights(PrincipalId(user.id), queue) : Rights();
+}
+
+Result<AccessKeyOwner> NodeAccess::find_access_key(std::string_view id) const {
+  const auto users = known_users(*state_);
+  if (!users) return users.error();
+  const auto key = (*users)->find_access_key(id);
+  if (!key) return no_match(**users, errc::auth_failed);
+  return AccessKeyOwner{.user = identity_of_user(*key->user), .secret = std::string(key->secret)};
+}
+
+Result<UserIdentity> NodeAccess::check_password(std::string_view user, std::string_view password) const {
+  const auto users = known_users(*state_);
+  if (!users) return users.error();
+  const auto found = (*users)->find(user);
+  const std::string hash = found != nullptr ? found->info().row.password : std::string();
+  const bool matches = security::make_credentials()->is_password(port::Secret(password), hash);
+  if (!matches || found == nullptr) return no_match(**users, errc::auth_failed);
+  return identity_of_user(*found);
+}
+
+void NodeAccess::log(LogLevel level, std::string_view line) const noexcept {
+  if (!state_->forked() && !state_->ended()) state_->core().observer().log(level, line);
+}
+
+}  // namespace peerq

@@ -1,0 +1,186 @@
+#include "api/admin/stored_shards.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "api/admin/new_epoch.hpp"
+#include "cluster/replica_manager.hpp"
+#include "peerq/engine/catalog/shard_changes.hpp"
+#include "replication/configuration.hpp"
+#include "security/system_entropy.hpp"
+#include "storage/bootstrap_id.hpp"
+#include "storage/closed_store.hpp"
+#include "storage/data_directory.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/open_store.hpp"
+#include "storage/shards/replica_directories.hpp"
+#include "storage/shards/stored_catalog.hpp"
+#include "wire/codec.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+Result<void> create_empty_replica(const std::string& path, const port::Identity& identity,
+                                  const port::Server& self) {
+  storage::SystemFileSystem file_system;
+  Observer silent;
+  const auto store = storage::open_store({.directory = path,
+                                          .memory_budget = limits::memory_budget_min,
+                                          .initial_configuration = replication::encode_configuration({self}),
+                                          .identity = identity,
+                                          .has_only_data = true},
+                                         file_system, *security::make_system_entropy(), silent);
+  return store ? Result<void>() : store.error();
+}
+
+/// Verifies the replica, and gives it its new identity and epoch in one commit. Returns its size.
+Result<std::uint64_t> renew_replica(storage::ClosedStoreOptions options, const port::Identity& identity,
+                                    const port::Server& self) {
+  storage::SystemFileSystem file_system;
+  storage::DiskSpace space{{}, file_system};
+  auto lock = storage::DirectoryLock::take(options.directory);
+  if (!lock) return std::move(lock).error();
+  if (auto allocated = storage::DataDirectory(options.directory).allocate_lock_files(); !allocated)
+    return std::move(allocated).error();
+  options.keep_alive = std::move(*lock);
+  const auto store = storage::open_closed_store(std::move(options), space);
+  if (!store) return store.error();
+  const auto writes = replica_epoch_writes(store->found, *store->log, self);
+  if (!writes) return writes.error();
+  storage::DirectoryIdentity now = *store->found.identity;
+  now.identity = identity;
+  if (auto written = store->log->commit(*writes, now); !written) return std::move(written).error();
+  return store->found.bytes();
+}
+
+}  // namespace
+
+Result<StoredShards> StoredShards::read_catalog(const std::string& directory) {
+  auto catalog = storage::read_stored_catalog(directory, *wire::make_codec()->make_decoder());
+  if (!catalog) return std::move(catalog).error();
+  StoredShards out;
+  out.directory_ = directory;
+  out.identity_ = catalog->identity;
+  out.map_ = std::move(catalog->map);
+  out.last_replica_ = out.map_.last_replica;
+  for (const engine::ShardPlace& place : out.map_.shards)
+    out.shards_.push_back({place.id, std::move(catalog->queues[place.id])});
+  return out;
+}
+
+Result<StoredShards> StoredShards::read(const std::string& directory) {
+  auto out = read_catalog(directory);
+  if (!out) return out;
+  const auto listing = storage::list_replicas(directory);
+  if (!listing) return listing.error();
+  for (const auto* names : {&listing->present, &listing->registered}) {
+    for (const port::ReplicaName name : *names)
+      out->last_replica_ = std::max(out->last_replica_, name.replica);
+  }
+  for (Shard& shard : out->shards_) {
+    if (auto chosen = out->choose_replica(shard, listing->present); !chosen) return std::move(chosen).error();
+  }
+  return out;
+}
+
+std::string StoredShards::path_of(port::ReplicaName name) const {
+  return directory_ + '/' + storage::replica_path(name);
+}
+
+/// The first queue id identifies the data, because a restore or a recovery changes the cluster id.
+Result<void> StoredShards::choose_replica(Shard& shard, const std::vector<port::ReplicaName>& present) const {
+  std::tuple<bool, Term, LogIndex> best;
+  for (const port::ReplicaName name : present) {
+    if (name.shard != shard.id || !storage::is_data_directory(path_of(name))) continue;
+    const auto found = storage::inspect_store(path_of(name), {.damages_max = 1});
+    if (!found) return found.error();
+    if (found->damages.count() != 0)
+      return Error(errc::corrupt, path_of(name) + ": " + found->damages.first().front().what);
+    if (!found->identity || found->identity->identity.first_queue != identity_.first_queue)
+      return Error(errc::corrupt, path_of(name) + " belongs to another cluster");
+    const port::ShardLogState& log = found->shard[data_shard.value].log;
+    const engine::ReplicaPlace* const place = map_.find(shard.id)->find(name.replica);
+    const bool is_member =
+        place != nullptr ? place->stage != engine::ReplicaStage::joining : name.replica > map_.last_replica;
+    const std::tuple rank(is_member && log.last > LogIndex(1), log.last_term, log.last);
+    if (shard.replica && rank < best) continue;
+    best = rank;
+    shard.replica = name.replica;
+    shard.is_complete = std::get<0>(rank);
+  }
+  return {};
+}
+
+std::vector<MissingShard> StoredShards::missing() const {
+  std::vector<MissingShard> out;
+  for (const Shard& shard : shards_) {
+    if (!shard.is_complete) out.push_back({shard.id.value, shard.queues});
+  }
+  return out;
+}
+
+std::vector<MissingShard> StoredShards::missing_from(const std::vector<port::ReplicaName>& names) const {
+  std::vector<MissingShard> out;
+  for (const Shard& shard : shards_) {
+    if (std::ranges::count(names, shard.id, &port::ReplicaName::shard) == 0)
+      out.push_back({shard.id.value, shard.queues});
+  }
+  return out;
+}
+
+Result<std::optional<engine::ChangeShards>> StoredShards::gather(ClusterId cluster, port::Look look) {
+  if (shards_.empty()) return std::optional<engine::ChangeShards>();
+  const engine::ChangeShards change{.verb = engine::ShardVerb::gather,
+                                    .replica = ReplicaId(last_replica_.value + 1),
+                                    .peer = identity_.peer};
+  if (Error error = engine::apply_change(change, map_); error != errc::ok) return error;
+  std::uint64_t verified = 0;
+  const auto report = [&](std::uint64_t done, std::uint64_t) {
+    return look ? look(verified + done, 0) : Result<void>();
+  };
+  for (Shard& shard : shards_) {
+    const auto& replicas = map_.find(shard.id)->replicas;
+    const port::ReplicaName name{shard.id, replicas.front().id};
+    const port::ReplicaName former{shard.id, shard.replica.value_or(name.replica)};
+    const port::Server self = node::servers_of(replicas).front();
+    port::Identity identity = identity_;
+    identity.cluster = cluster;
+    identity.peer = self.id;
+    if (auto made = shard.replica ? Result<void>() : create_empty_replica(path_of(name), identity, self);
+        !made)
+      return std::move(made).error();
+    const auto bytes =
+        renew_replica({.directory = path_of(former), .name = storage::replica_path(former), .look = report},
+                      identity, self);
+    if (!bytes) return bytes.error();
+    verified += *bytes;
+    if (auto renamed = storage::rename_replica(directory_, former, name); !renamed)
+      return std::move(renamed).error();
+    shard.replica = name.replica;
+  }
+  return std::optional(change);
+}
+
+Result<void> StoredShards::register_gathered() const {
+  std::vector<port::ReplicaName> names;
+  for (const Shard& shard : shards_) names.push_back({shard.id, *shard.replica});
+  return names.empty() ? Result<void>() : storage::register_replicas(directory_, names);
+}
+
+std::string text_of(const std::vector<MissingShard>& shards) {
+  std::vector<std::string> parts;
+  for (const MissingShard& shard : shards) {
+    const char* const noun = shard.queues.empty()       ? "no queues"
+                             : shard.queues.size() == 1 ? "queue "
+                                                        : "queues ";
+    parts.push_back(fmt::format("shard {} ({}{})", shard.id, noun, fmt::join(shard.queues, ", ")));
+  }
+  return fmt::format("{}", fmt::join(parts, " and "));
+}
+
+}  // namespace peerq::detail

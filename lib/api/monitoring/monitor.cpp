@@ -1,0 +1,146 @@
+#include "api/monitoring/monitor.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include "api/deadline.hpp"
+#include "api/node_state.hpp"
+#include "node/monitoring/meters.hpp"
+#include "peerq/node_access.hpp"
+
+namespace peerq {
+namespace detail {
+namespace {
+
+static_assert(LatencyHistogram::bounds_us == node::LatencyMeter::bounds_us);
+
+LatencyHistogram histogram_of(const node::LatencyMeter& meter) {
+  LatencyHistogram out;
+  for (std::size_t i = 0; i < out.buckets.size(); ++i) {
+    out.buckets[i] = meter.buckets[i].load(std::memory_order_relaxed);
+    out.count += out.buckets[i];
+  }
+  out.sum = Microseconds(static_cast<std::int64_t>(meter.sum_us.load(std::memory_order_relaxed)));
+  return out;
+}
+
+void add_user_metrics(const node::Meters& meters, const port::Permissions& permissions, std::size_t max_users,
+                      Metrics& out) {
+  for (const auto& [principal, meter] : meters.users()) {
+    const UsageMetrics usage{meter->requests.load(), meter->bytes_in.load(), meter->bytes_out.load()};
+    out.usage.requests += usage.requests;
+    out.usage.bytes_in += usage.bytes_in;
+    out.usage.bytes_out += usage.bytes_out;
+    const auto user = permissions.find(principal);
+    if (usage.requests == 0 || (user == nullptr && principal != PrincipalId())) continue;
+    out.users.push_back({principal.value, user != nullptr ? user->name() : std::string(), usage});
+  }
+  if (out.users.size() > max_users) {
+    std::ranges::sort(out.users, [](const UserMetrics& a, const UserMetrics& b) {
+      return std::pair(b.usage.requests, a.id) < std::pair(a.usage.requests, b.id);
+    });
+    out.users_omitted = out.users.size() - max_users;
+    out.users.resize(max_users);
+  }
+  std::ranges::sort(out.users, {}, &UserMetrics::name);
+}
+
+Result<void> add_shard_metrics(const ShardProbe& probe, Metrics& out) {
+  auto reading = probe.read_shard();
+  if (!reading) return std::move(reading).error();
+  out.shards.push_back(std::move(reading->shard));
+  const port::StoreUsage& usage = reading->usage;
+  out.disk.used_bytes += usage.log_bytes + usage.state_bytes;
+  out.disk.send_room_bytes = std::min(out.disk.send_room_bytes, usage.send_room);
+  return {};
+}
+
+Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options) {
+  if (state.forked()) return errc::forked;
+  if (state.ended()) return errc::closed;
+  return state.monitor()->collect(options,
+                                  deadline_after(state.core().clock().steady(), state.call_timeout()));
+}
+
+/// The reasons are shown without a login, so they name no paths or addresses.
+Readiness readiness_of_node(const NodeState& state) {
+  using node::Health;
+  if (state.forked()) return {.reason = "the node belongs to the parent of this process"};
+  const auto not_ready = [](const char* reason) { return Readiness{.alive = true, .reason = reason}; };
+  const Health health = state.ended() ? Health::closed : state.monitor()->health();
+  switch (health) {
+    case Health::closed: return {.reason = "the node is closed"};
+    case Health::failed: return {.reason = "the node has stopped because a write to the disk failed"};
+    case Health::shard_stopped: return not_ready("a shard has stopped; the log says why");
+    case Health::disk_full: return not_ready("no disk space: the disk or max_disk_bytes is full");
+    case Health::disk_stalled: return not_ready("a write to the disk has taken more than 10 s");
+    case Health::no_quorum:
+    case Health::good: break;
+  }
+  if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");
+  if (health == Health::no_quorum || !state.core().reaches_leader())
+    return not_ready("no quorum: this peer is not in contact with a leader");
+  return {.alive = true, .ready = true};
+}
+
+}  // namespace
+
+std::vector<std::shared_ptr<node::LocalNode>> NodeMonitor::replicas() const {
+  return parts_.replicas ? parts_.replicas() : std::vector<std::shared_ptr<node::LocalNode>>();
+}
+
+Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime deadline) {
+  const auto& root = parts_.root;
+  Metrics out;
+  out.disk.send_room_bytes = port::StoreUsage().send_room;
+  for (const ShardId shard : {catalog_shard, data_shard}) {
+    if (auto added = add_shard_metrics({root, shard, root, deadline}, out); !added) return added.error();
+  }
+  std::vector<ShardProbe> queue_shards;
+  for (const ShardId shard : {data_shard, interval_shard, memory_shard})
+    queue_shards.push_back({root, shard, root, deadline});
+  for (const auto& replica : replicas()) {
+    const ShardProbe probe{replica, data_shard, root, deadline};
+    const auto added = add_shard_metrics(probe, out);
+    if (added.error() == errc::closed) continue;  // it has moved to another peer
+    if (!added) return added.error();
+    queue_shards.push_back(probe);
+  }
+  const auto catalog = root->board()->get(catalog_shard)->catalog;
+  {
+    const std::lock_guard lock(mutex_);
+    const auto surveyed =
+        survey_.run(queue_shards, *catalog, root->clock().steady(), options.max_queues, out);
+    if (!surveyed) return surveyed.error();
+  }
+  const node::Meters& meters = *root->environment().meters;
+  add_user_metrics(meters, *catalog->permissions, options.max_users, out);
+  out.send_latency = histogram_of(meters.send_latency);
+  out.failed_sends = meters.failed_sends.load();
+  out.commit_latency = histogram_of(meters.commit_latency);
+  out.memory.waiting_bytes = parts_.waiting_bytes->load();
+  if (parts_.measure_host) parts_.measure_host(out);
+  return out;
+}
+
+node::Health NodeMonitor::health() const {
+  node::Health gravest = parts_.root->check_health();
+  for (const auto& replica : replicas()) gravest = std::max(gravest, replica->check_health());
+  return gravest;
+}
+
+}  // namespace detail
+
+Result<Metrics> Node::metrics(const MetricsOptions& options) const {
+  return detail::metrics_of_node(*state_, options);
+}
+
+Readiness Node::readiness() const { return detail::readiness_of_node(*state_); }
+
+Result<Metrics> NodeAccess::metrics(const MetricsOptions& options) const {
+  return detail::metrics_of_node(*state_, options);
+}
+
+Readiness NodeAccess::readiness() const { return detail::readiness_of_node(*state_); }
+
+}  // namespace peerq

@@ -1,0 +1,42 @@
+#pragma once
+// Collects the metrics and the readiness of a peer from its root and its replicas of spread shards.
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "api/monitoring/queue_survey.hpp"
+
+namespace peerq::detail {
+
+struct MonitorDependencies {
+  std::shared_ptr<node::LocalNode> root;
+  /// Returns the running replicas; null if the node cannot have any.
+  std::function<std::vector<std::shared_ptr<node::LocalNode>>()> replicas = nullptr;
+  /// See `NodeDependencies::measure_host`.
+  std::function<void(Metrics&)> measure_host = nullptr;
+  node::SharedTotal waiting_bytes = nullptr;
+};
+
+/// **Thread** any.
+class NodeMonitor {
+ public:
+  explicit NodeMonitor(MonitorDependencies parts) noexcept : parts_(std::move(parts)) {}
+
+  /// **Errors** closed, timeout.
+  Result<Metrics> collect(const MetricsOptions& options, SteadyTime deadline);
+  /// Never blocks.
+  node::Health health() const;
+
+ private:
+  std::vector<std::shared_ptr<node::LocalNode>> replicas() const;
+
+  const MonitorDependencies parts_;
+  /// Held while `survey_` runs.
+  std::mutex mutex_;
+  QueueSurvey survey_;
+};
+
+}  // namespace peerq::detail

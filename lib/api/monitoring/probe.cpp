@@ -1,0 +1,109 @@
+#include "api/monitoring/probe.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <type_traits>
+#include <utility>
+
+#include "api/node_state.hpp"
+#include "shard/shard_runner.hpp"
+
+namespace peerq::detail {
+namespace {
+
+/// Runs `read` on the shard's strand and waits for its result. `read` may outlive the call.
+template <class Read, class Value = std::invoke_result_t<Read, node::ShardRunner&>>
+Result<Value> read_on_strand(const ShardProbe& probe, Read read) {
+  struct Slot {
+    std::optional<Value> value;
+    std::atomic<std::uint32_t> is_done{0};
+  };
+  const auto slot = std::make_shared<Slot>();
+  // The slot is done when the function releases it: after it has run, or when a closed node destroys it.
+  const auto finish = [slot, executor = std::weak_ptr(probe.root->environment().executor)](Slot*) {
+    slot->is_done.store(1, std::memory_order_release);
+    if (const auto alive = executor.lock()) alive->wake(slot->is_done);
+  };
+  probe.node->visit(probe.shard, [open = std::shared_ptr<Slot>(slot.get(), finish),
+                                  read = std::move(read)](node::ShardRunner& runner) mutable {
+    open->value = read(runner);
+    open.reset();
+  });
+  while (slot->is_done.load(std::memory_order_acquire) == 0) {
+    if (probe.root->clock().steady() >= probe.deadline) return errc::timeout;
+    probe.root->executor().wait(slot->is_done, 0, probe.deadline);
+  }
+  if (!slot->value) return errc::closed;
+  return std::move(*slot->value);
+}
+
+/// The members of a spread shard are replicas.
+PeerId peer_of_member(const node::ShardRunner& runner, PeerId member) {
+  if (!runner.services.context.is_spread()) return member;
+  const engine::ShardPlace* const place = runner.view.place();
+  const auto* const replica = place != nullptr ? place->find(ReplicaId(member.value)) : nullptr;
+  return replica != nullptr ? replica->peer : PeerId();
+}
+
+void add_raft_figures(const node::ShardRunner& runner, ShardMetrics& out) {
+  const node::Context& context = runner.services.context;
+  const node::Replica& replica = runner.replica;
+  const port::Consensus& group = *replica.group;
+  const node::ShardStatus& status = runner.view[replica.id];
+  const PeerId leader = node::live_leader(status, context.self, context.now, context.election_timeout);
+  out.leader = peer_of_member(runner, leader).value;
+  out.is_leader = leader == context.self;
+  out.term = group.term().value;
+  out.elections = status.elections;
+  LogIndex last = group.last();
+  if (const node::PeerReport* const report = replica.raft.peers.report_of(leader);
+      !out.is_leader && report != nullptr)
+    last = std::max(last, report->status.last);
+  out.lag = last.value - std::min(last.value, out.applied);
+  if (!replica.is_raft_leader()) return;
+  for (const port::Server& member : group.members()) {
+    if (member.id == context.self) continue;
+    out.follower_lag = std::max(out.follower_lag, last.value - std::min(last, group.match(member.id)).value);
+  }
+}
+
+ShardReading reading_of(const node::ShardRunner& runner) {
+  const node::Context& context = runner.services.context;
+  const node::Replica& replica = runner.replica;
+  ShardReading out;
+  out.shard.name = replica.name;
+  out.shard.is_stopped = replica.is_stopped();
+  out.shard.applied = replica.machine->applied().value;
+  if (replica.id == data_shard) out.usage = context.store->usage();
+  if (replica.group != nullptr) {
+    add_raft_figures(runner, out.shard);
+  } else if (!replica.is_stopped()) {
+    out.shard.leader = peer_of_member(runner, context.self).value;
+    out.shard.is_leader = true;
+    out.shard.lag = replica.log.entries().size();
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<ShardReading> ShardProbe::read_shard() const { return read_on_strand(*this, &reading_of); }
+
+Result<std::vector<std::optional<QueueMetrics>>> ShardProbe::read_queues(std::vector<QueueId> ids) const {
+  return read_on_strand(*this, [ids = std::move(ids)](node::ShardRunner& runner) {
+    std::vector<std::optional<QueueMetrics>> out(ids.size());
+    node::Replica& replica = runner.replica;
+    if (replica.is_stopped()) return out;
+    const Stamps now = replica.stamper->peek();
+    for (std::size_t i = 0; i < ids.size(); ++i) {
+      const auto facts = replica.queues->facts(ids[i], now);
+      if (!facts) continue;
+      out[i] = QueueMetrics{.partition = engine::part_of(ids[i]),
+                            .is_leader = replica.serves,
+                            .statistics = statistics_of(*facts, now.wall)};
+    }
+    return out;
+  });
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,155 @@
+#include "api/monitoring/queue_survey.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cmath>
+#include <tuple>
+#include <utility>
+
+namespace peerq::detail {
+namespace {
+
+/// How many queues a run reads besides those that it reports.
+constexpr std::size_t surveyed_per_run = 4'096;
+/// How many queues are read in one step of a shard. Requests are served in between.
+constexpr std::size_t surveyed_per_step = 64;
+constexpr std::size_t remembered_reports_max = 8;
+constexpr std::chrono::duration<double> peak_half_life = std::chrono::minutes(5);
+
+double decayed_peak(double peak, std::chrono::nanoseconds age) {
+  return peak < 0.01 ? 0 : peak * std::exp2(-(age / peak_half_life));
+}
+
+/// Keeps the `count` lowest items, in no particular order.
+template <class Item, class Projection>
+void keep_lowest(std::vector<Item>& items, std::size_t count, Projection key) {
+  if (items.size() <= count) return;
+  std::ranges::nth_element(items, items.begin() + static_cast<std::ptrdiff_t>(count), {}, key);
+  items.resize(count);
+}
+
+}  // namespace
+
+Result<void> QueueSurvey::run(std::span<const ShardProbe> shards, const node::CatalogView& catalog,
+                              SteadyTime now, std::size_t max_queues, Metrics& out) {
+  ++run_;
+  list_queues(shards, catalog);
+  if (reported_.size() > remembered_reports_max) reported_.clear();
+  std::vector<QueueId>& reported = reported_[max_queues];
+  Records due = longest_unread();
+  for (const QueueId id : reported) {
+    const auto found = std::ranges::lower_bound(records_, id, {}, &Record::id);
+    if (found != records_.end() && found->id == id) due.push_back(&*found);
+  }
+  Readings readings;
+  if (auto done = read(std::move(due), shards, now, readings); !done) return done;
+  const Records chosen = highest_ranked(reported, now, max_queues);
+  if (auto done = read(chosen, shards, now, readings); !done) return done;
+
+  reported.clear();
+  for (const Record* record : chosen) {
+    const auto reading = readings.find(record->id);
+    if (reading == readings.end()) continue;
+    reported.push_back(record->id);
+    reading->second.name = catalog.queues.find(engine::queue_of(record->id))->name;
+    out.queues.push_back(std::move(reading->second));
+  }
+  std::ranges::sort(reported);
+  std::ranges::sort(out.queues, {},
+                    [](const QueueMetrics& one) { return std::tie(one.name, one.partition); });
+  out.totals = totals();
+  out.queues_omitted = records_.size() - out.queues.size();
+  return {};
+}
+
+/// Adds the records of new queues, and drops those of queues that are gone.
+void QueueSurvey::list_queues(std::span<const ShardProbe> shards, const node::CatalogView& catalog) {
+  std::vector<std::pair<QueueId, std::size_t>> stored;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    shards[i].node->board()->get(shards[i].shard)->queues.visit_keys([&](QueueId id) {
+      const node::QueuePlace* const place = catalog.queues.find(engine::queue_of(id));
+      if (place != nullptr && !place->name.starts_with("_sys.")) stored.emplace_back(id, i);
+    });
+  }
+  std::ranges::sort(stored);
+  const std::vector<Record> former = std::exchange(records_, {});
+  records_.reserve(stored.size());
+  auto known = former.begin();
+  for (const auto& [id, shard] : stored) {
+    while (known != former.end() && known->id < id) ++known;
+    records_.push_back(known != former.end() && known->id == id ? *known : Record{.id = id});
+    records_.back().shard = shard;
+  }
+}
+
+QueueSurvey::Records QueueSurvey::longest_unread() {
+  Records out;
+  out.reserve(records_.size());
+  for (Record& record : records_) out.push_back(&record);
+  keep_lowest(out, surveyed_per_run,
+              [](const Record* record) { return std::pair(record->read_in, record->id); });
+  return out;
+}
+
+/// Among empty queues the reported ones win, and then the oldest.
+QueueSurvey::Records QueueSurvey::highest_ranked(const std::vector<QueueId>& reported, SteadyTime now,
+                                                 std::size_t count) {
+  using Ranked = std::pair<double, std::size_t>;
+  std::vector<Ranked> ranked;
+  ranked.reserve(records_.size());
+  for (std::size_t i = 0; i < records_.size(); ++i) {
+    const double peak = decayed_peak(records_[i].peak, now - records_[i].read_at);
+    ranked.emplace_back(std::ranges::binary_search(reported, records_[i].id) ? -2 * peak - 0.5 : -peak, i);
+  }
+  keep_lowest(ranked, count, std::identity());
+  Records out;
+  for (const Ranked& one : ranked) out.push_back(&records_[one.second]);
+  return out;
+}
+
+/// Skips those that this run has read already.
+Result<void> QueueSurvey::read(Records records, std::span<const ShardProbe> shards, SteadyTime now,
+                               Readings& readings) {
+  std::erase_if(records, [this](Record* record) { return std::exchange(record->read_in, run_) == run_; });
+  std::ranges::sort(records, {}, [](const Record* record) { return std::pair(record->shard, record->id); });
+  for (std::size_t first = 0, end = 0; first < records.size(); first = end) {
+    const std::size_t shard = records[first]->shard;
+    std::vector<QueueId> ids;
+    while (end < records.size() && records[end]->shard == shard && ids.size() < surveyed_per_step)
+      ids.push_back(records[end++]->id);
+    auto found = shards[shard].read_queues(std::move(ids));
+    if (found.error() == errc::closed) continue;  // the replica has moved to another peer
+    if (!found) return std::move(found).error();
+    for (std::size_t i = first; i < end; ++i) {
+      Record& record = *records[i];
+      std::optional<QueueMetrics>& reading = (*found)[i - first];
+      const QueueStatistics seen = reading ? reading->statistics : QueueStatistics();
+      record.figures = {.ready = seen.ready,
+                        .delayed = seen.delayed,
+                        .in_flight = seen.in_flight,
+                        .parked = seen.parked,
+                        .bytes = seen.bytes,
+                        .oldest_age = seen.oldest_age.value_or(Milliseconds(0))};
+      const auto depth = static_cast<double>(seen.ready + seen.delayed + seen.in_flight + seen.parked);
+      record.peak = std::max(depth, decayed_peak(record.peak, now - record.read_at));
+      record.read_at = now;
+      if (reading) readings.emplace(record.id, std::move(*reading));
+    }
+  }
+  return {};
+}
+
+QueueTotals QueueSurvey::totals() const {
+  QueueTotals sum{.queues = records_.size()};
+  for (const Record& record : records_) {
+    sum.ready += record.figures.ready;
+    sum.delayed += record.figures.delayed;
+    sum.in_flight += record.figures.in_flight;
+    sum.parked += record.figures.parked;
+    sum.bytes += record.figures.bytes;
+    sum.oldest_age = std::max(sum.oldest_age, record.figures.oldest_age);
+  }
+  return sum;
+}
+
+}  // namespace peerq::detail

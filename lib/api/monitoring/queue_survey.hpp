@@ -1,0 +1,54 @@
+#pragma once
+// Chooses the queues that are reported, and sums up all of them, with a bounded number of reads in each run.
+//
+// A run reads the queues that the last one reported, and those that have gone unread for longest. It ranks
+// all by their peak depth, which decays. A reported queue counts double, so similar queues do not take turns.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <vector>
+
+#include "api/monitoring/probe.hpp"
+
+namespace peerq::detail {
+
+/// **Thread** one at a time.
+class QueueSurvey {
+ public:
+  /// Sets `queues`, `queues_omitted` and `totals`. `shards` are this peer's shards of queues.
+  /// **Errors** timeout.
+  Result<void> run(std::span<const ShardProbe> shards, const node::CatalogView& catalog, SteadyTime now,
+                   std::size_t max_queues, Metrics& out);
+
+ private:
+  /// A queue as it was last read.
+  struct Record {
+    QueueId id;
+    /// Its position in the `shards` of the current run.
+    std::size_t shard = 0;
+    /// The run that last read it; 0 = none.
+    std::uint64_t read_in = 0;
+    /// The highest number of messages, as decayed until `read_at`.
+    double peak = 0;
+    SteadyTime read_at = {};
+    QueueTotals figures = {};
+  };
+  using Records = std::vector<Record*>;
+  using Readings = std::map<QueueId, QueueMetrics>;
+
+  void list_queues(std::span<const ShardProbe> shards, const node::CatalogView& catalog);
+  Records longest_unread();
+  Records highest_ranked(const std::vector<QueueId>& reported, SteadyTime now, std::size_t count);
+  Result<void> read(Records records, std::span<const ShardProbe> shards, SteadyTime now, Readings& readings);
+  QueueTotals totals() const;
+
+  /// Sorted by id.
+  std::vector<Record> records_;
+  /// The sorted ids of the last report, for each `max_queues`, so that two readers do not disturb each other.
+  std::map<std::size_t, std::vector<QueueId>> reported_;
+  std::uint64_t run_ = 0;
+};
+
+}  // namespace peerq::detail

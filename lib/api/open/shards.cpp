@@ -1,0 +1,191 @@
+#include "api/open/shards.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <atomic>
+#include <string>
+#include <utility>
+
+#include "cluster/replica_manager.hpp"
+#include "replication/configuration.hpp"
+#include "replication/raft_factory.hpp"
+#include "replication/single_replicator.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+using node::Persistence;
+
+/// One replica uses at most the memory budget divided by this. Its disk reserves are scaled likewise.
+constexpr std::size_t replica_shares = limits::replicas_per_peer_default;
+
+/// Counts a replica among those that divide a cache, for as long as it exists. **Thread** any.
+class CacheShare {
+ public:
+  using Count = std::shared_ptr<std::atomic<std::size_t>>;
+
+  CacheShare(std::size_t total_bytes, Count replicas) noexcept
+      : total_bytes_(total_bytes), replicas_(std::move(replicas)) {
+    ++*replicas_;
+  }
+  CacheShare(const CacheShare&) = delete;
+  CacheShare& operator=(const CacheShare&) = delete;
+  ~CacheShare() { --*replicas_; }
+
+  std::size_t bytes() const noexcept { return total_bytes_ / replicas_->load(std::memory_order_relaxed); }
+
+ private:
+  const std::size_t total_bytes_;
+  const Count replicas_;
+};
+
+/// Opens the replica of a replicated shard. A replica with a corrupt log is kept, so that it can be rebuilt.
+Result<void> open_raft_group(const node::NodeResources& resources, ShardId id, port::Entropy& entropy,
+                             const LogCache& cache, node::ShardParts& shard) {
+  port::Store& store = *resources.store;
+  const port::StateMachine& machine =
+      id == catalog_shard ? static_cast<port::StateMachine&>(store.catalog()) : store.queues(id);
+  const replication::RaftOptions options{.shard = id,
+                                         .self = store.identity().peer,
+                                         .seed = static_cast<std::uint32_t>(entropy.number()),
+                                         .election_timeout = resources.election_timeout,
+                                         .cache_bytes_max = cache.bytes,
+                                         // Each peer checks logins and rights in its own copy.
+                                         .announces_commits = id == catalog_shard,
+                                         .applied = machine.applied(),
+                                         .cache_share = cache.share};
+  auto opened = replication::open_raft(store.log(), options, resources.clock->steady(), shard.first_update);
+  shard.damage = std::move(opened.error);
+  if (opened.replica == nullptr) return shard.damage;
+  shard.group = opened.replica.get();
+  shard.replicator = std::move(opened.replica);
+  return {};
+}
+
+/// In a cluster, the durable shards are replicated.
+Result<void> open_replicator(const node::NodeResources& resources, ShardId id,
+                             const node::ReopenShard& open_replicated, node::ShardParts& shard) {
+  const bool is_durable = shard.persistence == Persistence::durable;
+  const bool is_memory = shard.persistence == Persistence::memory;
+  if (resources.network != nullptr && is_durable) return open_replicated(resources, id, shard);
+  auto found = is_memory ? port::ShardLogState() : resources.store->log().state(id);
+  if (!found) return std::move(found).error();
+  shard.replicator = replication::make_single_replicator(
+      *found,
+      {.shard = id, .acknowledge_before_durable = !is_durable && !is_memory, .volatile_log = is_memory});
+  return {};
+}
+
+/// A store is created with a first entry, but a replica that joins must start with an empty log.
+Result<void> clear_placeholder(port::Log& log, const SharedBytes& placeholder) {
+  const auto state = log.state(data_shard);
+  if (!state) return state.error();
+  if (state->first != LogIndex(1) || state->last != LogIndex(1)) return {};
+  bool is_placeholder = false;
+  auto read = log.read(data_shard, state->first, state->last, [&](const port::LogRecord& record) {
+    is_placeholder = std::ranges::equal(record.body.bytes(), placeholder.bytes());
+    return Result<void>();
+  });
+  if (!read || !is_placeholder) return read;
+  std::vector<port::LogWrite> writes(1);
+  writes[0].shard = data_shard;
+  writes[0].cut_from = LogIndex(1);
+  writes[0].hard = port::HardState();
+  return log.commit(writes);
+}
+
+/// `options` has the root's identity.
+Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& stores,
+                                                        port::StoreOptions options,
+                                                        const engine::ShardPlace& place, ReplicaId replica) {
+  const PeerId self(replica.value);
+  const bool is_founder = std::ranges::count(place.founders, replica, &engine::ReplicaPlace::id) != 0;
+  options.identity->peer = self;
+  options.initial_configuration = replication::encode_configuration(
+      is_founder
+          ? node::servers_of(place.founders)
+          : std::vector<port::Server>{{self, std::string(joining_address), port::ServerRole::standby}});
+  auto store = stores.open({place.id, replica}, options);
+  if (!store) return std::move(store).error();
+  const port::Identity& found = (*store)->identity();
+  if (found.peer != self || found.cluster != options.identity->cluster)
+    return Error(errc::corrupt, "its directory belongs to another replica or another cluster");
+  if (auto cleared =
+          is_founder ? Result<void>() : clear_placeholder((*store)->log(), options.initial_configuration);
+      !cleared)
+    return std::move(cleared).error();
+  return std::shared_ptr<port::Store>(std::move(*store));
+}
+
+}  // namespace
+
+Result<std::shared_ptr<node::LocalNode>> make_local_node(node::NodeResources resources,
+                                                         std::shared_ptr<port::Entropy> entropy,
+                                                         LogCache cache) {
+  const node::ReopenShard reopen = [entropy = std::move(entropy), cache = std::move(cache)](
+                                       const node::NodeResources& own, ShardId id, node::ShardParts& shard) {
+    return open_raft_group(own, id, *entropy, cache, shard);
+  };
+  std::vector<node::ShardParts> shards;
+  if (resources.spread != nullptr) {
+    shards.push_back({.name = fmt::format("data-{}", resources.spread->shard.value)});
+  } else {
+    shards.push_back({.name = "catalog"});
+    shards.push_back({.name = "data"});
+    shards.push_back({.name = "interval", .persistence = Persistence::interval});
+    shards.push_back({.name = "memory", .persistence = Persistence::memory});
+  }
+  ShardId id = resources.spread != nullptr ? data_shard : catalog_shard;
+  for (node::ShardParts& shard : shards) {
+    if (auto opened = open_replicator(resources, ShardId(id.value++), reopen, shard); !opened)
+      return std::move(opened).error();
+  }
+  return std::make_shared<node::LocalNode>(std::move(resources), std::move(shards), reopen);
+}
+
+std::shared_ptr<spread::ShardRouter> make_shard_router(const NodeDependencies& parts,
+                                                       node::NodeResources resources,
+                                                       std::shared_ptr<node::LocalNode> core,
+                                                       std::shared_ptr<node::Service> root) {
+  const SpreadDependencies& spread = *parts.spread;
+  port::StoreOptions options = spread.store_options;
+  options.memory_budget =
+      std::max<std::size_t>(options.memory_budget / replica_shares, limits::memory_budget_min);
+  options.opens_damaged = resources.network != nullptr;
+  options.identity = core->store().identity();
+  options.has_only_data = true;
+  spread::Dependencies dependencies{.core = std::move(core),
+                                    .root = std::move(root),
+                                    .self = options.identity->peer,
+                                    .stores = spread.stores,
+                                    .make_executor = spread.make_executor,
+                                    .open_store = nullptr,
+                                    .make_node = nullptr,
+                                    .stop_threads = spread.stop_threads,
+                                    .network = resources.network,
+                                    .known = parts.known_peers,
+                                    .make_client = parts.make_shard_client};
+  dependencies.open_store = [stores = spread.stores, options](const engine::ShardPlace& place,
+                                                              ReplicaId replica) {
+    return open_replica_store(*stores, options, place, replica);
+  };
+  resources.store = nullptr;
+  resources.has_replica_stores = false;
+  resources.entry_versions.common = engine::entry_version_shards;
+  dependencies.make_node = [resources, entropy = parts.entropy, cache_bytes = parts.log_cache_bytes,
+                            replicas =
+                                std::make_shared<std::atomic<std::size_t>>(0)](spread::ReplicaParts own) {
+    node::NodeResources all = resources;
+    all.executor = std::move(own.executor);
+    all.store = std::move(own.store);
+    all.network = std::move(own.network);
+    all.spread = std::move(own.replica);
+    const auto share = std::make_shared<CacheShare>(cache_bytes, replicas);
+    return make_local_node(std::move(all), entropy, {cache_bytes / 2, [share] { return share->bytes(); }});
+  };
+  return spread::ShardRouter::make(dependencies);
+}
+
+}  // namespace peerq::detail

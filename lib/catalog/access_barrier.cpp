@@ -1,0 +1,61 @@
+#include "catalog/access_barrier.hpp"
+
+#include <utility>
+
+namespace peerq::node {
+namespace {
+
+bool may_take_access(const Request& request) {
+  const auto* put = command_if<engine::PutUser>(request);
+  return !holds<engine::GrantRights, engine::AddAccessKey>(request) && (put == nullptr || !put->create);
+}
+
+}  // namespace
+
+void AccessBarrier::applied(const RequestPointer& request) {
+  if (!context_.is_clustered() || catalog_.view.catalog().shards->shards.empty())
+    return context_.results.finish(request);
+  changes_.push_back({request, catalog_.replica.machine->applied(), context_.now});
+}
+
+/// At first every reachable peer is awaited. After three election timeouts, only one that answers, has
+/// replicas and would still allow too much there. A peer whose catalog has stopped leads no shard.
+std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
+  for (const port::Server& server : catalog_.replica.group->members()) {
+    const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);
+    const bool answers = report != nullptr && context_.is_recent(report->at);
+    if (server.id == context_.self) continue;
+    if (answers && (report->status.view ? report->status.view->progress.applied >= change.index
+                                        : !report->status.may_lead))
+      continue;
+    const bool matters =
+        answers && may_take_access(*change.request) && catalog_.view.catalog().shards->names(server.id);
+    if (matters || (context_.is_recent(change.applied_at) && members_.is_heard(server.id))) return server.id;
+  }
+  return std::nullopt;
+}
+
+void AccessBarrier::poll() {
+  if (!catalog_.replica.is_raft_leader()) return end_all();  // only a leader gets the peers' reports
+  std::erase_if(changes_, [this](const Change& change) {
+    const auto peer = awaited_peer(change);
+    if (peer && context_.now < change.request->deadline) return false;
+    peer ? give_up(change, context_.name_of_member(*peer) + " has not applied it yet; check that peer")
+         : context_.results.finish(change.request);
+    return true;
+  });
+}
+
+void AccessBarrier::end_all() {
+  for (const Change& change : std::exchange(changes_, {}))
+    give_up(change, "the leader changed before all peers had applied it");
+}
+
+/// A grant that a peer lacks for a moment does no harm.
+void AccessBarrier::give_up(const Change& change, const std::string& reason) {
+  if (!may_take_access(*change.request)) return context_.results.finish(change.request);
+  context_.results.finish(change.request,
+                          Error(errc::outcome_unknown, "the change is stored, but " + reason));
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,97 @@
+#include "catalog/part_configurator.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "node/retries.hpp"
+
+namespace peerq::node {
+namespace {
+
+constexpr auto part_call_timeout = std::chrono::seconds(5);
+constexpr auto part_retry_pause = std::chrono::milliseconds(200);
+
+void divide_limits(QueueOptions& options, std::size_t parts) {
+  const auto divide = [parts]<class Number>(Number& limit) {
+    limit = static_cast<Number>((limit + parts - 1) / parts);
+  };
+  if (options.max_messages) divide(*options.max_messages);
+  if (options.max_bytes) {
+    divide(*options.max_bytes);
+    options.max_bytes = std::max(*options.max_bytes, options.max_message_size);
+  }
+  divide(options.max_in_flight);
+  divide(options.rate.per_second_thousandths);
+  divide(options.rate.burst);
+}
+
+}  // namespace
+
+engine::Configure part_configuration(const engine::Configure& queue, std::size_t part,
+                                     const CatalogView& catalog) {
+  engine::Configure out = queue;
+  engine::QueueConfig& config = out.config;
+  divide_limits(config.options, config.shards.size());
+  config.id = engine::part_id(config.id, part);
+  config.options.placement = QueuePlacement::unset;
+  config.shards.clear();
+  config.family = {};
+  const QueuePlace* const target = catalog.queues.find(config.dead_letter);
+  if (target != nullptr && target->parts() > 1)
+    config.dead_letter = engine::part_id(config.dead_letter, part);
+  return out;
+}
+
+void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
+  Job& job = jobs_.try_emplace(command.config.id, Job{command}).first->second;
+  if (command.config.version > job.command.config.version) job.command = command;
+  if (done) job.waiting.push_back(std::move(done));
+  if (job.open_calls == 0) attempt(job);
+}
+
+void PartConfigurator::attempt(Job& job) {
+  const engine::QueueConfig& queue = job.command.config;
+  job.error = {};
+  job.open_calls = queue.shards.size();
+  for (std::size_t part = 0; part < queue.shards.size(); ++part) {
+    const auto request = make_routed_command(part_configuration(job.command, part, catalog_.view.catalog()));
+    request->spread_shard = queue.shards[part];
+    request->deadline = context_.now + part_call_timeout;
+    catalog_.call(request, [this, id = queue.id, version = queue.version](const Request& ended) {
+      Job& own = jobs_.at(id);
+      if (own.error == errc::ok) own.error = ended.error;
+      if (--own.open_calls == 0) attempt_ended(id, version);
+    });
+  }
+}
+
+void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
+  Job& job = jobs_.at(queue);
+  if (job.error != errc::ok) {
+    if (!is_unanswered(job.error)) answer(job, job.error);
+    retry_at_ = std::min(retry_at_, context_.now + part_retry_pause);
+    return;
+  }
+  if (version != job.command.config.version) return attempt(job);
+  if (!catalog_.replica.is_stopped())
+    catalog_.intake.push(make_command(engine::Configured{queue, version}), 64);
+  answer(jobs_.extract(queue).mapped(), {});
+}
+
+void PartConfigurator::answer(Job& job, const Error& error) {
+  for (const OnConfigured& done : std::exchange(job.waiting, {})) done(error);
+}
+
+void PartConfigurator::poll() {
+  if (retry_at_ > context_.now) return;
+  retry_at_ = SteadyTime::never();
+  const bool continues = catalog_.replica.serves && context_.life.is_running();
+  for (auto at = jobs_.begin(); at != jobs_.end();) {
+    Job& job = (at++)->second;
+    if (job.open_calls != 0) continue;
+    continues ? attempt(job) : answer(jobs_.extract(job.command.config.id).mapped(), errc::no_quorum);
+  }
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,50 @@
+#pragma once
+// Sends the configuration of a spread queue to the shards of its parts, until all of them have it. Only the
+// catalog's leader does; the next one continues with what is not confirmed.
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "shard/configure_shard.hpp"
+
+namespace peerq::node {
+
+/// The configuration of one part, which has its share of the queue's limits (S80).
+engine::Configure part_configuration(const engine::Configure& queue, std::size_t part,
+                                     const CatalogView& catalog);
+
+/// **Thread** the catalog's strand.
+class PartConfigurator {
+ public:
+  explicit PartConfigurator(ShardRunner& catalog) noexcept
+      : catalog_(catalog), context_(catalog.services.context) {}
+
+  /// `done` may be empty.
+  void configure(const engine::Configure& command, OnConfigured done);
+  /// Whether a part of the queue may lack its configuration.
+  bool is_pending(QueueId queue) const { return jobs_.contains(queue); }
+  void poll();
+  SteadyTime next_deadline() const noexcept { return retry_at_; }
+
+ private:
+  struct Job {
+    /// The newest version.
+    engine::Configure command;
+    std::vector<OnConfigured> waiting = {};
+    /// The calls of the current attempt that have not ended, and the first error among the others.
+    std::size_t open_calls = 0;
+    Error error = {};
+  };
+
+  void attempt(Job& job);
+  void attempt_ended(QueueId queue, std::uint64_t version);
+  static void answer(Job& job, const Error& error);
+
+  ShardRunner& catalog_;
+  Context& context_;
+  std::map<QueueId, Job> jobs_;
+  SteadyTime retry_at_ = SteadyTime::never();
+};
+
+}  // namespace peerq::node

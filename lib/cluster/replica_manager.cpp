@@ -1,0 +1,83 @@
+#include "cluster/replica_manager.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace peerq::node {
+namespace {
+
+/// Each attempt stops the shard's entries, for an election timeout if it fails.
+constexpr auto preferred_transfer_pause = std::chrono::seconds(1);
+
+}  // namespace
+
+std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& replicas) {
+  std::vector<port::Server> servers;
+  for (const engine::ReplicaPlace& replica : replicas) {
+    if (replica.stays()) servers.push_back({PeerId(replica.id.value), std::to_string(replica.peer.value)});
+  }
+  return servers;
+}
+
+ReplicaManager::ReplicaManager(ShardRunner& shard, RaftHost& raft)
+    : shard_(shard),
+      context_(shard.services.context),
+      raft_(raft),
+      leadership_(shard, raft.members),
+      quarantine_(shard) {}
+
+void ReplicaManager::poll() {
+  quarantine_.poll();
+  Replica& replica = shard_.replica;
+  if (!replica.is_raft_leader()) {
+    transfer_at_ = context_.now + preferred_transfer_pause;
+  } else if (std::exchange(act_after_, raft_.heartbeat.next_at()) != raft_.heartbeat.next_at() &&
+             !context_.life.is_closing()) {
+    shard_.view.update_raft();
+    const engine::ShardPlace* const place = shard_.view.place();
+    if (!shard_.view.can_lead()) {
+      leadership_.transfer_to(leadership_.find_target(LeaderPlacement::Candidates::any));
+    } else if (place != nullptr && reconcile(*place)) {
+      leadership_.leave_if_unfit();
+      move_to_preferred(*place);
+    }
+  }
+  if (!replica.raft.has_news && !connected_.empty()) return;
+  if (auto members = replica.group->members(); members != connected_)
+    context_.network->connect({}, connected_ = std::move(members));
+}
+
+/// Takes one step towards the replicas of the shard map. Returns false if that has begun a transfer.
+bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
+  Replica& replica = shard_.replica;
+  // An earlier leader had a newer copy of the map.
+  const auto is_newer = [this](const port::Server& server) {
+    return server.id.value > shard_.view.catalog().shards->last_replica.value;
+  };
+  if (std::ranges::any_of(shard_.view.raft(replica.id).members, is_newer)) return true;
+  const auto desired = servers_of(place.replicas);
+  const auto step =
+      replica.drive([&](auto& update) { return replica.group->pursue(context_.now, desired, update); });
+  if (!step || *step == port::MemberStep::done) return true;
+  raft_.idle.wake();
+  // A snapshot is usually much smaller than the log since the last checkpoint.
+  if (*step == port::MemberStep::adding) replica.unsaved.is_pressed = true;
+  return *step != port::MemberStep::giving_way;
+}
+
+void ReplicaManager::move_to_preferred(const engine::ShardPlace& place) {
+  const engine::ReplicaPlace* const preferred = place.on(place.leader);
+  if (preferred == nullptr || !preferred->stays() || context_.now < transfer_at_) return;
+  const PeerId target(preferred->id.value);
+  const ClusterMembers& members = raft_.members;
+  const PeerReport* const report = members.recent_report(shard_.replica.id, target);
+  if (target == context_.self || report == nullptr || !report->status.may_lead || report->status.is_full ||
+      !members.votes_on_all(target) || members.is_drained(target))
+    return;
+  raft_.idle.wake();
+  transfer_at_ = context_.now + preferred_transfer_pause;
+  leadership_.transfer_to(target);
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,44 @@
+#pragma once
+// What `ClusterManager` is to the root, for one replicated spread shard: its leader brings the Raft
+// configuration and the leadership into line with the shard map, and a corrupt replica has its files copied.
+//
+// In the shard's Raft group, a server's id is a replica id, and its address is the id of its peer in decimal.
+
+#include <string>
+#include <vector>
+
+#include "cluster/leader_placement.hpp"
+#include "cluster/quarantine.hpp"
+#include "cluster/raft_host.hpp"
+
+namespace peerq::node {
+
+/// The replicas that stay, as voters.
+std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& replicas);
+
+/// **Thread** the shard's strand.
+class ReplicaManager {
+ public:
+  ReplicaManager(ShardRunner& shard, RaftHost& raft);
+
+  void poll();
+  SteadyTime next_deadline() const { return quarantine_.next_deadline(); }
+  LeaderPlacement& leadership() noexcept { return leadership_; }
+
+ private:
+  bool reconcile(const engine::ShardPlace& place);
+  void move_to_preferred(const engine::ShardPlace& place);
+
+  ShardRunner& shard_;
+  Context& context_;
+  RaftHost& raft_;
+  LeaderPlacement leadership_;
+  Quarantine quarantine_;
+  /// The members that the network was last told of.
+  std::vector<port::Server> connected_;
+  /// The heartbeat after which the leader acts next.
+  SteadyTime act_after_;
+  SteadyTime transfer_at_;
+};
+
+}  // namespace peerq::node

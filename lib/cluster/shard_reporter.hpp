@@ -1,0 +1,37 @@
+#pragma once
+// Answers `Question::shard` at the leader of a spread shard.
+
+#include <cstdint>
+
+#include "cluster/raft_host.hpp"
+
+namespace peerq::node {
+
+/// **Thread** the shard's strand.
+class ShardReporter {
+ public:
+  /// `raft` is null on a single node.
+  ShardReporter(ShardRunner& shard, const RaftHost* raft) noexcept : shard_(shard), raft_(raft) {}
+
+  void answer(const RequestPointer& query);
+
+ private:
+  struct Sample {
+    SteadyTime at;
+    std::uint64_t operations = 0;
+  };
+
+  std::uint64_t operations_per_second();
+  void add_replicas(port::ShardView& view) const;
+
+  ShardRunner& shard_;
+  const RaftHost* const raft_;
+  /// The rate is measured from the older one.
+  Sample older_;
+  Sample newer_;
+};
+
+/// What the shard map says of a shard.
+port::ShardView view_of(const engine::ShardPlace& place);
+
+}  // namespace peerq::node

@@ -1,0 +1,133 @@
+#include "cluster/spread_admission.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "catalog/reply_queues.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// A held command is refused shortly before its deadline, so that a remote caller learns the reason instead
+/// of timing out.
+constexpr Milliseconds answer_margin_max{500};
+
+/// A reply queue lives no longer than its session, and stays with it in the root.
+bool wants_own_shards(const engine::CreateQueue& create, const ShardOptions& shards) {
+  const QueueOptions& options = create.options;
+  if (options.durability != Durability::sync || !options.beside.empty() || is_reply_queue(create.name))
+    return false;
+  return options.placement == QueuePlacement::unset ? shards.spread_by_default
+                                                    : options.placement == QueuePlacement::spread;
+}
+
+/// A drained peer counts as unreachable, so it is chosen only if the others are too few.
+std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterMembers& members) {
+  const PeerId self = catalog.services.context.self;
+  std::vector<engine::ShardHolder> holders;
+  if (catalog.replica.group != nullptr) {
+    for (const port::Server& server : catalog.replica.group->members()) {
+      if (holds_shards(members.desired(), server.id))
+        holders.push_back({server.id, members.is_heard(server.id) && !members.is_drained(server.id)});
+    }
+  }
+  if (holders.empty()) holders.push_back({self, true});
+  return holders;
+}
+
+bool is_about_access_keys(const Request& request) {
+  return engine::concerns_access_keys(request.get<CommandRequest>().body);
+}
+
+}  // namespace
+
+bool SpreadAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
+  if (auto* create = std::get_if<engine::CreateQueue>(&request->body)) {
+    create->holders = {};
+    if (wants_own_shards(*create, catalog_.view.catalog().shards->options))
+      create->holders = request->keep(holders_of(catalog_, members_));
+  }
+  const bool is_about_shards = engine::concerns_shards(request->body);
+  if (!is_about_shards && !is_about_access_keys(*request)) return true;
+  if (is_about_shards && !context_.has_replica_stores) {
+    context_.results.finish(request,
+                            Error(errc::not_supported, "this node's storage does not support spread queues"));
+    return false;
+  }
+  const auto obstacle = check_versions(*request);
+  if (!obstacle) return true;
+  if (request->scope == Scope::users &&
+      context_.results.refuse(request, catalog_.access.check_administrator(*request, "list or change users")))
+    return false;
+  if (request->scope == Scope::catalog &&
+      context_.results.refuse(request, catalog_.access.check_catalog(context_.catalog(), *request)))
+    return false;
+  if (obstacle->is_older) {
+    refuse(request, *obstacle);
+  } else {
+    const auto left = std::chrono::duration_cast<Milliseconds>(request->deadline - context_.now);
+    held_.push_back({request, context_.now + (left - std::min(left / 4, answer_margin_max))});
+    context_.note_deadline(held_.back().refuse_at);
+  }
+  return false;
+}
+
+std::optional<SpreadAdmission::Obstacle> SpreadAdmission::check_versions(const Request& request) {
+  const std::uint16_t needed =
+      is_about_access_keys(request) ? engine::entry_version_access_keys : engine::entry_version_shards;
+  Replica& catalog = catalog_.replica;
+  std::uint16_t& version = catalog.raft.entry_version;
+  // A new leader has no status reports yet. If the catalog already uses a feature, every peer supports it.
+  if (catalog_.view.catalog().shards->is_used()) version = std::max(version, engine::entry_version_shards);
+  if (catalog_.access.current().has_access_keys())
+    version = std::max(version, engine::entry_version_access_keys);
+  if (catalog.group == nullptr || version >= needed) return std::nullopt;
+  if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
+  std::optional<Obstacle> silent;
+  for (const port::Server& server : catalog.group->members()) {
+    if (server.id == context_.self) continue;
+    const PeerReport* const report = catalog.raft.peers.report_of(server.id);
+    if (report == nullptr) {
+      silent = Obstacle{server.id, false};
+    } else if (report->status.entry_version < needed) {
+      return Obstacle{server.id, true};
+    }
+  }
+  if (!silent) version = needed;
+  return silent;
+}
+
+void SpreadAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
+  const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
+                                               : " has not reported its version; start or remove it";
+  const std::string feature = is_about_access_keys(*request) ? "access keys" : "spread queues";
+  context_.results.finish(
+      request, Error(errc::not_supported, feature + " need a version that supports them on every peer, but " +
+                                              context_.name_of_member(obstacle.peer) + reason));
+}
+
+void SpreadAdmission::poll() {
+  if (held_.empty()) return;
+  const bool can_wait = catalog_.replica.serves && context_.life.is_running();
+  std::erase_if(held_, [&](const Held& held) {
+    const auto obstacle = can_wait ? check_versions(*held.request) : std::nullopt;
+    if (!obstacle || held.request->cancelled) {
+      context_.results.hand_back(Results::Next::route, held.request);
+    } else if (obstacle->is_older || context_.now >= held.refuse_at) {
+      refuse(held.request, *obstacle);
+    } else {
+      context_.note_deadline(held.refuse_at);
+      return false;
+    }
+    return true;
+  });
+}
+
+void SpreadAdmission::end_all() {
+  for (const Held& held : std::exchange(held_, {})) context_.results.finish(held.request, errc::closed);
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,52 @@
+#pragma once
+// What the catalog's leader checks and decides before a command about spread shards or access keys goes into
+// its log. Older versions cannot read these commands.
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "cluster/cluster_members.hpp"
+#include "shard/shard_runner.hpp"
+
+namespace peerq::node {
+
+/// **Thread** the catalog's strand.
+class SpreadAdmission {
+ public:
+  SpreadAdmission(ShardRunner& catalog, const ClusterMembers& members) noexcept
+      : catalog_(catalog), context_(catalog.services.context), members_(members) {}
+
+  /// Decides whether a new queue is spread, and names the peers that can store it. Returns whether the
+  /// command may go on. A command about shards or access keys is refused with `not_supported` if a member
+  /// could not read it, and is held while a member has not reported its version.
+  bool admit(const std::shared_ptr<CommandRequest>& request);
+  /// Routes the held commands again once they can be decided, and refuses those whose time is up.
+  void poll();
+  /// Finishes the held commands with `closed`.
+  void end_all();
+
+ private:
+  /// A member that is not known to read a command.
+  struct Obstacle {
+    PeerId peer;
+    /// It has reported an older version. Otherwise it has reported none.
+    bool is_older = false;
+  };
+  struct Held {
+    RequestPointer request;
+    SteadyTime refuse_at;
+  };
+
+  /// Prefers an older member to a silent one. If there is neither, lets the log use entries of the version
+  /// that the request needs.
+  std::optional<Obstacle> check_versions(const Request& request);
+  void refuse(const RequestPointer& request, const Obstacle& obstacle);
+
+  ShardRunner& catalog_;
+  Context& context_;
+  const ClusterMembers& members_;
+  std::vector<Held> held_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,75 @@
+#pragma once
+// The sessions (S18) of a spread shard. The root's data shard decides how long a session lives. A spread
+// shard opens it with its first request there, and closes it after the root has.
+//
+// A session that was closed here must never be opened again, or a retry would be applied twice. This peer's
+// copy of the root may be old, so the root's leader is asked first. It can confirm only a session that has
+// not ended, and such a session has never been closed here.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "shard/shard_runner.hpp"
+
+namespace peerq::node {
+
+/// Only the shard's leader has a state. **Thread** the shard's strand.
+class SessionMirror {
+ public:
+  explicit SessionMirror(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
+
+  /// Whether the request can go on. Otherwise it is handed back to the router once its session is open here.
+  bool admit(const RequestPointer& request);
+  /// This peer has begun to serve the shard.
+  void resume();
+  /// It no longer does, or the node is closing: hands back the waiting requests.
+  void reset();
+  void note_ended(SessionId session) { open_.erase(session); }
+  /// Closes the sessions that have ended at the root.
+  void poll();
+  SteadyTime next_deadline() const noexcept { return sweep_at_; }
+
+ private:
+  struct Use {
+    PrincipalId principal;
+    /// This peer's copy of the root has had it. If the copy lacks it now, it has ended.
+    bool was_in_root = false;
+    /// When the root was last asked to keep it, and when this shard's own timer was last restarted.
+    SteadyTime kept_at;
+    SteadyTime refreshed_at;
+  };
+  using Key = std::pair<SessionId, PrincipalId>;
+  struct Waiting {
+    /// Oldest first.
+    std::vector<RequestPointer> requests;
+    /// The root's answer, once it has come.
+    std::optional<Error> answer;
+  };
+
+  void keep_at_root(Key key);
+  void answered(Key key, const Error& error);
+  void release_answered();
+  void sweep();
+
+  ShardRunner& shard_;
+  Context& context_;
+  /// The sessions that are open, or will be when the proposed entries are applied.
+  std::map<SessionId, Use> open_;
+  /// The requests that wait for the root's answer, and their sessions in the order in which they began to
+  /// wait. They are released in that order, because a client with many pending sends goes on in a new session
+  /// (S61).
+  std::map<Key, Waiting> waiting_;
+  std::deque<Key> waiting_order_;
+  /// The root's sessions at the last sweep.
+  SharedMap<SessionId, SessionInfo> swept_;
+  SteadyTime swept_at_;
+  SteadyTime sweep_at_ = SteadyTime::never();
+  /// Answers from before the last `reset` prove nothing: another leader may have closed the session since.
+  std::uint64_t resets_ = 0;
+};
+
+}  // namespace peerq::node

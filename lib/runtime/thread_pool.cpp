@@ -1,0 +1,197 @@
+#include "runtime/thread_pool.hpp"
+
+#include <algorithm>
+#include <condition_variable>
+#include <deque>
+#include <list>
+#include <map>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "os/resource_limits.hpp"
+#include "os/threads.hpp"
+
+namespace peerq::runtime {
+
+namespace {
+
+/// A free thread is *searching* from when it is woken until it takes a task or sleeps. Whoever adds work or
+/// takes a task makes sure that one is searching if work is left, and that one is free if there are timers.
+/// The thread that went to sleep last is woken first, so that the others reach their idle time.
+class ElasticPool final : public ThreadPool {
+ public:
+  ElasticPool(std::shared_ptr<Observer> observer, std::chrono::nanoseconds idle_time)
+      : observer_(std::move(observer)), idle_time_(idle_time) {}
+  ~ElasticPool() override { ElasticPool::stop(); }
+
+  void post(Task task) override {
+    add([&] { short_tasks_.push_back(std::move(task)); });
+  }
+  void post_blocking(Task task) override {
+    add([&] { blocking_tasks_.push_back(std::move(task)); });
+  }
+  void post_after(std::chrono::nanoseconds delay, Task task) override {
+    add([&] { timers_.emplace(Clock::now() + delay, std::move(task)); });
+  }
+
+  void stop() override {
+    std::unique_lock lock(mutex_);
+    is_stopped_ = true;
+    for (Worker* worker : sleeping_) worker->wake.notify_one();
+    all_ended_.wait(lock, [this] { return workers_.empty(); });
+    const auto dropped = std::tuple(std::exchange(short_tasks_, {}), std::exchange(blocking_tasks_, {}),
+                                    std::exchange(timers_, {}));
+    std::thread last = std::move(ended_);
+    lock.unlock();
+    if (last.joinable()) last.join();
+  }
+
+  std::size_t threads() const override {
+    const std::lock_guard lock(mutex_);
+    return workers_.size();
+  }
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  using Lock = std::unique_lock<std::mutex>;
+
+  struct Worker {
+    std::thread thread;
+    std::condition_variable wake;
+    bool is_woken = false;
+    /// While it sleeps.
+    Clock::time_point wakes_at;
+  };
+
+  template <class Insert>
+  void add(Insert insert) {
+    Lock lock(mutex_);
+    if (is_stopped_) return;
+    insert();
+    delegate(lock);
+  }
+
+  bool can_run_short() const noexcept { return !short_tasks_.empty() && running_short_ < processors_; }
+
+  /// Unlocks.
+  void delegate(Lock& lock) {
+    const auto covers_timer = [this](const Worker* worker) {
+      return worker->wakes_at <= timers_.begin()->first;
+    };
+    const bool has_work = can_run_short() || !blocking_tasks_.empty();
+    const bool is_needed = has_work || (!timers_.empty() && std::ranges::none_of(sleeping_, covers_timer));
+    Error error;
+    if (is_needed && searching_ == 0 && !is_stopped_) error = find_searcher();
+    lock.unlock();
+    if (error.code != errc::ok && observer_ != nullptr)
+      observer_->log(LogLevel::warning, "the work of spread shards is delayed: " + error.detail);
+  }
+
+  /// If no thread can be started, the work waits for a running one or for the next attempt. Only the first
+  /// such error is returned.
+  Error find_searcher() {
+    ++searching_;
+    if (!sleeping_.empty()) {
+      Worker& worker = *sleeping_.back();
+      sleeping_.pop_back();
+      worker.is_woken = true;
+      worker.wake.notify_one();
+      return {};
+    }
+    const auto worker = workers_.emplace(workers_.end());
+    try {
+      worker->thread = os::start_thread("peerq-shard", [this, worker] { run(worker); });
+      return {};
+    } catch (const std::system_error& error) {
+      workers_.erase(worker);
+      --searching_;
+      return std::exchange(has_warned_, true) ? Error() : os::shortage(error.code().value());
+    }
+  }
+
+  void run(std::list<Worker>::iterator worker) {
+    Lock lock(mutex_);
+    for (auto idle_until = Clock::now() + idle_time_; !is_stopped_;) {
+      const auto now = Clock::now();
+      while (!timers_.empty() && timers_.begin()->first <= now)
+        short_tasks_.push_back(std::move(timers_.extract(timers_.begin()).mapped()));
+      if (can_run_short() || !blocking_tasks_.empty()) {
+        run_task(lock);
+        idle_until = Clock::now() + idle_time_;
+      } else if (now >= idle_until && (timers_.empty() || !sleeping_.empty())) {
+        break;
+      } else {
+        sleep(lock, *worker, now >= idle_until ? Clock::time_point::max() : idle_until);
+      }
+    }
+    --searching_;
+    // Each thread joins the one that ended before it, and `stop` joins the last.
+    std::thread previous = std::exchange(ended_, std::move(worker->thread));
+    workers_.erase(worker);
+    all_ended_.notify_all();
+    delegate(lock);
+    if (previous.joinable()) previous.join();
+  }
+
+  void run_task(Lock& lock) {
+    const bool is_short = blocking_tasks_.empty();
+    auto& tasks = is_short ? short_tasks_ : blocking_tasks_;
+    Task task = std::move(tasks.front());
+    tasks.pop_front();
+    running_short_ += is_short ? 1 : 0;
+    --searching_;
+    delegate(lock);
+    task();
+    task = {};
+    lock.lock();
+    ++searching_;
+    running_short_ -= is_short ? 1 : 0;
+  }
+
+  void sleep(Lock& lock, Worker& worker, Clock::time_point until) {
+    const auto covers_timer = [this](const Worker* other) {
+      return other->wakes_at <= timers_.begin()->first;
+    };
+    if (!timers_.empty() &&
+        (until == Clock::time_point::max() || std::ranges::none_of(sleeping_, covers_timer)))
+      until = std::min(until, timers_.begin()->first);
+    worker.wakes_at = until;
+    worker.is_woken = false;
+    sleeping_.push_back(&worker);
+    --searching_;
+    if (worker.wake.wait_until(lock, until, [&] { return worker.is_woken || is_stopped_; }) &&
+        worker.is_woken)
+      return;
+    std::erase(sleeping_, &worker);
+    ++searching_;
+  }
+
+  const std::shared_ptr<Observer> observer_;
+  const std::chrono::nanoseconds idle_time_;
+  const unsigned processors_ = std::max(std::thread::hardware_concurrency(), 1U);
+  mutable std::mutex mutex_;
+  std::deque<Task> short_tasks_;
+  std::deque<Task> blocking_tasks_;
+  std::multimap<Clock::time_point, Task> timers_;
+  std::list<Worker> workers_;
+  std::vector<Worker*> sleeping_;
+  unsigned searching_ = 0;
+  unsigned running_short_ = 0;
+  std::thread ended_;
+  std::condition_variable all_ended_;
+  bool is_stopped_ = false;
+  bool has_warned_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<ThreadPool> make_thread_pool(std::shared_ptr<Observer> observer,
+                                             std::chrono::nanoseconds idle_time) {
+  return std::make_unique<ElasticPool>(std::move(observer), idle_time);
+}
+
+}  // namespace peerq::runtime

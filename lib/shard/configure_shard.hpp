@@ -1,0 +1,20 @@
+#pragma once
+// A shard's side of the catalog's decisions about queues. **Thread** the shard's strand.
+
+#include <functional>
+
+#include "shard/shard_runner.hpp"
+
+namespace peerq::node {
+
+using OnConfigured = std::function<void(const Error&)>;
+
+/// Proposes the configuration. `applied` runs when the shard has it, and `done` when it has taken full effect
+/// or has failed. Either may be empty.
+void configure_shard(ShardRunner& shard, const engine::Configure& command,
+                     const std::function<void()>& applied, const OnConfigured& done);
+
+/// Removes the queues that this peer's copy of the catalog shows to be deleted.
+void drop_deleted_queues(ShardRunner& shard);
+
+}  // namespace peerq::node

@@ -1,0 +1,154 @@
+#include "spread/balancer.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "cluster/cluster_members.hpp"
+#include "spread/node_queries.hpp"
+
+namespace peerq::spread {
+namespace {
+
+constexpr auto round_pause = std::chrono::seconds(1);
+constexpr auto round_timeout = std::chrono::seconds(10);
+/// The rounds over which a shard's load is averaged.
+constexpr double load_rounds = 60;
+/// A shard's weight is one unit for itself, and one each for an average share of the load and of the bytes.
+/// The averages count as at least these, so that small differences move nothing.
+constexpr double weight_unit = 1'000;
+constexpr double mean_load_min = 200;
+constexpr double mean_bytes_min = 256 << 20;
+
+/// Empty for a step that is not worth a line in the log.
+std::string describe(const engine::ChangeShards& step, const engine::ShardPlace& shard) {
+  if (step.verb == engine::ShardVerb::retire) return "retiring it, because it has no queues";
+  if (step.verb != engine::ShardVerb::move) return {};
+  const engine::ReplicaPlace* const source = shard.find(step.replica);
+  if (source == nullptr) return fmt::format("adding a replica on peer {}", step.peer.value);
+  if (step.peer == PeerId()) return fmt::format("removing its replica from peer {}", source->peer.value);
+  return fmt::format("moving a replica from peer {} to peer {}", source->peer.value, step.peer.value);
+}
+
+}  // namespace
+
+/// A single node has nothing to plan but the retirement of shards.
+void Balancer::poll() {
+  const auto map = routes_->catalog()->shards;
+  const bool has_work = is_clustered_ ? !map->shards.empty()
+                                      : std::ranges::count(map->shards, 0U, &engine::ShardPlace::queues) != 0;
+  if (!has_work) return forget();
+  if (!std::exchange(is_active_, true))
+    routes_->timers().after(round_pause, while_alive(*this, &Balancer::begin_round));
+}
+
+void Balancer::begin_round() {
+  if (is_clustered_ && !core_->serves_queues()) {
+    forget();
+    return end_round();
+  }
+  const auto query = node::make_query({.question = port::Question::cluster});
+  query->deadline = routes_->timers().now() + round_timeout;
+  query->inline_done = true;
+  query->on_done = [self = shared_from_this(), query](node::Request&) {
+    self->routes_->timers().executor().post(port::Lane::core, [self, query] {
+      if (query->error == errc::ok) self->decide(query->answer);
+      self->end_round();
+    });
+  };
+  answer_cluster(*routes_, query);
+}
+
+/// A step that is refused or lost is planned again in a later round.
+void Balancer::decide(const port::Answer& status) {
+  const auto catalog = routes_->catalog();
+  const engine::ShardMap& map = *catalog->shards;
+  const auto peers = planned_peers(*status.cluster, *catalog);
+  const auto reports = planned_shards(status.shards->shards);
+  for (const engine::ChangeShards& step : plan(map, peers, reports)) {
+    const std::string text = describe(step, *map.find(step.shard));
+    if (!text.empty())
+      core_->observer().log(LogLevel::info, fmt::format("shard {}: {}", step.shard.value, text));
+    const auto request = node::make_command(step);
+    request->deadline = routes_->timers().now() + round_timeout;
+    request->is_forwarded = true;  // so that no other leader gets it
+    core_->submit(request);
+  }
+}
+
+std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluster,
+                                                 const node::CatalogView& catalog) {
+  if (!is_clustered_) return {{.id = self_}};
+  const SteadyTime now = routes_->timers().now();
+  std::vector<PlannedPeer> peers;
+  for (const port::PeerView& peer : cluster.peers) {
+    const PeerId id = peer.server.id;
+    if (id == PeerId() || !node::holds_shards(catalog.members, id)) continue;
+    const bool is_reachable = peer.reachability == port::Reachability::reachable;
+    SteadyTime& reached_at = reached_at_.try_emplace(id, now).first->second;
+    if (is_reachable) reached_at = now;
+    const Presence missing = now - reached_at >= gone_after     ? Presence::gone
+                             : now - reached_at >= absent_after ? Presence::absent
+                                                                : Presence::silent;
+    peers.push_back(
+        {.id = id,
+         .presence = is_reachable ? Presence::reachable : missing,
+         .is_drained = peer.drained,
+         .is_unfit = peer.problem != port::PeerProblem::none || peer.stage != port::PeerStage::member});
+  }
+  // The number of peers decides the number of replicas, so it must not dip during a replacement. The status
+  // may be older than the catalog, and a peer that is awaited at the old one's address has no id yet.
+  const auto is_planned = [&peers](PeerId id) {
+    return std::ranges::count(peers, id, &PlannedPeer::id) != 0;
+  };
+  for (const engine::MemberInfo& member : catalog.members) {
+    const engine::MemberRow& row = member.row;
+    const PeerId id = row.peer != PeerId() ? row.peer : row.replaces;
+    if (id != PeerId() && (row.votes || row.holds_shards) && !is_planned(id))
+      peers.push_back({.id = row.peer, .presence = Presence::silent});
+  }
+  return peers;
+}
+
+std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port::ShardView>& shards) {
+  const SteadyTime now = routes_->timers().now();
+  std::erase_if(history_, [&](const auto& one) {
+    return std::ranges::count(shards, one.first, &port::ShardView::id) == 0;
+  });
+  double mean_load = 0;
+  double mean_bytes = 0;
+  for (const port::ShardView& shard : shards) {
+    History& history = history_.try_emplace(shard.id, History{0, now}).first->second;
+    if (shard.leader != PeerId())
+      history.load += (static_cast<double>(shard.operations_per_second) - history.load) / load_rounds;
+    if (shard.queues != 0 || shard.has_transfers) history.used_at = now;
+    mean_load += history.load / static_cast<double>(shards.size());
+    mean_bytes += static_cast<double>(shard.bytes) / static_cast<double>(shards.size());
+  }
+  std::map<ShardId, PlannedShard> reports;
+  for (const port::ShardView& shard : shards) {
+    if (shard.leader == PeerId()) continue;
+    const History& history = history_[shard.id];
+    const double shares = history.load / std::max(mean_load, mean_load_min) +
+                          static_cast<double>(shard.bytes) / std::max(mean_bytes, mean_bytes_min);
+    reports[shard.id] = {.weight = static_cast<std::uint64_t>(weight_unit * (1 + shares)),
+                         .reconciled_version = shard.is_reconciled ? shard.version : 0,
+                         .is_disposable = now - history.used_at >= retire_after};
+  }
+  return reports;
+}
+
+/// The time in which nothing is watched must not count as absence or disuse.
+void Balancer::forget() {
+  reached_at_.clear();
+  history_.clear();
+}
+
+void Balancer::end_round() {
+  is_active_ = false;
+  poll();
+}
+
+}  // namespace peerq::spread

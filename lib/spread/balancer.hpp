@@ -1,0 +1,58 @@
+#pragma once
+// Runs the planner at the catalog's leader: once a second it collects the status of all peers and shards, and
+// submits the planned steps to the catalog. What it remembers only delays decisions, so a new leader starts
+// afresh.
+
+#include <chrono>
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "spread/planner.hpp"
+#include "spread/shard_routes.hpp"
+
+namespace peerq::spread {
+
+/// How long a peer is unreachable before a move to it is given up, and before its replicas are replaced.
+inline constexpr auto absent_after = std::chrono::seconds(15);
+inline constexpr auto gone_after = std::chrono::minutes(10);
+/// How long a shard has no queue before it is retired.
+inline constexpr auto retire_after = std::chrono::minutes(10);
+
+/// **Thread** the core lane of the timers' executor.
+class Balancer : public std::enable_shared_from_this<Balancer> {
+ public:
+  Balancer(const Dependencies& dependencies, std::shared_ptr<ShardRoutes> routes)
+      : core_(dependencies.core),
+        self_(dependencies.self),
+        is_clustered_(dependencies.network != nullptr),
+        routes_(std::move(routes)) {}
+
+  /// Call it after each change of the catalog.
+  void poll();
+
+ private:
+  struct History {
+    /// Operations per second, averaged over about a minute.
+    double load = 0;
+    SteadyTime used_at;
+  };
+
+  void begin_round();
+  void decide(const port::Answer& status);
+  std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
+  std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
+  void forget();
+  void end_round();
+
+  const std::shared_ptr<node::LocalNode> core_;
+  const PeerId self_;
+  const bool is_clustered_;
+  const std::shared_ptr<ShardRoutes> routes_;
+  /// A round is running or scheduled.
+  bool is_active_ = false;
+  std::map<PeerId, SteadyTime> reached_at_;
+  std::map<ShardId, History> history_;
+};
+
+}  // namespace peerq::spread

@@ -1,0 +1,228 @@
+#include "spread/planner.hpp"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "peerq/engine/catalog/shard_changes.hpp"
+
+namespace peerq::spread {
+namespace {
+
+using engine::ReplicaPlace;
+using engine::ReplicaStage;
+using engine::ShardPlace;
+using engine::ShardVerb;
+using Step = std::optional<engine::ChangeShards>;
+
+Step step(ShardVerb verb, const ShardPlace& shard, ReplicaId replica = {}, PeerId peer = {}) {
+  return engine::ChangeShards{
+      .verb = verb, .shard = shard.id, .version = shard.version, .replica = replica, .peer = peer};
+}
+
+/// Moving `weight` lowers the sum of the squared loads if the difference exceeds it, so balancing ends. The
+/// margin keeps the noise in the weights from moving a replica back and forth.
+bool is_worth_moving(std::uint64_t weight, std::uint64_t from, std::uint64_t to) {
+  return from > to && 2 * (from - to) > 3 * weight;
+}
+
+class Planner {
+ public:
+  Planner(const engine::ShardMap& map, std::span<const PlannedPeer> peers,
+          const std::map<ShardId, PlannedShard>& reports, std::span<const engine::ChangeShards> earlier)
+      : map_(map),
+        peers_(peers),
+        reports_(reports),
+        earlier_(earlier),
+        factor_(engine::replica_target(map.options, peers.size())) {
+    std::uint64_t total = 0;
+    for (const auto& [id, report] : reports) total += report.weight;
+    for (const ShardPlace& shard : map.shards) {
+      const auto report = reports.find(shard.id);
+      const std::uint64_t weight =
+          report != reports.end() ? report->second.weight : total / std::max<std::size_t>(reports.size(), 1);
+      loads_[shard.leader].led += weight;
+      for (const ReplicaPlace& replica : shard.replicas) {
+        loads_[replica.peer].stored += replica.stays() ? weight : 0;
+        loads_[replica.peer].joining += replica.stage == ReplicaStage::joining ? 1 : 0;
+      }
+    }
+  }
+
+  Step next() {
+    if (peers_.empty()) return {};
+    for (const auto rule : {&Planner::conclude, &Planner::repair, &Planner::resize, &Planner::evacuate}) {
+      if (Step found = first_of(rule)) return found;
+    }
+    if (Step found = balance()) return found;
+    return first_of(&Planner::choose_leader);
+  }
+
+ private:
+  /// With the moves in progress counted as done.
+  struct Load {
+    std::uint64_t stored = 0;
+    std::uint64_t led = 0;
+    std::size_t joining = 0;
+  };
+
+  bool may_change(const ShardPlace& shard) const {
+    return reports_.contains(shard.id) &&
+           std::ranges::count(earlier_, shard.id, &engine::ChangeShards::shard) == 0;
+  }
+
+  Step first_of(Step (Planner::*rule)(const ShardPlace&)) {
+    for (const ShardPlace& shard : map_.shards) {
+      if (Step found = may_change(shard) ? (this->*rule)(shard) : Step()) return found;
+    }
+    return {};
+  }
+
+  const PlannedPeer* peer(PeerId id) const {
+    const auto found = std::ranges::find(peers_, id, &PlannedPeer::id);
+    return found != peers_.end() ? &*found : nullptr;
+  }
+  bool is_live(const ReplicaPlace& replica) const {
+    const PlannedPeer* const own = peer(replica.peer);
+    return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
+  }
+  bool must_go(const ReplicaPlace& replica) const {
+    const PlannedPeer* const own = peer(replica.peer);
+    const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
+    return replica.stays() && (replica.is_lost || own == nullptr || own->presence >= limit);
+  }
+  bool is_steady(const ShardPlace& shard) const {
+    return !shard.is_moving() &&
+           std::ranges::all_of(shard.replicas, [this](const auto& one) { return is_live(one); });
+  }
+  static std::size_t staying(const ShardPlace& shard) {
+    return static_cast<std::size_t>(std::ranges::count_if(shard.replicas, &ReplicaPlace::stays));
+  }
+
+  /// The least loaded peer that can take a replica in place of `source`; a drained one only if there is no
+  /// other.
+  const PlannedPeer* target_for(const ShardPlace& shard, const ReplicaPlace* source) {
+    const PlannedPeer* best = nullptr;
+    const auto rank = [this](const PlannedPeer& one) {
+      return std::pair(one.is_drained, loads_[one.id].stored);
+    };
+    for (const PlannedPeer& one : peers_) {
+      const ReplicaPlace* const occupant = shard.on(one.id);
+      const bool is_free = occupant == nullptr || (occupant == source && source->is_lost);
+      if (is_free && one.presence == Presence::reachable && !one.is_unfit &&
+          (best == nullptr || rank(one) < rank(*best)))
+        best = &one;
+    }
+    return best;
+  }
+  /// It waits for a busy target. Taking the next best one would cause a second move later.
+  Step move(const ShardPlace& shard, const ReplicaPlace* source, const PlannedPeer* target) {
+    if (target == nullptr || loads_[target->id].joining >= moves_per_peer_max) return {};
+    return step(ShardVerb::move, shard, source != nullptr ? source->id : ReplicaId(), target->id);
+  }
+
+  Step conclude(const ShardPlace& shard) {
+    const PlannedShard& report = reports_.at(shard.id);
+    if (shard.is_moving() && report.reconciled_version == shard.version)
+      return step(ShardVerb::finish, shard);
+    return report.is_disposable && shard.queues == 0 ? step(ShardVerb::retire, shard) : Step();
+  }
+
+  /// Raft changes its members only when all that stay answer, so a replica that must go also blocks a move.
+  Step repair(const ShardPlace& shard) {
+    const auto bad = std::ranges::find_if(shard.replicas, [this](const auto& one) { return must_go(one); });
+    if (bad == shard.replicas.end()) return {};
+    for (const ReplicaPlace& replica : shard.replicas) {
+      if (!replica.stays() && is_live(replica) && shard.on(replica.peer) == &replica)
+        return step(ShardVerb::keep, shard, replica.id);
+    }
+    const auto doomed =
+        std::ranges::count_if(shard.replicas, [this](const auto& one) { return must_go(one); });
+    const std::size_t remaining = staying(shard) - static_cast<std::size_t>(doomed);
+    if (remaining < factor_) {
+      if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
+      if (staying(shard) <= factor_ && !shard.is_moving()) return {};
+    }
+    const auto live = std::ranges::count_if(shard.replicas,
+                                            [this](const auto& one) { return one.stays() && is_live(one); });
+    const bool keeps_majority = 2 * static_cast<std::size_t>(live) > remaining;
+    return keeps_majority ? step(ShardVerb::move, shard, bad->id) : Step();
+  }
+
+  Step resize(const ShardPlace& shard) {
+    if (!is_steady(shard) || shard.replicas.size() == factor_) return {};
+    if (shard.replicas.size() < factor_) return move(shard, nullptr, target_for(shard, nullptr));
+    const auto burden = [this](const ReplicaPlace& one) {
+      return std::pair(peer(one.peer)->is_drained, loads_[one.peer].stored);
+    };
+    return step(ShardVerb::move, shard, std::ranges::max_element(shard.replicas, {}, burden)->id);
+  }
+
+  Step evacuate(const ShardPlace& shard) {
+    if (!is_steady(shard)) return {};
+    const auto source =
+        std::ranges::find_if(shard.replicas, [this](const auto& one) { return peer(one.peer)->is_drained; });
+    const PlannedPeer* const target = source != shard.replicas.end() ? target_for(shard, &*source) : nullptr;
+    return target != nullptr && !target->is_drained ? move(shard, &*source, target) : Step();
+  }
+
+  /// The move with the largest difference between its two peers.
+  Step balance() {
+    Step best;
+    std::uint64_t widest = 0;
+    for (const ShardPlace& shard : map_.shards) {
+      const PlannedPeer* const target =
+          may_change(shard) && is_steady(shard) ? target_for(shard, nullptr) : nullptr;
+      if (target == nullptr || target->is_drained || shard.replicas.size() != factor_) continue;
+      for (const ReplicaPlace& source : shard.replicas) {
+        const std::uint64_t from = loads_[source.peer].stored;
+        const std::uint64_t to = loads_[target->id].stored;
+        if (!is_worth_moving(reports_.at(shard.id).weight, from, to) || from - to <= widest) continue;
+        widest = from - to;
+        best = move(shard, &source, target);
+      }
+    }
+    return best;
+  }
+
+  /// A leader that is only silent stays preferred, and takes its shards back when it returns.
+  Step choose_leader(const ShardPlace& shard) {
+    const auto can_lead = [this](const ReplicaPlace& one) {
+      return one.stage == ReplicaStage::member && is_live(one) && !peer(one.peer)->is_drained &&
+             !peer(one.peer)->is_unfit;
+    };
+    const ReplicaPlace* best = nullptr;
+    for (const ReplicaPlace& replica : shard.replicas) {
+      if (can_lead(replica) && (best == nullptr || loads_[replica.peer].led < loads_[best->peer].led))
+        best = &replica;
+    }
+    if (best == nullptr || best->peer == shard.leader || shard.is_moving()) return {};
+    const ReplicaPlace* const current = shard.on(shard.leader);
+    const bool must_change = current == nullptr || must_go(*current) || peer(current->peer)->is_drained;
+    const bool is_better =
+        is_worth_moving(reports_.at(shard.id).weight, loads_[shard.leader].led, loads_[best->peer].led);
+    return must_change || is_better ? step(ShardVerb::lead, shard, {}, best->peer) : Step();
+  }
+
+  const engine::ShardMap& map_;
+  const std::span<const PlannedPeer> peers_;
+  const std::map<ShardId, PlannedShard>& reports_;
+  /// The steps of this round so far, which `map_` includes.
+  const std::span<const engine::ChangeShards> earlier_;
+  const std::size_t factor_;
+  std::map<PeerId, Load> loads_;
+};
+
+}  // namespace
+
+std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
+                                       const std::map<ShardId, PlannedShard>& reports) {
+  std::vector<engine::ChangeShards> steps;
+  while (const Step next = Planner(map, peers, reports, steps).next()) {
+    if (engine::apply_change(*next, map) != errc::ok) break;
+    steps.push_back(*next);
+  }
+  return steps;
+}
+
+}  // namespace peerq::spread

@@ -1,0 +1,51 @@
+#pragma once
+// Decides where the replicas and leaders of the spread shards should be
+// (docs/internals/sharding.md, placement). It is a pure function.
+
+#include <cstdint>
+#include <map>
+#include <span>
+#include <vector>
+
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/rows/shard_map.hpp"
+
+namespace peerq::spread {
+
+/// How long a peer has been unreachable.
+enum class Presence : std::uint8_t {
+  reachable,
+  silent,  ///< It gets no new replica, and its shards make no move that can wait.
+  absent,  ///< A move to it is given up.
+  gone,    ///< Its replicas are replaced.
+};
+
+/// A peer that is to store replicas. Those of any other peer are moved.
+struct PlannedPeer {
+  PeerId id;
+  Presence presence = Presence::reachable;
+  bool is_drained = false;
+  /// It has a problem, such as a full disk, or is not a full member yet. It gets nothing new.
+  bool is_unfit = false;
+};
+
+/// What the leader of a shard has reported. A shard without a report has no leader, and is left alone.
+struct PlannedShard {
+  /// What one replica costs its peer, relative to the other shards; above 0.
+  std::uint64_t weight = 1;
+  /// The version of the shard's row that its Raft configuration matches; 0 = none.
+  std::uint64_t reconciled_version = 0;
+  /// It has long had no queue and nothing in transfer.
+  bool is_disposable = false;
+};
+
+/// A peer receives at most this many replicas at once.
+inline constexpr std::size_t moves_per_peer_max = 2;
+
+/// The steps to take now, which `engine::apply_change` accepts. There is at most one for each shard: if the
+/// catalog refused the first of two because the shard has changed, the second would name its new version by
+/// accident.
+std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
+                                       const std::map<ShardId, PlannedShard>& reports);
+
+}  // namespace peerq::spread

@@ -1,0 +1,74 @@
+#pragma once
+// The peer network as one replica of a spread shard sees it: its peers are the shard's other replicas. Every
+// message names both replicas, so a peer that comes back to a shard is never taken for what it was before.
+
+#include <charconv>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+#include "peerq/port/peer_network.hpp"
+#include "peerq/port/replica_stores.hpp"
+
+namespace peerq::spread {
+
+/// **Thread** any.
+class ReplicaNetwork final : public port::PeerNetwork {
+ public:
+  ReplicaNetwork(std::shared_ptr<port::PeerNetwork> peers, port::ReplicaName self) noexcept
+      : peers_(std::move(peers)), self_(self) {}
+
+  /// A replica's address is the id of its peer. The root keeps the connections.
+  void connect(const port::Membership&, const std::vector<port::Server>& coming) override {
+    for (const port::Server& server : coming) {
+      PeerId peer;
+      std::from_chars(server.address.data(), server.address.data() + server.address.size(), peer.value);
+      if (peer != PeerId()) learn(ReplicaId(server.id.value), peer);
+    }
+  }
+
+  void send(PeerId replica, std::vector<port::PeerWord>&& words) override {
+    for (port::PeerWord& word : words) {
+      word.shard = self_.shard;
+      word.sender = self_.replica;
+      word.receiver = ReplicaId(replica.value);
+    }
+    if (const PeerId peer = peer_of(replica); peer != PeerId()) peers_->send(peer, std::move(words));
+  }
+
+  std::optional<std::size_t> unsent_bytes(PeerId replica) const override {
+    const PeerId peer = peer_of(replica);
+    return peer != PeerId() ? peers_->unsent_bytes(peer) : std::nullopt;
+  }
+
+  /// Returns false if the replica is known to be on another peer. A joining replica learns of the leader so.
+  bool learn(ReplicaId replica, PeerId peer) {
+    const std::lock_guard lock(mutex_);
+    return places_.try_emplace(replica, peer).first->second == peer;
+  }
+
+  /// The newest replica that is known to be on the peer; 0 = none.
+  ReplicaId replica_on(PeerId peer) const {
+    const std::lock_guard lock(mutex_);
+    ReplicaId newest;
+    for (const auto& [replica, place] : places_) {
+      if (place == peer) newest = replica;
+    }
+    return newest;
+  }
+
+ private:
+  PeerId peer_of(PeerId replica) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = places_.find(ReplicaId(replica.value));
+    return found != places_.end() ? found->second : PeerId();
+  }
+
+  const std::shared_ptr<port::PeerNetwork> peers_;
+  const port::ReplicaName self_;
+  mutable std::mutex mutex_;
+  std::map<ReplicaId, PeerId> places_;
+};
+
+}  // namespace peerq::spread

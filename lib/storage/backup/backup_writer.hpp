@@ -1,0 +1,26 @@
+#pragma once
+// Writes the files of a backup from pinned stores, which may be in this process or on other peers.
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peerq/port/store_copy.hpp"
+#include "storage/backup/backup_directory.hpp"
+
+namespace peerq::storage {
+
+struct PinnedShard {
+  /// A spread shard; 0 = the root.
+  ShardId shard;
+  std::unique_ptr<port::PinnedStore> store;
+};
+
+/// Copies the stores into `target`, and releases each as soon as it can. One of them must be the root.
+/// Returns the manifest for `CopyTarget::finish_backup`.
+/// **Errors** those of the stores, of `BlockWriter` and of `options.look`; corrupt.
+/// **Thread** blocks on the disk.
+Result<BackupManifest> write_backup_files(const CopyTarget& target, std::vector<PinnedShard> stores,
+                                          port::CopyOptions options);
+
+}  // namespace peerq::storage

@@ -1,0 +1,87 @@
+#pragma once
+// Divides one `max_disk_bytes` among the stores of a node. Each store claims the space of its files, its
+// reserves and the sends that it has accepted, and may grow into whatever the others have not claimed.
+// **Source** docs/internals/storage.md, several stores.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <utility>
+
+namespace peerq::storage {
+
+/// Pass the same object to `open_store` for all stores that share a limit. **Thread** any.
+class DiskShare {
+ public:
+  class Member;
+
+  /// The bytes that all stores claim now. Stores without a limit claim only their reserves.
+  std::uint64_t claimed_bytes() const {
+    const std::lock_guard lock(mutex_);
+    return claimed_;
+  }
+
+ private:
+  std::atomic<std::uint32_t> members_{0};
+  /// Guards the sum and the fields of all members.
+  mutable std::mutex mutex_;
+  std::uint64_t claimed_ = 0;
+};
+
+/// The claims of one store. They end with this object. **Thread** any.
+class DiskShare::Member {
+ public:
+  /// What a store needs to open.
+  struct Demand {
+    std::uint64_t reserves = 0;
+    /// 0 = no limit but the disk.
+    std::uint64_t limit = 0;
+    std::uint64_t disk_free = 0;
+    /// An existing store is admitted in any case, and so is the first.
+    bool is_new = false;
+  };
+
+  /// Claims the reserves. Null if they do not fit beside the other stores.
+  static std::unique_ptr<Member> join(std::shared_ptr<DiskShare> share, const Demand& demand);
+
+  Member(const Member&) = delete;
+  Member& operator=(const Member&) = delete;
+  ~Member();
+
+  /// How many stores share the disk, with this one.
+  std::uint32_t stores() const noexcept { return share_->members_; }
+
+  /// Claims `used`, which the files take already, and up to `wanted` as far as it is free. Returns the limit
+  /// for this store's files: what the others leave, or what this store was granted earlier if that is more.
+  std::uint64_t claim(std::uint64_t limit, std::uint64_t used, std::uint64_t wanted);
+
+  /// Notes that the store has found `bytes` of space for sends under the result of the last `claim`.
+  void offer(std::uint64_t bytes);
+  /// Replaces the claim for sends that are accepted and not yet in the files. Returns false, and keeps the
+  /// claim, if the others have taken so much since `offer` that they may not fit.
+  bool claim_sends(std::uint64_t bytes);
+
+ private:
+  explicit Member(std::shared_ptr<DiskShare> share) noexcept : share_(std::move(share)) {
+    ++share_->members_;
+  }
+
+  // With the mutex held.
+  std::uint64_t others() const noexcept { return share_->claimed_ - files_ - sends_; }
+  void replace(std::uint64_t& part, std::uint64_t bytes) noexcept {
+    share_->claimed_ += bytes - std::exchange(part, bytes);
+  }
+
+  const std::shared_ptr<DiskShare> share_;
+  /// The two parts of the claim.
+  std::uint64_t files_ = 0;
+  std::uint64_t sends_ = 0;
+  /// The part of `files_` that the store may use whatever the others claim. It grows only into free space.
+  std::uint64_t granted_ = 0;
+  /// The claims of the others at the last `claim`, and that figure plus the space of the last `offer`.
+  std::uint64_t others_seen_ = 0;
+  std::uint64_t offer_end_ = 0;
+};
+
+}  // namespace peerq::storage

@@ -1,0 +1,160 @@
+#include "storage/shards/replica_directories.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <cstdio>
+#include <filesystem>
+#include <optional>
+#include <sstream>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/plant.hpp"
+#include "storage/bootstrap_id.hpp"
+#include "storage/disk/files.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+constexpr std::string_view removed_suffix = ".removed";
+
+std::string folder_name(port::ReplicaName name) {
+  return fmt::format("{}-{}", name.shard.value, name.replica.value);
+}
+
+std::optional<port::ReplicaName> parse_folder_name(const std::string& text) {
+  port::ReplicaName name;
+  const char* const end = text.data() + text.size();
+  const char* const dash = std::from_chars(text.data(), end, name.shard.value).ptr;
+  if (dash != end) std::from_chars(dash + 1, end, name.replica.value);
+  return folder_name(name) == text ? std::optional(name) : std::nullopt;
+}
+
+/// The names in the folder; none if it does not exist.
+Result<std::vector<std::string>> entries_of(const std::string& folder) {
+  std::vector<std::string> names;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator at(folder, failed), end; !failed && at != end;
+       at.increment(failed))
+    names.push_back(at->path().filename().string());
+  if (failed && failed.value() != ENOENT && failed.value() != ENOTDIR)
+    return file_error(failed.value(), folder, "cannot be listed");
+  return names;
+}
+
+Result<void> rename_durably(const std::string& from, const std::string& to) {
+  if (std::rename(from.c_str(), to.c_str()) != 0) return file_error(errno, from, "cannot be renamed");
+  return sync_name(to);
+}
+
+Result<void> remove_folder(const std::string& path) {
+  std::error_code failed;
+  std::filesystem::remove_all(path, failed);
+  return failed ? file_error(failed.value(), path, "cannot be deleted") : Result<void>();
+}
+
+class ReplicaDirectories final : public port::ReplicaStores {
+ public:
+  ReplicaDirectories(std::string directory, OpenStore open)
+      : directory_(std::move(directory)), folder_(directory_ + "/shards"), open_(std::move(open)) {}
+
+  /// A replica is registered after its directory is complete, and takes part only after that.
+  Result<std::unique_ptr<port::Store>> open(port::ReplicaName name, port::StoreOptions options) override {
+    options.directory = path_of(name);
+    const auto listing = list_replicas(directory_);
+    if (!listing) return listing.error();
+    const auto later = std::ranges::upper_bound(listing->registered, name);
+    if (later != listing->registered.end() && later->shard == name.shard)
+      return Error(errc::cancelled, options.directory + " was replaced by a newer replica");
+    const bool is_registered = std::ranges::binary_search(listing->registered, name);
+    if (auto kept = check_not_lost(is_registered, is_data_directory(options.directory), options.directory);
+        !kept)
+      return std::move(kept).error();
+    auto store = open_(options);
+    if (!store || is_registered) return store;
+    if (auto registered = register_replicas(directory_, {name}); !registered)
+      return std::move(registered).error();
+    return store;
+  }
+
+  /// The rename keeps a half-deleted directory from being opened.
+  Result<void> remove(port::ReplicaName name) override {
+    const std::string removed = path_of(name).append(removed_suffix);
+    if (path_exists(path_of(name))) {
+      if (auto renamed = rename_durably(path_of(name), removed); !renamed) return renamed;
+    }
+    return remove_folder(removed);
+  }
+
+  /// Also completes the deletions that a crash has interrupted.
+  Result<std::vector<port::ReplicaName>> list() override {
+    const auto entries = entries_of(folder_);
+    if (!entries) return entries.error();
+    std::vector<port::ReplicaName> names;
+    for (const std::string& entry : *entries) {
+      if (const auto name = parse_folder_name(entry)) names.push_back(*name);
+      if (entry.ends_with(removed_suffix)) (void)remove_folder(folder_ + '/' + entry);
+    }
+    return names;
+  }
+
+ private:
+  std::string path_of(port::ReplicaName name) const { return folder_ + '/' + folder_name(name); }
+
+  const std::string directory_;
+  const std::string folder_;
+  const OpenStore open_;
+};
+
+}  // namespace
+
+std::unique_ptr<port::ReplicaStores> make_replica_directories(std::string directory, OpenStore open) {
+  return std::make_unique<ReplicaDirectories>(std::move(directory), std::move(open));
+}
+
+Result<void> check_not_lost(bool was_created, bool is_present, const std::string& place) {
+  if (!was_created || is_present || PEERQ_PLANTED(lost_replica_recreated)) return {};
+  return Error(errc::corrupt, place + " is missing or incomplete");
+}
+
+std::string replica_path(port::ReplicaName name) { return "shards/" + folder_name(name); }
+
+Result<ReplicaListing> list_replicas(const std::string& directory) {
+  // The register is read first, because a replica has its folder before it is registered.
+  const std::string register_path = directory + "/REPLICAS";
+  const auto created = read_short_file(register_path, file_size(register_path));
+  if (!created) return created.error();
+  const auto entries = entries_of(directory + "/shards");
+  if (!entries) return entries.error();
+  ReplicaListing out;
+  std::istringstream lines(*created);
+  for (std::string line; std::getline(lines, line);) {
+    if (const auto name = parse_folder_name(line)) out.registered.push_back(*name);
+  }
+  for (const std::string& entry : *entries) {
+    if (const auto name = parse_folder_name(entry)) out.present.push_back(*name);
+  }
+  std::ranges::sort(out.registered);
+  std::ranges::sort(out.present);
+  return out;
+}
+
+Result<void> register_replicas(const std::string& directory, const std::vector<port::ReplicaName>& names) {
+  const std::string path = directory + "/REPLICAS";
+  auto text = read_short_file(path, file_size(path));
+  if (!text) return text.error();
+  for (const port::ReplicaName name : names) *text += folder_name(name) + '\n';
+  if (auto written = write_short_file(path + ".new", *text); !written) return written;
+  return rename_durably(path + ".new", path);  // durable:
+}
+
+Result<void> rename_replica(const std::string& directory, port::ReplicaName from, port::ReplicaName to) {
+  return rename_durably(directory + '/' + replica_path(from), directory + '/' + replica_path(to));
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,54 @@
+#pragma once
+// Estimates how much disk space a data directory could return, and returns it file by file.
+// **Source** docs/internals/storage.md, shrinking.
+
+#include <atomic>
+#include <cstdint>
+#include <optional>
+
+#include "peerq/port/store.hpp"
+#include "storage/journal/journal_log.hpp"
+#include "storage/shrink/file_shrinker.hpp"
+#include "storage/tables/delta_budget.hpp"
+
+namespace peerq::storage {
+
+/// The dependencies must outlive it. **Thread** see port::Store.
+class StoreShrinker {
+ public:
+  struct Dependencies {
+    LmdbEnvironment* state = nullptr;
+    LmdbEnvironment* log = nullptr;
+    JournalLog* journal = nullptr;
+    DiskSpace* space = nullptr;
+    const DeltaBudget* budget = nullptr;
+    /// A smaller surplus is reported as 0.
+    std::uint64_t surplus_min = 0;
+  };
+
+  explicit StoreShrinker(const Dependencies& dependencies) noexcept : dependencies_(dependencies) {}
+
+  // These implement `surplus`, `begin_shrink` and `shrink` of port::Store.
+  port::StoreSurplus surplus() const;
+  void begin();
+  Result<port::ShrinkProgress> step();
+
+ private:
+  /// The state goes first, so that the trims after the caller's checkpoints have time to reach the journal.
+  enum class Phase : std::uint8_t { state, journal, log, done };
+
+  Result<port::ShrinkProgress> step_in_phase();
+
+  Dependencies dependencies_;
+  Phase phase_ = Phase::done;
+  /// The shrink is a large one, so the heap is likely to have many free pages too.
+  bool follows_backlog_ = false;
+  /// For the file of the current phase.
+  std::optional<FileShrinker> file_;
+  /// The journal's `end_sequence` at the start of its phase.
+  std::uint64_t journal_end_ = 0;
+  /// The journal's `logged_bytes` at the last `begin`. What the log has kept of them was not trimmable.
+  std::atomic<std::uint64_t> logged_at_begin_{0};
+};
+
+}  // namespace peerq::storage

@@ -1,0 +1,75 @@
+#include "testkit/sim_replicas.hpp"
+
+#include <utility>
+
+#include "storage/shards/replica_directories.hpp"
+
+namespace peerq::testkit {
+
+SimReplicas::SimReplicas(SimScheduler& scheduler, const SimClusterOptions& options, const MachineTime& time,
+                         std::shared_ptr<port::Entropy> entropy)
+    : scheduler_(scheduler),
+      disk_options_(options.disk),
+      executor_options_(options.executor),
+      memory_budget_(options.node.memory_budget),
+      time_(time),
+      entropy_(std::move(entropy)) {}
+
+detail::SpreadDependencies SimReplicas::start_process() {
+  is_running_ = true;
+  is_paused_ = false;
+  return {.stores = shared_from_this(),
+          .store_options = {.directory = "simulated", .memory_budget = memory_budget_},
+          .make_executor = [self = shared_from_this()] { return self->make_executor(); }};
+}
+
+void SimReplicas::end_process(bool loses_power) {
+  is_running_ = false;
+  for (const auto& [name, disk] : disks_) loses_power ? disk->cut_power() : disk->kill();
+  // A copy, because the destructors of dropped tasks run code of the process.
+  for (const auto& executor : std::vector(executors_)) executor->stop();
+}
+
+void SimReplicas::set_paused(bool paused) {
+  is_paused_ = paused;
+  for (const auto& executor : executors_) executor->set_paused(paused);
+}
+
+std::shared_ptr<SimExecutor> SimReplicas::make_executor() {
+  auto executor = std::make_shared<SimExecutor>(scheduler_, executor_options_, time_);
+  executor->set_paused(is_paused_);
+  if (!is_running_) executor->stop();
+  executors_.push_back(executor);
+  return executor;
+}
+
+std::vector<port::ReplicaName> SimReplicas::names() const {
+  std::vector<port::ReplicaName> out;
+  for (const auto& [name, disk] : disks_) out.push_back(name);
+  return out;
+}
+
+SimDisk* SimReplicas::disk(port::ReplicaName name) const {
+  const auto found = disks_.find(name);
+  return found != disks_.end() ? found->second.get() : nullptr;
+}
+
+Result<std::unique_ptr<port::Store>> SimReplicas::open(port::ReplicaName name, port::StoreOptions options) {
+  if (!is_running_) return errc::node_failed;
+  options.directory = storage::replica_path(name);
+  if (auto kept = storage::check_not_lost(created_.contains(name), disks_.contains(name), options.directory);
+      !kept)
+    return std::move(kept).error();
+  created_.insert(name);
+  auto& own = disks_[name];
+  if (own == nullptr) own = std::make_unique<SimDisk>(scheduler_, disk_options_);
+  return own->open(options, *entropy_);
+}
+
+Result<void> SimReplicas::remove(port::ReplicaName name) {
+  if (!is_running_) return errc::node_failed;
+  disks_.erase(name);
+  return {};
+}
+
+}  // namespace peerq::testkit
