@@ -10,9 +10,10 @@ function layer_of(path) {
   if (path ~ /^include\/peerq\/transports\//) return 2
   if (path ~ /^lib\/(checksum|os|wire|storage|replication|runtime|security|calendar)\//) return 3
   if (path ~ /^transports\//) return 3
-  if (path ~ /^lib\/(node|shard|catalog|cluster|remote)\//) return 4
+  if (path ~ /^lib\/(node|shard|catalog|cluster|remote|spread)\//) return 4
   if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
+  if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
   if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/api\//) return 5
   if (path ~ /^(tools|examples|benchmarks|tests)\//) return 6
   return -1
@@ -55,6 +56,8 @@ function own_include(target, source_layer, target_layer) {
     finding("a public header includes the private " target)
   if (FILENAME ~ /^(tools|examples)\// && target !~ /^include\// && folder(target) != folder(FILENAME))
     finding("tools and examples use only what is public, not " target)
+  if (FILENAME ~ /^lib\/http\// && target !~ /^(include|lib\/(http|os))\//)
+    finding("the HTTP module uses only what is public and lib/os, not " target)
   if (target_layer > source_layer)
     finding("layer " source_layer " includes " target " of layer " target_layer)
   if (target ~ /^lib\/(checksum|os)\// && FILENAME ~ /^(lib|transports)\//) return
@@ -74,6 +77,11 @@ function only_in(name, where) {
   if (FILENAME !~ where) finding("<" name "> does not belong here (docs/internals/architecture.md)")
 }
 
+function http_may_include(name) {
+  if (name ~ /^boost\/(asio|beast)/) return FILENAME ~ /^lib\/http\/server\//
+  return name ~ /^(boost|openssl|nlohmann)\//
+}
+
 function foreign_include(name) {
   if (layer_of(FILENAME) <= 2) {
     if (name ~ /[.\/]/) finding("layers 0 to 2 use the standard library only, not <" name ">")
@@ -82,11 +90,13 @@ function foreign_include(name) {
   }
   # Tests, benchmarks, examples and the demo may use what they test, compare with, or show.
   if (FILENAME ~ /^(tests|benchmarks|examples|tools\/demo)\//) return
+  if (FILENAME ~ /^lib\/http\// && http_may_include(name)) return
   if (name ~ /^lmdb\.h$/) only_in(name, "^lib/storage/")
   else if (name ~ /^raft(\.h$|\/)/) only_in(name, "^lib/replication/")
   else if (name ~ /^(capnp|kj)\// || name ~ /\.capnp\.h$/) only_in(name, "^lib/wire/")
   else if (name ~ /^boost\//) only_in(name, "^(lib/runtime/|transports/|include/peerq/asio\\.[hi]pp$)")
   else if (name ~ /^(openssl\/|sodium)/) only_in(name, "^(lib/security/|transports/tcp/[^/]*tls[^/]*$)")
+  else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
   else if (name ~ /^xxhash/) only_in(name, "^lib/checksum/")
   else if (name ~ /^date\//) only_in(name, "^lib/calendar/")
   else if (name ~ /^fmt\//) only_in(name, "^((lib|transports)/.*\\.cpp$|tools/|include/peerq/fmt\\.hpp$)")

@@ -11,6 +11,8 @@ packages_of() {
     test-debian-12) echo "git python3 librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
     test-*) echo "git python3 librapidcheck-dev groff-base libcatch2-dev" ;;
     file_systems-*) echo "btrfs-progs xfsprogs mount" ;;
+    clients-*) echo "python3-boto3 awscli python3-celery python3-pycurl python3-selenium chromium" \
+      "chromium-driver $(command -v node >/dev/null && command -v npm >/dev/null || echo nodejs npm)" ;;
     network-*) echo "iproute2 nftables" ;;
     package-*) echo "dpkg-dev file" ;;
     bench-*) echo "libbenchmark-dev libsqlite3-dev libhiredis-dev librabbitmq-dev libnats-dev" ;;
@@ -22,7 +24,7 @@ packages_of() {
   esac
   [ "$1" != build ] ||
     echo "liblmdb-dev capnproto libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev" \
-      "libcli11-dev nlohmann-json3-dev libhowardhinnant-date-dev tzdata openssl mold"
+      "libcli11-dev nlohmann-json3-dev prometheus-cpp-dev libhowardhinnant-date-dev tzdata openssl mold"
 }
 
 backported() { echo "$1/bookworm-backports"; }
@@ -130,5 +132,26 @@ unpack_servers() {
       cp "$root/tools/dev/unpacked_server.sh" "bin/$program" || exit 1
     done
     mv "$partial" "$builds/servers"
+  ) 9>"$builds/apt.lock" || exit 1
+}
+
+# Unpacks prometheus and promtool for tests/clients into $builds/prometheus, once. Their package is not
+# installed, because it would add a user and start a service.
+unpack_prometheus() {
+  command -v dpkg-query >/dev/null || return 0 # not Debian: the test looks on the path
+  mkdir -p "$builds"
+  (
+    flock 9
+    [ ! -d "$builds/prometheus" ] || exit 0
+    echo "run: unpacking Prometheus into $builds/prometheus" >&2
+    [ "$(id -u)" -ne 0 ] || apt_quietly update
+    builds=$(cd "$builds" && pwd)
+    partial=$builds/prometheus.partial
+    rm -rf "$partial"
+    mkdir "$partial" && cd "$partial" || exit 1
+    # Newer versions of Debian have promtool in a package of its own.
+    apt_quietly download prometheus $(apt-cache depends prometheus | grep -ow promtool | head -n 1)
+    for package in *.deb; do dpkg-deb -x "$package" . && rm "$package" || exit 1; done
+    mv "$partial" "$builds/prometheus"
   ) 9>"$builds/apt.lock" || exit 1
 }

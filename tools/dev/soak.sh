@@ -41,7 +41,8 @@ run_soak() {
         options="$options $1 $2"
         shift
         ;;
-      --cycles | --images | --steps | --runs | --seeds | --seed | --gib | --minutes | --peers)
+      --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | \
+        --gib | --minutes | --peers)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
         options="$options $1 $2"
         shift
@@ -59,6 +60,10 @@ run_soak() {
   esac
   [ "$only$plant" = "$only" ] || [ "$only" != fuzz ] || wrong_usage "planted bugs are not fuzzed"
   [ -z "$plant" ] || [ "$only" != upgrade ] || wrong_usage "the soak upgrade takes no planted bug"
+  case "$only: $options " in
+    sim:*) ;;
+    *" --spread-seeds "*) wrong_usage "only sim takes --spread-seeds" ;;
+  esac
   case "$only: $options " in
     partition:*) ;;
     *" --faults "*) wrong_usage "only partition takes --faults" ;;

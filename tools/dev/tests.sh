@@ -38,7 +38,8 @@ run_test() {
     shift
   done
   [ -z "$all" ] || [ -z "$plant" ] || wrong_usage "test: --all takes no planted bug"
-  need build test examples ${all:+bench clang file_systems package}
+  need build test examples ${all:+bench clang file_systems package clients}
+  [ -z "$all" ] || unpack_prometheus
   trees=
   for preset in $(preset_for release) ${all:+asan tsan}; do
     build "$preset"
@@ -47,10 +48,12 @@ run_test() {
   directory=$builds/test
   join_trees "$directory" $trees
   if [ -z "$filter" ]; then
-    set -- -LE "^(matrix$([ -n "$all" ] || echo '|packaging|loop_device'))\$"
+    set -- -LE "^(matrix$([ -n "$all" ] || echo '|packaging|loop_device|clients'))\$"
   else # a filter reaches the tests that a plain run leaves out, too
     set -- -R "$(filter_expression "$directory" "$filter")"
     ctest --test-dir "$directory" -N -L loop_device "$@" | grep -q 'Total Tests: 0' || need file_systems
+    ctest --test-dir "$directory" -N -L clients "$@" | grep -q 'Total Tests: 0' ||
+      { need clients; unpack_prometheus; }
   fi
   status=0
   run_ctest "$directory" --output-log "$directory/report" "$@" || status=$?

@@ -1,0 +1,73 @@
+#pragma once
+// An HTTP server for a node: the Amazon SQS API, Prometheus metrics, health checks and a dashboard.
+// Link `peerq::http`.
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peerq/base/export.hpp"
+#include "peerq/base/result.hpp"
+#include "peerq/node.hpp"
+#include "peerq/transports/tcp.hpp"
+
+namespace peerq {
+
+namespace http {
+class Module;
+}  // namespace http
+
+struct HttpOptions {
+  /// For `https://`: the server's certificate and key.
+  TlsOptions tls = {};
+  /// Allows unencrypted `http://` to listen beyond this machine, for example behind a proxy that ends TLS.
+  /// Anyone on the network can read, alter or replay the traffic. Credentials are still checked.
+  bool plain_http = false;
+  /// Like `plain_http`, but any credentials are accepted and have every right. For local development.
+  bool insecure = false;
+  /// The address by which clients reach this server, such as `https://queues.example.com`. Queue URLs begin
+  /// with it. If empty, they are built from each request's `Host` header.
+  std::string public_url = {};
+  /// Further connections are refused with status 503.
+  std::size_t max_connections = 20'000;
+  /// Time limit for a client to send a request's headers, or the next part of its body, or to accept the next
+  /// part of a response.
+  std::chrono::milliseconds client_timeout = std::chrono::seconds(10);
+  /// A connection without a request for this long is closed.
+  std::chrono::milliseconds idle_timeout = std::chrono::seconds(120);
+  /// `/metrics` has series for at most this many queues.
+  std::size_t max_metrics_queues = 200;
+  /// Threads for network I/O, 1 to 64.
+  std::size_t threads = 1;
+};
+
+/// Serves HTTP until it is closed or destroyed. The node keeps running, and must be closed after the server.
+/// **Thread** any.
+class PEERQ_API HttpServer {
+ public:
+  /// Starts listening on all of `addresses`, such as `http://127.0.0.1:9324` or `https://0.0.0.0:9443`.
+  /// **Errors** invalid_argument; in_use: an address is taken; config_insecure: `http://` beyond this machine
+  /// without `plain_http`, or other users can read the TLS key.
+  static Result<HttpServer> start(const Node& node, const std::vector<std::string>& addresses,
+                                  const HttpOptions& options = {});
+
+  HttpServer(HttpServer&&) noexcept;
+  HttpServer& operator=(HttpServer&&) noexcept;
+  ~HttpServer();
+
+  /// Returns the addresses for clients to connect to. Port 0 is replaced by the port that the system chose.
+  const std::vector<std::string>& addresses() const noexcept;
+  /// Returns the number of open connections.
+  std::size_t connections() const;
+  /// Stops listening, answers waiting long polls, lets other requests finish and closes all connections.
+  void close();
+
+ private:
+  explicit HttpServer(std::unique_ptr<http::Module> module) noexcept;
+
+  std::unique_ptr<http::Module> module_;
+};
+
+}  // namespace peerq

@@ -1,0 +1,21 @@
+# peerq::http is a library of its own, and no part of peerq::peerq.
+find_package(Boost 1.83 REQUIRED CONFIG COMPONENTS url)
+find_package(OpenSSL 3 REQUIRED)
+find_package(nlohmann_json 3 REQUIRED CONFIG)
+find_package(PrometheusCore REQUIRED)
+
+peerq_library(peerq_http peerq_http)
+add_library(peerq::http ALIAS peerq_http)
+set_target_properties(peerq_http PROPERTIES EXPORT_NAME http)
+peerq_folder(peerq_http)
+target_link_libraries(peerq_http PUBLIC peerq_core
+  PRIVATE fmt::fmt Boost::headers Boost::url OpenSSL::SSL PrometheusCore::PrometheusCore
+    $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
+if(BUILD_SHARED_LIBS)
+  target_link_options(peerq_http PRIVATE LINKER:--no-undefined)
+endif()
+if(NOT PROJECT_IS_TOP_LEVEL AND NOT PEERQ_INSTALL) # a project that does not link it does not compile it
+  set_target_properties(peerq_http PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
+
+include("${CMAKE_CURRENT_SOURCE_DIR}/dashboard/assets.cmake")

@@ -1,0 +1,21 @@
+#pragma once
+// The calls that a logged-in user makes. Each is `POST /ui/api/NAME` with a JSON object of strings, and
+// returns a JSON object. Only the dashboard uses them, so they may change in any version.
+
+#include <string>
+#include <string_view>
+
+#include "http/dashboard/views.hpp"
+#include "peerq/node_access.hpp"
+
+namespace peerq::http::dashboard {
+
+/// Returns a string of the object, or an empty one if it is missing. **Errors** invalid_argument.
+Result<std::string> text_argument(const Json& arguments, const char* name);
+
+/// Makes the call with the user's rights. Blocks. **Errors** not_supported: there is no such call; the
+/// node's.
+Result<Json> call_api(const NodeAccess& node, const UserIdentity& user, std::string_view name,
+                      const Json& arguments);
+
+}  // namespace peerq::http::dashboard

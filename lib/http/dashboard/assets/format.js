@@ -1,0 +1,66 @@
+// Formats values. Counts arrive as decimal strings and stay exact.
+
+import { h } from "./dom.js";
+
+export const NONE = "–";
+
+export const STATES = { ready: "Ready", in_flight: "In flight", delayed: "Delayed", parked: "Parked" };
+
+export const CAUSES = {
+  attempts: "Too many attempts",
+  rejected: "Rejected",
+  time_to_live: "Time-to-live ended",
+  retention: "Retention ended",
+  overflow: "Queue was full",
+};
+
+export const count = (value) => (value == null ? NONE : BigInt(value).toLocaleString("en-US"));
+
+export const plural = (value, noun) => `${count(value)} ${noun}${BigInt(value) === 1n ? "" : "s"}`;
+
+export const depthOf = (statistics) =>
+  Object.keys(STATES).reduce((sum, state) => sum + BigInt(statistics[state]), 0n);
+
+const compact = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
+
+export const rounded = (value) => (value == null ? NONE : compact.format(value));
+
+export function size(bytes) {
+  if (bytes == null) return NONE;
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.min(Math.floor(Math.log2(Math.max(Number(bytes), 1)) / 10), units.length - 1);
+  return `${Number((Number(bytes) / 1024 ** power).toFixed(1))} ${units[power]}`;
+}
+
+export function duration(milliseconds) {
+  if (milliseconds == null) return NONE;
+  for (const [unit, length] of [["d", 86400000], ["h", 3600000], ["min", 60000]]) {
+    if (milliseconds >= length) return `${Number((milliseconds / length).toFixed(1))} ${unit}`;
+  }
+  return milliseconds >= 1000 ? `${Math.round(milliseconds / 1000)} s` : `${milliseconds} ms`;
+}
+
+export const time = (milliseconds) =>
+  new Date(milliseconds).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+
+// Control and format characters, which include the bidirectional ones, and line and paragraph separators.
+const INVISIBLE = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}])/u;
+const ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+
+/** Shows text that a user wrote, with invisible characters as marked escapes. */
+export function visible(text, { multiline = false } = {}) {
+  return h("bdi", {}, text.split(INVISIBLE).map((part, index) => {
+    if (index % 2 === 0 || (multiline && "\n\t".includes(part))) return part;
+    const code = part.codePointAt(0).toString(16).toUpperCase().padStart(4, "0");
+    return h("span", { class: "escape" }, ESCAPES[part] ?? `U+${code}`);
+  }));
+}
+
+/** Shows bytes as the server sent them: as text, or in hex. */
+export function bytes(value, options) {
+  const content = value.hex
+    ? [h("span", { class: "escape" }, "hex"), " ", value.hex.match(/../g).join(" ")]
+    : visible(value.text, options);
+  return [content,
+    value.truncated && h("span", { class: "muted" }, `… (truncated; ${size(value.size)} in all)`)];
+}

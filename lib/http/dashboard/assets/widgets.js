@@ -1,0 +1,127 @@
+// The parts that several pages use.
+
+import { h, patch } from "./dom.js";
+import { visible } from "./format.js";
+
+const TOAST_TIME = 6000;
+
+export const queueUrl = (name) => `#/queues/${encodeURIComponent(name)}`;
+export const queueLink = (name) => h("a", { href: queueUrl(name) }, name);
+export const badge = (text, tone = "", title) => h("span", { class: `badge ${tone}`, title }, text);
+
+export const button = (text, onclick, tone) =>
+  h("button", { type: "button", class: tone, onclick, "data-key": text }, text);
+
+export const field = (label, input) => h("label", { class: "field" }, h("span", {}, label), input);
+
+export const heading = (title, ...rest) => h("div", { class: "heading", "data-key": "heading" }, title, rest);
+
+export const card = (key, ...children) => h("section", { class: "card", "data-key": key }, children);
+
+export const empty = (title, ...hint) =>
+  h("div", { class: "empty", "data-key": "empty" }, h("strong", {}, title), h("p", {}, hint));
+
+const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, ".");
+
+export const notice = (tone, text) =>
+  h("p", { class: `notice ${tone}`, role: "alert", "data-key": tone }, visible(sentence(text)));
+
+/** What a polled view shows above its data: that it is loading, an error, or the server's warning. */
+export function status(data, error) {
+  if (error) return notice("bad", error.message + (data ? ". What you see may be out of date" : ""));
+  if (!data) return h("p", { class: "empty", role: "status", "data-key": "loading" }, "Loading…");
+  return data.warning && notice("warn", `this server is not ready: ${data.warning}`);
+}
+
+/** `columns` holds a [title, function from row to content, class] for each column. */
+export function table(columns, rows, keyOf) {
+  const head = columns.map(([title, , kind]) => h("th", { scope: "col", class: kind }, title));
+  const body = rows.map((row) => h("tr", { "data-key": keyOf(row) },
+    columns.map(([, content, kind]) => h("td", { class: kind }, content(row)))));
+  return h("div", { class: "scroll", "data-key": "table" },
+    h("table", {}, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body)));
+}
+
+/** A list of [name, value] pairs; those without a value are left out. */
+export const facts = (pairs, kind = "facts") =>
+  h("dl", { class: kind, "data-key": kind }, pairs.filter(([, value]) => value).map(([name, value]) =>
+    h("div", { "data-key": name }, h("dt", {}, name), h("dd", {}, value))));
+
+/** Pages through a listing by its cursors, since the server neither counts nor skips entries. */
+export class Pager {
+  #cursors = [""];
+
+  get cursor() {
+    return this.#cursors.at(-1);
+  }
+
+  reset() {
+    this.#cursors = [""];
+  }
+
+  view(next, refresh) {
+    const page = this.#cursors.length;
+    const step = (text, enabled, move) => h("button", {
+      type: "button",
+      "aria-disabled": String(!enabled),
+      onclick: () => {
+        // A second click before the new page has arrived would use the same cursor again.
+        if (!enabled || page !== this.#cursors.length) return;
+        move();
+        refresh();
+      },
+    }, text);
+    return (page > 1 || next) && h("nav", { class: "pager", "aria-label": "Pages" },
+      step("Previous", page > 1, () => this.#cursors.pop()),
+      h("span", {}, `Page ${page}`),
+      step("Next", Boolean(next), () => this.#cursors.push(next)));
+  }
+}
+
+let toastTimer;
+
+export function toast(text) {
+  const element = document.getElementById("toast");
+  patch(element, text);
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => patch(element), TOAST_TIME);
+}
+
+/** Opens a modal dialog outside the page's content, so that updates of the page do not touch it. */
+export function openDialog(title, kind, ...children) {
+  const dialog = h("dialog", { class: kind, "aria-labelledby": "dialog-title" },
+    h("h2", { id: "dialog-title" }, title), children);
+  dialog.addEventListener("close", () => dialog.remove());
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+/** A form that passes its fields to `submit`, once at a time, and shows the error if that fails. */
+export function form(content, buttons, submit) {
+  const problem = h("div");
+  const element = h("form", {}, content, problem, h("div", { class: "actions" }, buttons));
+  element.onsubmit = async (event) => {
+    event.preventDefault();
+    if (element.ariaBusy === "true") return;
+    element.ariaBusy = "true";
+    patch(problem);
+    try {
+      await submit(Object.fromEntries(new FormData(element)));
+    } catch (error) {
+      patch(problem, notice("bad", error.message));
+    }
+    element.ariaBusy = "false";
+  };
+  return element;
+}
+
+/** Asks before a change. `run` gets the fields of `content`, and returns the text that reports its success. */
+export function confirmChange({ title, content, verb, tone = "primary", run }) {
+  const buttons =
+    [button("Cancel", () => dialog.close()), h("button", { type: "submit", class: tone }, verb)];
+  const dialog = openDialog(title, "", form(content, buttons, async (fields) => {
+    toast(await run(fields));
+    dialog.close();
+  }));
+}

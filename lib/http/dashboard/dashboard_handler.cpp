@@ -1,0 +1,224 @@
+#include "http/dashboard/dashboard_handler.hpp"
+
+#include <algorithm>
+#include <atomic>
+
+#include "http/dashboard/api.hpp"
+#include "http/dashboard/assets.hpp"
+#include "http/dashboard/browser_policy.hpp"
+#include "http/dashboard/sessions.hpp"
+#include "peerq/version.hpp"
+
+namespace peerq::http::dashboard {
+namespace {
+
+constexpr std::string_view root_path = "/ui/";
+constexpr std::string_view api_path = "/ui/api/";
+constexpr std::size_t arguments_size_max = 8 * 1'024;
+/// Limits on the requests that are running or waiting for a worker.
+constexpr std::size_t pending_logins_max = 32;
+constexpr std::size_t pending_calls_max = 64;
+
+unsigned status_for(errc code) {
+  switch (code) {
+    case errc::invalid_argument:
+    case errc::invalid_name:
+    case errc::not_supported: return 400;
+    case errc::auth_required:
+    case errc::auth_failed: return 401;
+    case errc::permission_denied: return 403;
+    case errc::queue_not_found:
+    case errc::queue_deleted:
+    case errc::message_not_found: return 404;
+    case errc::in_use: return 409;
+    case errc::auth_busy: return 429;
+    default: return 503;
+  }
+}
+
+Response json_response(const Json& body, unsigned status = 200) {
+  return {.status = status,
+          .content_type = "application/json",
+          .body = body.dump(-1, ' ', false, Json::error_handler_t::replace)};
+}
+
+Response error_response(const Error& error) { return json_response(view_of(error), status_for(error.code)); }
+
+Response method_not_allowed(const char* allowed) {
+  Response response =
+      json_response(view_of(Error(errc::not_supported, "the method is not allowed here")), 405);
+  response.headers.emplace_back("Allow", allowed);
+  return response;
+}
+
+const char* media_type_of(std::string_view name) {
+  if (name.ends_with(".html")) return "text/html; charset=utf-8";
+  if (name.ends_with(".css")) return "text/css; charset=utf-8";
+  if (name.ends_with(".js")) return "text/javascript; charset=utf-8";
+  return name.ends_with(".svg") ? "image/svg+xml" : "application/octet-stream";
+}
+
+Response asset_response(const Request& request) {
+  if (request.method != "GET" && request.method != "HEAD") return method_not_allowed("GET, HEAD");
+  if (!request.path.starts_with(root_path)) return {.status = 302, .headers = {{"Location", "/ui/"}}};
+  const std::string name = request.path == root_path ? "index.html" : request.path.substr(root_path.size());
+  for (const Asset& asset : assets()) {
+    if (asset.name == name) return {.content_type = media_type_of(name), .body = std::string(asset.content)};
+  }
+  return {.status = 404, .content_type = "text/plain", .body = "The dashboard has no such file.\n"};
+}
+
+Result<Json> parse_arguments(const std::string& body) {
+  if (body.size() > arguments_size_max)
+    return Error(errc::invalid_argument, "the request is larger than 8 KiB");
+  Json arguments = Json::parse(body, nullptr, false);
+  if (!arguments.is_object() || std::any_of(arguments.begin(), arguments.end(),
+                                            [](const Json& value) { return value.is_structured(); }))
+    return Error(errc::invalid_argument, "the request must be a JSON object of strings");
+  return arguments;
+}
+
+/// Posts work to a pool of threads, unless too much of it is pending. **Thread** any.
+class Backlog {
+ public:
+  Backlog(Workers& workers, std::size_t limit) : workers_(workers), limit_(limit) {}
+
+  /// Returns false if it has refused the request instead.
+  bool post(UniqueFunction<Response()> work, Respond respond) {
+    if (pending_.fetch_add(1) >= limit_) {
+      --pending_;
+      respond(error_response({errc::limit_exceeded, "the dashboard is busy; try again in a moment"}));
+      return false;
+    }
+    workers_.post([this, task = std::move(work), answer = std::move(respond)]() mutable {
+      Response response = task();
+      --pending_;
+      answer(std::move(response));
+    });
+    return true;
+  }
+
+ private:
+  Workers& workers_;
+  const std::size_t limit_;
+  std::atomic<std::size_t> pending_ = 0;
+};
+
+class DashboardHandler final : public Handler {
+ public:
+  explicit DashboardHandler(const Context& context)
+      : context_(context),
+        calls_(context.workers, pending_calls_max),
+        logins_(context.password_workers, pending_logins_max) {}
+
+  void handle(Request request, Respond respond) override {
+    route(std::move(request), [answer = std::move(respond)](Response response) mutable {
+      add_security_headers(response);
+      answer(std::move(response));
+    });
+  }
+
+ private:
+  void route(Request request, Respond respond) {
+    if (!request.path.starts_with(api_path)) return respond(asset_response(request));
+    if (request.method != "POST") return respond(method_not_allowed("POST"));
+    if (const auto checked = check_same_origin(request, context_.options); !checked)
+      return respond(error_response(checked.error()));
+    auto arguments = parse_arguments(request.body);
+    if (!arguments) return respond(error_response(arguments.error()));
+
+    std::string name = request.path.substr(api_path.size());
+    if (name == "login") return start_login(std::move(request), *arguments, std::move(respond));
+    if (name == "logout") return respond(log_out(request));
+    auto user = authenticate(request);
+    if (name == "session" && (user || user.error() == errc::auth_required))
+      return respond(session_response(user ? &*user : nullptr));
+    if (!user) return respond(error_response(user.error()));
+    calls_.post(
+        [this, caller = std::move(*user), call = std::move(name), given = std::move(*arguments),
+         stop = request.stop] {
+          if (stop.stop_requested()) return error_response(errc::cancelled);
+          const auto reply = call_api(context_.node, caller, call, given);
+          return reply ? json_response(*reply) : error_response(reply.error());
+        },
+        std::move(respond));
+  }
+
+  /// Looks the user up for every request, so that removing a user ends that user's sessions.
+  Result<UserIdentity> authenticate(const Request& request) {
+    if (context_.options.insecure) return UserIdentity{.administrator = true};
+    const std::string_view token = session_token(request);
+    if (const auto id = sessions_.use(token, std::chrono::steady_clock::now())) {
+      auto user = context_.node.find_user(*id);
+      if (user || user.error() != errc::user_not_found) return user;
+      sessions_.close(token);
+    }
+    return Error(errc::auth_required, "log in to use the dashboard");
+  }
+
+  /// `user` is null if nobody is logged in.
+  Response session_response(const UserIdentity* user) const {
+    Json reply;
+    reply["insecure"] = context_.options.insecure;
+    reply["user"] = user != nullptr ? Json(user->name) : Json();
+    if (user != nullptr) {
+      reply["administrator"] = user->administrator;
+      reply["version"] = version();
+    }
+    return json_response(reply);
+  }
+
+  void start_login(Request request, const Json& arguments, Respond respond) {
+    auto name = text_argument(arguments, "user");
+    auto password = text_argument(arguments, "password");
+    if (!name || !password) return respond(error_response(name ? password.error() : name.error()));
+    const std::string address = request.client_address;
+    if (!throttle_.admit(address, std::chrono::steady_clock::now())) {
+      Response refusal = error_response({errc::auth_busy, "too many failed logins; try again in a minute"});
+      refusal.headers.emplace_back("Retry-After", std::to_string(LoginThrottle::window.count()));
+      return respond(std::move(refusal));
+    }
+    auto check = [this, login = std::move(request), user = std::move(*name), secret = std::move(*password)] {
+      return log_in(login, user, secret);
+    };
+    if (!logins_.post(std::move(check), std::move(respond))) throttle_.refund(address);
+  }
+
+  Response log_in(const Request& request, std::string_view name, std::string_view password) {
+    if (request.stop.stop_requested()) return error_response(errc::cancelled);
+    const auto user = context_.node.check_password(name, password);
+    if (user.error() == errc::auth_failed) {
+      context_.node.log(LogLevel::warning, "dashboard: a login from " + request.client_address + " failed");
+      return error_response({errc::auth_failed, "the user name or password is wrong"});
+    }
+    // Other errors count too: a peer that is behind answers a wrong password with no_quorum.
+    if (!user) return error_response(user.error());
+    throttle_.refund(request.client_address);
+    sessions_.close(session_token(request));
+    const auto token = sessions_.open(user->id, std::chrono::steady_clock::now());
+    if (!token) return error_response(token.error());
+    Response response = session_response(&*user);
+    response.headers.emplace_back("Set-Cookie", session_cookie(request, *token));
+    return response;
+  }
+
+  Response log_out(const Request& request) {
+    sessions_.close(session_token(request));
+    Response response = session_response(nullptr);
+    response.headers.emplace_back("Set-Cookie", session_cookie(request, ""));
+    return response;
+  }
+
+  const Context& context_;
+  Sessions sessions_;
+  LoginThrottle throttle_;
+  Backlog calls_;
+  Backlog logins_;
+};
+
+}  // namespace
+}  // namespace peerq::http::dashboard
+
+std::unique_ptr<peerq::http::Handler> peerq::http::make_dashboard_handler(const Context& context) {
+  return std::make_unique<dashboard::DashboardHandler>(context);
+}

@@ -1,0 +1,223 @@
+#include "http/dashboard/views.hpp"
+
+#include <algorithm>
+
+#include "http/dashboard/text.hpp"
+
+namespace peerq::http::dashboard {
+namespace {
+
+constexpr std::size_t body_shown_max = 64 * 1'024;
+constexpr std::size_t hex_shown_max = 4 * 1'024;
+
+Json scalar(bool flag) { return flag; }
+Json scalar(std::uint64_t number) { return std::to_string(number); }
+Json scalar(Milliseconds duration) { return duration.count(); }
+Json scalar(std::chrono::system_clock::time_point time) {
+  return scalar(std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()));
+}
+template <class T>
+Json scalar(const std::optional<T>& value) {
+  return value ? scalar(*value) : Json();
+}
+
+/// Returns the name of an enumerator, given the names in the order of their values.
+template <class Enum>
+Json label(Enum value, std::initializer_list<const char*> names) {
+  const auto index = static_cast<std::size_t>(value);
+  return index < names.size() ? names.begin()[index] : "unknown";
+}
+
+const char* hold_name(HoldKind kind) {
+  switch (kind) {
+    case HoldKind::queue_paused: return "queue_paused";
+    case HoldKind::window_closed: return "window_closed";
+    case HoldKind::in_flight_cap: return "in_flight_cap";
+    case HoldKind::rate: return "rate";
+    case HoldKind::delayed: return "delayed";
+    case HoldKind::in_flight: return "in_flight";
+    case HoldKind::parked: return "parked";
+    case HoldKind::expired: return "expired";
+    case HoldKind::group_leased: return "group_leased";
+    case HoldKind::group_delayed: return "group_delayed";
+    case HoldKind::group_cap: return "group_cap";
+    case HoldKind::group_rate: return "group_rate";
+    case HoldKind::group_paused: return "group_paused";
+    case HoldKind::group_parked: return "group_parked";
+    case HoldKind::group_order: return "group_order";
+  }
+  return "unknown";
+}
+
+Json view_of_peer(const PeerStatus& peer) {
+  Json view;
+  view["id"] = scalar(peer.id);
+  view["address"] = peer.address;
+  view["stage"] = label(peer.stage, {"member", "awaited", "joining", "catching_up", "leaving", "damaged"});
+  view["votes"] = peer.votes;
+  view["is_this"] = peer.is_this;
+  view["leads"] = peer.serves;
+  view["drained"] = peer.drained;
+  view["lag"] = scalar(peer.lag);
+  view["silent_for"] = scalar(peer.silent_for);
+  view["reachable"] = scalar(peer.reachable);
+  view["problem"] = explanation_of(peer.problem);
+  return view;
+}
+
+Json view_of_shard(const ShardSummary& shard) {
+  Json view;
+  view["id"] = shard.id;
+  view["leader"] = scalar(shard.leader);
+  view["queues"] = scalar(shard.queues);
+  view["bytes"] = scalar(shard.bytes);
+  view["operations_per_second"] = scalar(shard.operations_per_second);
+  view["idle"] = shard.is_idle;
+  view["replicas"] = Json::array();
+  for (const ReplicaSummary& replica : shard.replicas) {
+    Json& item = view["replicas"].emplace_back();
+    item["peer"] = scalar(replica.peer);
+    item["stage"] = label(replica.stage, {"member", "joining", "leaving"});
+    item["lost"] = replica.is_lost;
+    item["lag_bytes"] = scalar(replica.lag_bytes);
+    item["reachable"] = scalar(replica.reachable);
+    item["problem"] = explanation_of(replica.problem);
+  }
+  return view;
+}
+
+}  // namespace
+
+Json view_of_bytes(std::string_view bytes, std::size_t limit) {
+  const std::string_view head = bytes.substr(0, limit);
+  std::size_t shown = text_prefix_size(head);
+  // The limit may fall inside a character, which has at most four bytes.
+  const bool is_text = shown == head.size() || text_prefix_size(bytes.substr(0, limit + 3)) > head.size();
+  Json view;
+  if (is_text) {
+    view["text"] = head.substr(0, shown);
+  } else {
+    shown = std::min(head.size(), hex_shown_max);
+    view["hex"] = to_hex(head.substr(0, shown));
+  }
+  view["size"] = bytes.size();
+  view["truncated"] = shown < bytes.size();
+  return view;
+}
+
+Json view_of(const Error& error) {
+  Json view;
+  view["error"] = name_of(error.code);
+  view["message"] = error.detail.empty() ? text_of(error.code) : std::string_view(error.detail);
+  return view;
+}
+
+Json view_of(const QueueOptions& options) {
+  Json view;
+  view["type"] = label(options.type, {"standard", "fifo"});
+  view["durability"] = label(options.durability, {"sync", "interval", "memory"});
+  view["spread"] = options.placement == QueuePlacement::spread;
+  view["partitions"] = options.partitions;
+  view["visibility_timeout"] = scalar(options.visibility_timeout);
+  view["retention"] = scalar(options.retention);
+  view["max_messages"] = scalar(options.max_messages);
+  view["max_receives"] = options.max_receives;
+  view["dead_letter_queue"] = options.dead_letter_queue;
+  return view;
+}
+
+Json view_of(const QueueStatistics& statistics) {
+  Json view;
+  view["ready"] = scalar(statistics.ready);
+  view["delayed"] = scalar(statistics.delayed);
+  view["in_flight"] = scalar(statistics.in_flight);
+  view["parked"] = scalar(statistics.parked);
+  view["bytes"] = scalar(statistics.bytes);
+  view["added"] = scalar(statistics.sent + statistics.arrived);
+  view["has_arrivals"] = statistics.arrived != 0;
+  view["received"] = scalar(statistics.received);
+  view["deleted"] = scalar(statistics.deleted);
+  view["oldest_age"] = scalar(statistics.oldest_age);
+  view["paused"] = statistics.paused;
+  view["at_in_flight_cap"] = statistics.at_in_flight_cap;
+  view["window_closed"] = statistics.window_closed;
+  view["at_rate_limit"] = statistics.at_rate_limit;
+  return view;
+}
+
+Json view_of(const RedriveStatus& status) {
+  Json view;
+  view["moved"] = scalar(status.moved);
+  view["skipped"] = scalar(status.skipped);
+  view["failed"] = scalar(status.failed);
+  view["last_error"] = status.last_error == errc::ok ? std::string_view() : name_of(status.last_error);
+  view["total"] = scalar(status.total);
+  view["finished"] = status.finished;
+  view["stopped"] = status.stopped;
+  view["started"] = scalar(status.started);
+  return view;
+}
+
+/// Leaves out the receipts of the holds, with which anyone could settle the message.
+Json view_of(const Explanation& explanation) {
+  Json view = Json::array();
+  for (const Hold& hold : explanation.holds) {
+    Json& item = view.emplace_back();
+    item["kind"] = hold_name(hold.kind);
+    item["until"] = scalar(hold.until);
+  }
+  return view;
+}
+
+Json view_of(const ClusterStatus& status) {
+  Json view;
+  view["term"] = scalar(status.term);
+  view["has_leader"] = status.has_leader;
+  view["has_quorum"] = status.has_quorum;
+  view["peers"] = Json::array();
+  for (const PeerStatus& peer : status.peers) view["peers"].push_back(view_of_peer(peer));
+  view["shards"] = Json::array();
+  for (const ShardSummary& shard : status.shards)
+    view["shards"].emplace_back(view_of_shard(shard))["lacks_replicas"] = status.lacks_replicas(shard);
+  return view;
+}
+
+Json view_of(const MessageSummary& message) {
+  Json view;
+  view["id"] = to_string(message.id);
+  view["state"] = label(message.status, {"ready", "delayed", "in_flight", "parked"});
+  view["size"] = scalar(message.size);
+  view["receive_count"] = message.receive_count;
+  view["priority"] = message.priority;
+  view["group"] = view_of_bytes(message.group_id);
+  view["sent_at"] = scalar(message.sent_at);
+  view["expires_at"] = scalar(message.expires_at);
+  view["cause"] = name_of(message.failure.cause);
+  view["reason"] = view_of_bytes(message.failure.last_error);
+  view["source"] = message.failure.source;
+  return view;
+}
+
+Json detailed_view_of(const MessageSummary& message) {
+  Json view = view_of(message);
+  view["body"] = view_of_bytes(message.body, body_shown_max);
+  view["reply_to"] = view_of_bytes(message.reply_to);
+  view["correlation_id"] = view_of_bytes(message.correlation_id);
+  view["attributes"] = Json::array();
+  for (const auto& [name, value] : message.attributes) {
+    Json& item = view["attributes"].emplace_back();
+    item["name"] = name;
+    item["value"] = view_of_bytes(value);
+  }
+  view["history"] = Json::array();
+  for (const PastFailure& failure : message.failure.history) {
+    Json& item = view["history"].emplace_back();
+    item["queue"] = failure.queue;
+    item["cause"] = name_of(failure.cause);
+    item["reason"] = view_of_bytes(failure.error);
+    item["at"] = scalar(failure.at);
+  }
+  return view;
+}
+
+}  // namespace peerq::http::dashboard

@@ -1,0 +1,29 @@
+#pragma once
+// The JSON form of what the dashboard shows. Every 64-bit integer is a decimal string, because JavaScript's
+// numbers have 53 bits. Times are milliseconds since 1970, and durations are milliseconds.
+
+#include <cstddef>
+#include <nlohmann/json.hpp>
+
+#include "peerq/queue_service.hpp"
+
+namespace peerq::http::dashboard {
+
+using Json = nlohmann::json;
+
+Json view_of(const Error& error);
+Json view_of(const QueueOptions& options);
+Json view_of(const QueueStatistics& statistics);
+Json view_of(const RedriveStatus& status);
+Json view_of(const Explanation& explanation);
+Json view_of(const ClusterStatus& status);
+
+/// The message without its body and attributes.
+Json view_of(const MessageSummary& message);
+/// Adds the body, the attributes and the history of failures.
+Json detailed_view_of(const MessageSummary& message);
+
+/// Returns `size`, `truncated`, and at most `limit` bytes as `text`, or as `hex` if they are binary.
+Json view_of_bytes(std::string_view bytes, std::size_t limit = 1'024);
+
+}  // namespace peerq::http::dashboard

@@ -1,0 +1,62 @@
+#pragma once
+// The interface between the HTTP server and the parts that answer its requests.
+
+#include <cstddef>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "peerq/base/unique_function.hpp"
+
+namespace peerq::http {
+
+using Headers = std::vector<std::pair<std::string, std::string>>;
+
+struct Request {
+  std::string method = {};
+  /// The path and the query (without `?`) as they were sent, still percent-encoded.
+  std::string path = {};
+  std::string query = {};
+  /// In the order in which they were sent. Names are in lower case.
+  Headers headers = {};
+  std::string body = {};
+  /// The connection uses TLS.
+  bool encrypted = false;
+  /// The client's IP address, and whether that is a loopback address.
+  std::string client_address = {};
+  bool from_loopback = false;
+  /// Stopped when the client disconnects or the server closes.
+  std::stop_token stop = {};
+
+  /// Returns the first header of this lower-case name, or an empty view.
+  std::string_view header(std::string_view name) const noexcept {
+    for (const auto& [key, value] : headers) {
+      if (key == name) return value;
+    }
+    return {};
+  }
+};
+
+struct Response {
+  unsigned status = 200;
+  std::string content_type = {};
+  std::string body = {};
+  /// The server adds `Content-Length`, `Date` and `Connection`, and removes control characters from values.
+  Headers headers = {};
+  /// If set, it is called, on any thread, when the response could not be written to the client.
+  UniqueFunction<void()> undelivered = {};
+};
+
+/// Sends the response. It is called exactly once, on any thread, and never blocks.
+using Respond = UniqueFunction<void(Response)>;
+
+/// **Thread** any; `handle` runs on an I/O thread and must not block.
+class Handler {
+ public:
+  virtual ~Handler() = default;
+  virtual void handle(Request request, Respond respond) = 0;
+};
+
+}  // namespace peerq::http

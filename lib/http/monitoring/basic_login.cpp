@@ -1,0 +1,106 @@
+#include "http/monitoring/basic_login.hpp"
+
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
+#include <strings.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "http/sqs/protocol/encoding.hpp"
+
+namespace peerq::http::monitoring {
+namespace {
+
+/// How long a changed password still works.
+constexpr auto verified_time = std::chrono::minutes(1);
+constexpr std::size_t verified_max = 256;
+constexpr int waiting_checks_max = 8;
+constexpr std::size_t digest_bytes = 32;
+
+unsigned char* unsigned_data(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
+const unsigned char* unsigned_view(std::string_view text) {
+  return reinterpret_cast<const unsigned char*>(text.data());
+}
+
+/// Returns `name:password`, or an empty string if the header is not a valid Basic login.
+std::string basic_credentials(std::string_view header) {
+  constexpr std::string_view scheme = "Basic ";
+  if (header.size() <= scheme.size() || ::strncasecmp(header.data(), scheme.data(), scheme.size()) != 0)
+    return {};
+  header.remove_prefix(std::min(header.find_first_not_of(' ', scheme.size()), header.size()));
+  return sqs::base64_decode(header).value_or("");
+}
+
+bool is_same_secret(std::string_view a, std::string_view b) {
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+}  // namespace
+
+BasicLogin::BasicLogin(const Context& context) : context_(context), key_(digest_bytes, '\0') {
+  if (RAND_bytes(unsigned_data(key_), static_cast<int>(key_.size())) != 1) key_.clear();
+}
+
+void BasicLogin::check(const Request& request, Answer answer) {
+  if (context_.options.insecure) return answer(UserIdentity{.id = 0, .administrator = true});
+  const std::string credentials = basic_credentials(request.header("authorization"));
+  const std::size_t colon = credentials.find(':');
+  if (colon == std::string::npos) return answer(errc::auth_required);
+  std::string name = credentials.substr(0, colon);
+  std::string password = credentials.substr(colon + 1);
+  if (auto key = context_.node.find_access_key(name); key && is_same_secret(key->secret, password))
+    return answer(std::move(key->user));
+  std::string digest = digest_of(credentials);
+  if (auto user = find_verified(digest)) return answer(std::move(*user));
+
+  if (!throttle_.admit(request.client_address, std::chrono::steady_clock::now()))
+    return answer(Error(errc::limit_exceeded, "too many failed logins from this address; try again later"));
+  if (waiting_checks_.fetch_add(1) >= waiting_checks_max) {
+    --waiting_checks_;
+    throttle_.refund(request.client_address);
+    return answer(Error(errc::auth_busy, "too many password checks are waiting; try again"));
+  }
+  context_.password_workers.post([this, name = std::move(name), password = std::move(password),
+                                  digest = std::move(digest), address = request.client_address,
+                                  answer = std::move(answer)]() mutable {
+    auto user = context_.node.check_password(name, password);
+    --waiting_checks_;
+    if (user) {
+      throttle_.refund(address);
+      remember(digest, user->id);
+    }
+    answer(std::move(user));
+  });
+}
+
+/// The user is looked up again, so that a removal or a change of rights applies at once.
+std::optional<UserIdentity> BasicLogin::find_verified(const std::string& digest) {
+  std::unique_lock lock(mutex_);
+  const auto found = verified_.find(digest);
+  if (found == verified_.end() || found->second.until <= std::chrono::steady_clock::now())
+    return std::nullopt;
+  const std::uint64_t id = found->second.user;
+  lock.unlock();
+  auto user = context_.node.find_user(id);
+  return user ? std::optional(std::move(*user)) : std::nullopt;
+}
+
+void BasicLogin::remember(const std::string& digest, std::uint64_t user) {
+  const Instant now = std::chrono::steady_clock::now();
+  const std::lock_guard lock(mutex_);
+  std::erase_if(verified_, [now](const auto& entry) { return entry.second.until <= now; });
+  if (!digest.empty() && verified_.size() < verified_max) verified_[digest] = {user, now + verified_time};
+}
+
+std::string BasicLogin::digest_of(std::string_view credentials) const {
+  std::string digest(digest_bytes, '\0');
+  const bool is_made = !key_.empty() && HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()),
+                                             unsigned_view(credentials), credentials.size(),
+                                             unsigned_data(digest), nullptr) != nullptr;
+  return is_made ? digest : std::string();
+}
+
+}  // namespace peerq::http::monitoring

@@ -1,0 +1,53 @@
+#pragma once
+// HTTP Basic authentication with a user's password, or with an access key.
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "http/context.hpp"
+#include "http/dashboard/sessions.hpp"
+#include "http/handler.hpp"
+
+namespace peerq::http::monitoring {
+
+/// **Thread** any.
+class BasicLogin {
+ public:
+  using Answer = UniqueFunction<void(Result<UserIdentity>)>;
+
+  explicit BasicLogin(const Context& context);
+
+  /// Calls `answer` once: at once, or on a password worker. Never blocks.
+  /// **Errors** auth_required, auth_failed; auth_busy: too many checks are waiting; limit_exceeded: too many
+  /// from this address have failed; those of `NodeAccess::check_password`.
+  void check(const Request& request, Answer answer);
+
+ private:
+  using Instant = std::chrono::steady_clock::time_point;
+  /// A password that was found to be right.
+  struct Verified {
+    std::uint64_t user = 0;
+    Instant until;
+  };
+
+  std::optional<UserIdentity> find_verified(const std::string& digest);
+  void remember(const std::string& digest, std::uint64_t user);
+  /// Returns a keyed hash, or an empty string if none can be made.
+  std::string digest_of(std::string_view credentials) const;
+
+  const Context& context_;
+  /// Random; empty if the system provides no random numbers.
+  std::string key_;
+  dashboard::LoginThrottle throttle_;
+  std::atomic<int> waiting_checks_{0};
+  std::mutex mutex_;
+  /// By the digest of name and password.
+  std::map<std::string, Verified> verified_;
+};
+
+}  // namespace peerq::http::monitoring

@@ -1,0 +1,18 @@
+#pragma once
+// Writes a node's figures in Prometheus's text format. docs/monitoring.md lists the series.
+
+#include <string>
+
+#include "peerq/metrics.hpp"
+
+namespace peerq::http::monitoring {
+
+/// Which sums the reader may see.
+struct Totals {
+  bool of_queues = false;
+  bool of_users = false;
+};
+
+std::string exposition_of(const Metrics& metrics, const Readiness& readiness, Totals totals);
+
+}  // namespace peerq::http::monitoring

@@ -1,0 +1,89 @@
+#include "http/monitoring/monitoring_handler.hpp"
+
+#include <atomic>
+#include <string>
+#include <utility>
+
+#include "http/monitoring/basic_login.hpp"
+#include "http/monitoring/exposition.hpp"
+
+namespace peerq::http {
+namespace monitoring {
+namespace {
+
+/// Scrapes run one after another, and each holds a worker meanwhile.
+constexpr int scrapes_max = 4;
+
+Response plain_response(unsigned status, const std::string& line, Headers headers = {}) {
+  headers.emplace_back("Cache-Control", "no-store");
+  return {status, "text/plain; charset=utf-8", line + "\n", std::move(headers)};
+}
+
+Response refusal_response(const Error& error) {
+  if (error == errc::auth_required || error == errc::auth_failed) {
+    return plain_response(401, "log in with a user and its password, or with an access key id and its secret",
+                          {{"WWW-Authenticate", R"(Basic realm="peerq", charset="UTF-8")"}});
+  }
+  return plain_response(error == errc::limit_exceeded ? 429 : 503,
+                        error.detail.empty() ? error.text() : error.detail);
+}
+
+class MonitoringHandler final : public Handler {
+ public:
+  explicit MonitoringHandler(const Context& context) : context_(context), login_(context) {}
+
+  void handle(Request request, Respond respond) override {
+    if (request.method != "GET" && request.method != "HEAD")
+      return respond(plain_response(405, "use GET or HEAD", {{"Allow", "GET, HEAD"}}));
+    if (request.path != "/metrics") {
+      const Readiness readiness = context_.node.readiness();
+      const bool is_ok = request.path == "/healthz" ? readiness.alive : readiness.ready;
+      return respond(is_ok ? plain_response(200, "ok") : plain_response(503, readiness.reason));
+    }
+    login_.check(request, [this, respond = std::move(respond)](Result<UserIdentity> user) mutable {
+      user ? start_scrape(std::move(*user), std::move(respond)) : respond(refusal_response(user.error()));
+    });
+  }
+
+ private:
+  void start_scrape(UserIdentity user, Respond respond) {
+    if (scrapes_.fetch_add(1) >= scrapes_max) {
+      --scrapes_;
+      return respond(plain_response(503, "too many scrapes are in progress"));
+    }
+    context_.workers.post([this, user = std::move(user), respond = std::move(respond)]() mutable {
+      Response response = scrape(user);
+      --scrapes_;
+      respond(std::move(response));
+    });
+  }
+
+  Response scrape(const UserIdentity& user) const {
+    const NodeAccess& node = context_.node;
+    auto metrics = node.metrics({.max_queues = context_.options.max_metrics_queues});
+    if (!metrics) return refusal_response(metrics.error());
+    const auto may_look = [&](std::string_view queue) { return node.rights(user, queue).has(Right::look); };
+    std::erase_if(metrics->queues, [&](const QueueMetrics& queue) { return !may_look(queue.name); });
+    if (!user.administrator)
+      std::erase_if(metrics->users, [&](const UserMetrics& other) { return other.id != user.id; });
+    // Totals would give away what was just removed. Only the pattern `*` matches the name "*".
+    const Totals totals{.of_queues = may_look("*"), .of_users = user.administrator};
+    return {200,
+            "text/plain; version=0.0.4; charset=utf-8",
+            exposition_of(*metrics, node.readiness(), totals),
+            {{"Cache-Control", "no-store"}}};
+  }
+
+  const Context& context_;
+  BasicLogin login_;
+  std::atomic<int> scrapes_{0};
+};
+
+}  // namespace
+}  // namespace monitoring
+
+std::unique_ptr<Handler> make_monitoring_handler(const Context& context) {
+  return std::make_unique<monitoring::MonitoringHandler>(context);
+}
+
+}  // namespace peerq::http

@@ -1,0 +1,13 @@
+#pragma once
+// Answers /metrics, /healthz and /readyz.
+
+#include <memory>
+
+#include "http/context.hpp"
+#include "http/handler.hpp"
+
+namespace peerq::http {
+
+std::unique_ptr<Handler> make_monitoring_handler(const Context& context);
+
+}  // namespace peerq::http

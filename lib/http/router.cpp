@@ -1,0 +1,48 @@
+#include "http/router.hpp"
+
+#include <utility>
+
+#include "http/dashboard/dashboard_handler.hpp"
+#include "http/monitoring/monitoring_handler.hpp"
+#include "http/sqs/sqs_handler.hpp"
+
+namespace peerq::http {
+
+namespace {
+
+/// Someone has opened the server's address in a browser.
+bool asks_for_home_page(const Request& request) {
+  return request.path == "/" && (request.method == "GET" || request.method == "HEAD") &&
+         request.query.empty() && request.header("authorization").empty();
+}
+
+class Router final : public Handler {
+ public:
+  explicit Router(const Context& context)
+      : sqs_(make_sqs_handler(context)),
+        monitoring_(make_monitoring_handler(context)),
+        dashboard_(make_dashboard_handler(context)) {}
+
+  void handle(Request request, Respond respond) override {
+    if (asks_for_home_page(request)) return respond({.status = 302, .headers = {{"Location", "/ui/"}}});
+    Handler& handler = handler_for(request.path);
+    handler.handle(std::move(request), std::move(respond));
+  }
+
+ private:
+  Handler& handler_for(std::string_view path) const {
+    if (path == "/metrics" || path == "/healthz" || path == "/readyz") return *monitoring_;
+    if (path == "/ui" || path.starts_with("/ui/")) return *dashboard_;
+    return *sqs_;
+  }
+
+  const std::unique_ptr<Handler> sqs_;
+  const std::unique_ptr<Handler> monitoring_;
+  const std::unique_ptr<Handler> dashboard_;
+};
+
+}  // namespace
+
+std::unique_ptr<Handler> make_router(const Context& context) { return std::make_unique<Router>(context); }
+
+}  // namespace peerq::http

@@ -1,0 +1,245 @@
+#include "http/server/connection.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "http/server/addresses.hpp"
+
+namespace peerq::http::server {
+
+/// Carries the response from any thread to the connection's. Sends status 500 if it is dropped unused.
+class Connection::Responder {
+ public:
+  explicit Responder(std::shared_ptr<Connection> connection) noexcept : connection_(std::move(connection)) {}
+  Responder(Responder&&) noexcept = default;
+  ~Responder() {
+    if (connection_) (*this)(refusal(500, "the request failed; see the server's log"));
+  }
+
+  void operator()(Response response) {
+    PEERQ_ASSERT(connection_ != nullptr);
+    const std::shared_ptr<IoLoop> loop = connection_->loop_;
+    loop->post([connection = std::move(connection_), response = std::move(response)]() mutable {
+      connection->respond(std::move(response));
+    });
+  }
+
+ private:
+  std::shared_ptr<Connection> connection_;
+};
+
+Connection::Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socket socket,
+                       std::shared_ptr<SSL_CTX> tls, Admission admission)
+    : loop_(std::move(loop)),
+      admission_(std::move(admission)),
+      socket_(std::move(socket)),
+      close_on_fork_(socket_.native_handle()),
+      stream_(socket_.native_handle(), std::move(tls)),
+      reader_(loop_->shared().limits) {}
+
+void Connection::start() {
+  loop_->add(shared_from_this());
+  allow(client_timeout());  // the longer idle timeout is for clients that have made a request
+  advance();
+}
+
+void Connection::shut_down() {
+  stop_.request_stop();
+  if (state_ == State::idle || state_ == State::continuing) return close();
+  if (state_ == State::reading) return refuse(refusal(503, "the server is closing"));
+  if (state_ == State::lingering) deadline_ = std::min(deadline_, SteadyClock::now() + short_timeout);
+}
+
+void Connection::expire(SteadyClock::time_point now) {
+  advance();  // it may be this thread that is late, not the client
+  if (deadline_ > now) return;
+  if (state_ != State::reading) return close();
+  refuse(refusal(408, fmt::format("the request arrived too slowly: its headers, and each {} KiB of its body, "
+                                  "may take {} ms",
+                                  progress_bytes >> 10, client_timeout().count())));
+}
+
+void Connection::advance() {
+  switch (state_) {
+    case State::idle:
+    case State::reading:
+    case State::lingering: return receive();
+    case State::handling: return watch_client();
+    case State::continuing:
+    case State::writing: return flush();
+    case State::closed: return;
+  }
+}
+
+void Connection::wait(Transfer::Status status) {
+  const bool for_writing = status == Transfer::Status::wait_writable;
+  if (std::exchange(for_writing ? awaits_writable_ : awaits_readable_, true)) return;
+  socket_.async_wait(for_writing ? boost::asio::socket_base::wait_write : boost::asio::socket_base::wait_read,
+                     [self = shared_from_this(), for_writing](const boost::system::error_code&) {
+                       (for_writing ? self->awaits_writable_ : self->awaits_readable_) = false;
+                       self->advance();
+                     });
+}
+
+// Reads once per turn of the loop, so that a fast client cannot starve the others.
+void Connection::receive() {
+  const std::span<char> buffer = loop_->read_buffer();
+  const Transfer got = stream_.read(buffer);
+  if (got.status == Transfer::Status::ended) return close();
+  if (got.status == Transfer::Status::not_tls) return refuse(refusal(400, "this port needs https://"));
+  if (got.status != Transfer::Status::done || state_ == State::lingering) return wait(got.status);
+  parse({buffer.data(), got.bytes});
+}
+
+void Connection::parse(std::string_view bytes) {
+  const bool had_headers = reader_.has_headers();
+  const std::size_t parts_before = reader_.body_bytes() / progress_bytes;
+  const RequestReader::Status status = reader_.read(bytes);
+  if (status == RequestReader::Status::refused) return refuse(reader_.take_refusal());
+  if (admission_.is_surplus && reader_.has_headers())
+    return refuse(refusal(503, fmt::format("the server has reached its limit of {} connections",
+                                           loop_->shared().max_connections)));
+  if (!account(reader_.buffered_bytes()))
+    return refuse(refusal(503, "the server is receiving too many large requests"));
+  if (status == RequestReader::Status::complete) return dispatch();
+
+  const bool has_begun = state_ == State::idle && reader_.buffered_bytes() > 0;
+  if (has_begun) {
+    state_ = State::reading;
+    request_deadline_ = SteadyClock::now() + client_timeouts_per_request * client_timeout();
+  }
+  if (has_begun || reader_.has_headers() != had_headers ||
+      reader_.body_bytes() / progress_bytes > parts_before)
+    deadline_ = std::min(SteadyClock::now() + client_timeout(), request_deadline_);
+  if (status == RequestReader::Status::expects_continue)
+    return write(State::continuing, "HTTP/1.1 100 Continue\r\n\r\n");
+  wait(Transfer::Status::wait_readable);
+}
+
+void Connection::dispatch() {
+  const SharedState& shared = loop_->shared();
+  output_.form = reader_.response_form();
+  Request request = reader_.take_request();
+  request.encrypted = stream_.is_encrypted();
+  request.client_address = admission_.client_address;
+  request.from_loopback = admission_.from_loopback;
+  request.stop = stop_.get_token();
+  state_ = State::handling;
+  deadline_ = SteadyClock::time_point::max();
+  Responder responder(shared_from_this());
+  if (admission_.checks_host && !is_trusted_host(request.header("host"), shared.public_host))
+    return responder(
+        refusal(403, "an insecure server is reached only by IP address, localhost or its public URL"));
+  try {
+    shared.handler->handle(std::move(request), std::move(responder));
+  } catch (const std::exception& error) {
+    shared.log->log(LogLevel::error,
+                    std::string("an HTTP request failed with an exception: ") + error.what());
+  }
+  wait(Transfer::Status::wait_readable);
+}
+
+void Connection::watch_client() {
+  if (has_client_left_) return;
+  const std::span<char> buffer = loop_->read_buffer();
+  const Transfer got = stream_.read(buffer);
+  if (got.status == Transfer::Status::ended) {
+    has_client_left_ = true;
+    stop_.request_stop();
+    return;
+  }
+  // A client that pipelines too much is told to close, and must send the unanswered requests again.
+  if (got.bytes > 0 && output_.form.keep_alive) {
+    reader_.keep({buffer.data(), got.bytes});
+    if (reader_.buffered_bytes() > max_pipelined_bytes || !account(buffered_bytes_ + got.bytes)) {
+      reader_.clear();
+      output_.form.keep_alive = false;
+    }
+  }
+  wait(got.status);
+}
+
+void Connection::respond(Response response) {
+  output_.undelivered = std::move(response.undelivered);
+  // The client may have closed only its sending side, so a response that is safe to lose is still written.
+  if (has_client_left_ && output_.undelivered) return close();
+  if (stop_.stop_requested()) output_.form.keep_alive = false;
+  account(reader_.buffered_bytes());
+  write(State::writing, response_text(response, output_.form));
+}
+
+void Connection::refuse(Response response) {
+  output_.form = {.keep_alive = false, .omit_body = reader_.response_form().omit_body};
+  reader_.clear();
+  respond(std::move(response));
+}
+
+void Connection::write(State state, std::string text) {
+  state_ = state;
+  output_.text = std::move(text);
+  output_.written = 0;
+  allow(client_timeout());
+  flush();
+}
+
+void Connection::flush() {
+  while (output_.written < output_.text.size()) {
+    const Transfer sent = stream_.write(std::string_view(output_.text).substr(output_.written));
+    if (sent.status == Transfer::Status::ended) return close();
+    if (sent.status != Transfer::Status::done) return wait(sent.status);
+    const std::size_t parts_before = output_.written / progress_bytes;
+    output_.written += sent.bytes;
+    if (output_.written / progress_bytes > parts_before && !loop_->is_stopping()) allow(client_timeout());
+  }
+  after_write();
+}
+
+void Connection::after_write() {
+  std::string().swap(output_.text);
+  output_.undelivered = {};
+  if (state_ == State::continuing) {
+    state_ = State::reading;
+  } else if (output_.form.keep_alive && !loop_->is_stopping()) {
+    state_ = State::idle;
+    allow(loop_->shared().idle_timeout);
+    return parse({});  // the next request may have arrived already
+  } else {
+    state_ = State::lingering;
+    reader_.clear();
+    account(0);
+    stream_.finish();
+    allow(loop_->is_stopping() ? std::min(client_timeout(), short_timeout) : client_timeout());
+  }
+  wait(Transfer::Status::wait_readable);
+}
+
+void Connection::close() {
+  if (std::exchange(state_, State::closed) == State::closed) return;
+  deadline_ = SteadyClock::time_point::max();
+  account(0);
+  --(admission_.is_surplus ? loop_->shared().surplus_connections : loop_->shared().connections);
+  close_on_fork_ = {};
+  boost::system::error_code ignored;
+  socket_.close(ignored);
+  if (Task undelivered = std::move(output_.undelivered)) undelivered();
+  loop_->remove(shared_from_this());
+}
+
+bool Connection::account(std::size_t bytes) {
+  const std::size_t before = std::max(std::exchange(buffered_bytes_, bytes), uncounted_bytes);
+  const std::size_t after = std::max(bytes, uncounted_bytes);
+  SharedState& shared = loop_->shared();
+  if (after > before) return (shared.buffered_bytes += after - before) <= shared.limits.buffered_bytes;
+  if (after < before) shared.buffered_bytes -= before - after;
+  return true;
+}
+
+std::chrono::milliseconds Connection::client_timeout() const noexcept {
+  const std::chrono::milliseconds usual = loop_->shared().client_timeout;
+  return admission_.is_surplus ? std::min(usual, short_timeout) : usual;
+}
+
+}  // namespace peerq::http::server

@@ -1,0 +1,102 @@
+#pragma once
+// One client connection: reads a request, passes it to the handler, writes the response, and repeats.
+
+#include <boost/asio/ip/tcp.hpp>
+#include <memory>
+#include <stop_token>
+#include <string>
+
+#include "http/server/io_loop.hpp"
+#include "http/server/request_reader.hpp"
+#include "http/server/stream.hpp"
+#include "os/close_on_fork.hpp"
+
+namespace peerq::http::server {
+
+/// What the listener has found out and decided about a connection.
+struct Admission {
+  std::string client_address;
+  bool from_loopback = false;
+  /// Requests must pass `is_trusted_host`.
+  bool checks_host = false;
+  /// The connection is beyond the limit, and is open only to be refused.
+  bool is_surplus = false;
+};
+
+/// **Thread** its loop's. Callers hold a reference, because any call may remove the loop's.
+class Connection : public std::enable_shared_from_this<Connection> {
+ public:
+  Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socket socket, std::shared_ptr<SSL_CTX> tls,
+             Admission admission);
+
+  void start();
+  /// Ends the connection as soon as the request that is being handled, if any, has been answered.
+  void shut_down();
+  SteadyClock::time_point deadline() const noexcept { return deadline_; }
+  /// Called when the deadline has passed.
+  void expire(SteadyClock::time_point now);
+
+ private:
+  enum class State {
+    /// No byte of the next request has arrived.
+    idle,
+    reading,
+    /// Writing `100 Continue`.
+    continuing,
+    handling,
+    writing,
+    /// Discards input until the client closes. Closing with unread input would reset the connection, and the
+    /// client might never see the response.
+    lingering,
+    closed
+  };
+  class Responder;
+
+  struct Output {
+    std::string text;
+    std::size_t written = 0;
+    ResponseForm form;
+    Task undelivered;
+  };
+
+  /// Does the I/O that the state calls for, and arranges to be called again.
+  void advance();
+  void wait(Transfer::Status status);
+  void receive();
+  void parse(std::string_view bytes);
+  void dispatch();
+  void watch_client();
+  void respond(Response response);
+  void refuse(Response response);
+  void write(State state, std::string text);
+  void flush();
+  void after_write();
+  void close();
+
+  /// Sets this connection's part of the buffered bytes. Returns false if it grew beyond the server's limit.
+  bool account(std::size_t bytes);
+  std::chrono::milliseconds client_timeout() const noexcept;
+  void allow(std::chrono::milliseconds time) { deadline_ = SteadyClock::now() + time; }
+
+  const std::shared_ptr<IoLoop> loop_;
+  const Admission admission_;
+  boost::asio::ip::tcp::socket socket_;
+  os::CloseOnFork close_on_fork_;
+  Stream stream_;
+  RequestReader reader_;
+  Output output_;
+  /// One serves all requests, because the connection ends once it is triggered.
+  std::stop_source stop_;
+  SteadyClock::time_point deadline_;
+  /// When the request that is being read must have arrived in full.
+  SteadyClock::time_point request_deadline_ = SteadyClock::time_point::max();
+  /// As last passed to `account`.
+  std::size_t buffered_bytes_ = 0;
+  State state_ = State::idle;
+  bool awaits_readable_ = false;
+  bool awaits_writable_ = false;
+  /// The client closed its side while its request was being handled.
+  bool has_client_left_ = false;
+};
+
+}  // namespace peerq::http::server

@@ -1,0 +1,57 @@
+#include "http/server/io_loop.hpp"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+#include <utility>
+#include <vector>
+
+#include "http/server/connection.hpp"
+
+namespace peerq::http::server {
+
+void IoLoop::stop() {
+  is_stopping_ = true;
+  for (const auto& connection : std::vector(connections_.begin(), connections_.end()))
+    connection->shut_down();
+  end_if_done();
+}
+
+void IoLoop::post(Task task) { boost::asio::post(context_, std::move(task)); }
+
+void IoLoop::add(std::shared_ptr<Connection> connection) {
+  connections_.insert(std::move(connection));
+  schedule_deadline_check();
+}
+
+void IoLoop::remove(const std::shared_ptr<Connection>& connection) {
+  connections_.erase(connection);
+  end_if_done();
+}
+
+void IoLoop::schedule_deadline_check() {
+  if (connections_.empty() || std::exchange(is_check_scheduled_, true)) return;
+  const auto shortest = std::min({shared_->client_timeout, shared_->idle_timeout, short_timeout});
+  timer_.expires_after(std::max(shortest / 2, std::chrono::milliseconds(1)));
+  timer_.async_wait([this](const boost::system::error_code&) {
+    is_check_scheduled_ = false;
+    check_deadlines();
+    schedule_deadline_check();
+  });
+}
+
+void IoLoop::check_deadlines() {
+  const auto now = SteadyClock::now();
+  std::vector<std::shared_ptr<Connection>> overdue;
+  for (const auto& connection : connections_) {
+    if (connection->deadline() <= now) overdue.push_back(connection);
+  }
+  for (const auto& connection : overdue) connection->expire(now);
+}
+
+void IoLoop::end_if_done() {
+  if (!is_stopping_ || !connections_.empty()) return;
+  timer_.cancel();
+  work_.reset();
+}
+
+}  // namespace peerq::http::server

@@ -1,0 +1,57 @@
+#pragma once
+// One I/O thread's event loop and its connections.
+
+#include <array>
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <memory>
+#include <span>
+#include <unordered_set>
+
+#include "http/server/shared_state.hpp"
+#include "peerq/base/unique_function.hpp"
+
+namespace peerq::http::server {
+
+class Connection;
+
+/// **Thread** the one that calls `run`, except for `post`.
+class IoLoop {
+ public:
+  /// Throws `boost::system::system_error` for lack of descriptors.
+  explicit IoLoop(std::shared_ptr<SharedState> shared) : shared_(std::move(shared)) {}
+
+  /// Returns after `stop`, when no connection is left.
+  void run() { context_.run(); }
+  void stop();
+  /// The caller must hold a reference to the loop, which could otherwise end before this call has returned.
+  void post(Task task);
+
+  /// A connection stays until it is closed and its request has been answered.
+  void add(std::shared_ptr<Connection> connection);
+  void remove(const std::shared_ptr<Connection>& connection);
+
+  boost::asio::io_context& context() noexcept { return context_; }
+  SharedState& shared() const noexcept { return *shared_; }
+  bool is_stopping() const noexcept { return is_stopping_; }
+  /// All connections read into this, so a waiting one needs no buffer.
+  std::span<char> read_buffer() noexcept { return read_buffer_; }
+
+ private:
+  /// One periodic pass over all deadlines is cheaper than setting a timer several times per request.
+  void schedule_deadline_check();
+  void check_deadlines();
+  void end_if_done();
+
+  const std::shared_ptr<SharedState> shared_;
+  boost::asio::io_context context_{1};
+  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{context_.get_executor()};
+  boost::asio::steady_timer timer_{context_};
+  std::unordered_set<std::shared_ptr<Connection>> connections_;
+  bool is_check_scheduled_ = false;
+  bool is_stopping_ = false;
+  std::array<char, std::size_t{64} << 10> read_buffer_{};
+};
+
+}  // namespace peerq::http::server

@@ -1,0 +1,44 @@
+#pragma once
+// Accepts the connections of one address, and deals them out to the I/O loops.
+
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "http/server/addresses.hpp"
+#include "http/server/io_loop.hpp"
+#include "http/server/tls_context.hpp"
+#include "os/close_on_fork.hpp"
+#include "os/listeners.hpp"
+
+namespace peerq::http::server {
+
+/// **Thread** that of the first loop, except for `bind`. It must exist until that loop has ended.
+class Listener {
+ public:
+  /// `tls` is null for http://.
+  Listener(std::vector<std::shared_ptr<IoLoop>> loops, TlsContext* tls, bool checks_host);
+
+  /// Returns the address with its real port. **Errors** in_use; invalid_argument; limit_exceeded.
+  Result<std::string> bind(ListenAddress address);
+  void accept();
+  void close();
+
+ private:
+  void admit(int descriptor, const boost::asio::ip::tcp::endpoint& from);
+  void pause();
+
+  const std::vector<std::shared_ptr<IoLoop>> loops_;
+  SharedState& shared_;
+  TlsContext* const tls_;
+  const bool checks_host_;
+  boost::asio::ip::tcp::acceptor socket_;
+  os::CloseOnFork close_on_fork_;
+  boost::asio::steady_timer pause_;
+  os::AcceptLog log_;
+  std::size_t next_loop_ = 0;
+};
+
+}  // namespace peerq::http::server

@@ -1,0 +1,60 @@
+#pragma once
+// The actions that send, receive and settle messages. They hold no thread while the node works.
+
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "http/context.hpp"
+#include "http/sqs/actions/errors.hpp"
+#include "http/sqs/actions/first_receives.hpp"
+#include "http/sqs/actions/queue_cache.hpp"
+
+namespace peerq::http::sqs {
+
+/// What the calls of one server share. It may be destroyed as soon as the last call has finished.
+struct ActionState {
+  explicit ActionState(const Context& shared) : context(shared), queues(shared) {}
+
+  const Context& context;
+  QueueCache queues;
+  FirstReceives first_receives;
+};
+
+struct MessageCall;
+using MessageCallPointer = std::shared_ptr<MessageCall>;
+
+/// A call in progress. One thread at a time works on it.
+struct MessageCall {
+  ActionState& state;
+  /// Runs once `queue` is set, and again after `retry_with_new_handle`.
+  void (*action)(const MessageCallPointer&);
+  Call request;
+  Finish finish;
+  std::string queue_name;
+  /// Whether the request has `Entries`. Otherwise the request itself is the only entry.
+  bool is_batch = false;
+  std::shared_ptr<const CachedQueue> queue = {};
+  bool retried = false;
+
+  std::span<const nlohmann::json> entries() const;
+};
+
+/// Finds the queue and runs the call's action.
+void start_message_call(const MessageCallPointer& call);
+/// Starts the call again on a worker, because the queue may have been recreated since its handle was cached.
+/// Returns false if it was already repeated.
+bool retry_with_new_handle(const MessageCallPointer& call);
+/// Ends a call that the node has refused as a whole, or repeats it if the queue was deleted.
+void fail_message_call(const MessageCallPointer& call, const Error& error);
+/// Ends a call with the result of each of its entries.
+void finish_entries(MessageCall& call, std::vector<SqsResult<nlohmann::json>> results);
+
+// Each of these but `receive_messages` serves an action and its batch form.
+void send_messages(const MessageCallPointer& call);
+void receive_messages(const MessageCallPointer& call);
+void delete_messages(const MessageCallPointer& call);
+void change_visibility(const MessageCallPointer& call);
+
+}  // namespace peerq::http::sqs

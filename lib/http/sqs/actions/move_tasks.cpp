@@ -1,0 +1,130 @@
+// Message move tasks, which are the node's redrives.
+
+#include <fmt/format.h>
+
+#include "http/sqs/actions/management.hpp"
+#include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/protocol/encoding.hpp"
+
+namespace peerq::http::sqs {
+
+namespace {
+
+/// A queue has one redrive at a time, so its name and the start time identify the task on every peer.
+std::string task_handle(std::string_view queue, const RedriveStatus& status) {
+  return base64_encode(fmt::format("{}:{}", queue, epoch_milliseconds(status.started)));
+}
+
+/// The move actions report a missing queue differently from all others.
+SqsError move_error(const Error& error) {
+  SqsError refusal = to_sqs_error(error);
+  if (refusal.code == ErrorCode::queue_does_not_exist) refusal.code = ErrorCode::resource_not_found;
+  return refusal;
+}
+
+SqsResult<std::string> queue_in_parameter(const nlohmann::json& input, std::string_view parameter) {
+  const std::string_view arn = string_of(input, parameter);
+  if (auto name = queue_name_in_arn(arn)) return std::move(*name);
+  return invalid_parameter(
+      fmt::format("{} is {}, which is not the ARN of a queue", parameter, quoted_input(arn)));
+}
+
+Result<std::optional<RedriveStatus>> read_redrive(UserHandle service, const std::string& name) {
+  const auto queue = service.open_queue(name);
+  if (!queue) return queue.error();
+  return queue->redrive_status();
+}
+
+/// A user who may start and cancel a task also learns its handle and progress, even without the `look` right.
+Result<std::optional<RedriveStatus>> read_managed_redrive(const ManagementCall& call,
+                                                          const std::string& name) {
+  if (!call.node.rights(call.request.user, name).has(Right::manage))
+    return Error(errc::permission_denied,
+                 fmt::format(R"(the user needs the "manage" right on queue "{}")", name));
+  return read_redrive(call.node.as(UserIdentity()), name);
+}
+
+const char* task_status(const RedriveStatus& status) noexcept {
+  if (!status.finished) return "RUNNING";
+  if (status.stopped) return "CANCELLED";
+  return status.failed + status.skipped > 0 ? "FAILED" : "COMPLETED";
+}
+
+nlohmann::json task_json(const Call& request, const std::string& source, const RedriveStatus& status) {
+  nlohmann::json task;
+  task["Status"] = task_status(status);
+  task["SourceArn"] = queue_arn(request.region, source);
+  task["StartedTimestamp"] = epoch_milliseconds(status.started);
+  task["ApproximateNumberOfMessagesMoved"] = status.moved;
+  task["ApproximateNumberOfMessagesToMove"] = status.total;
+  if (!status.target.empty()) task["DestinationArn"] = queue_arn(request.region, status.target);
+  if (status.rate != 0) task["MaxNumberOfMessagesPerSecond"] = status.rate;
+  if (!status.finished) {
+    task["TaskHandle"] = task_handle(source, status);
+  } else if (!status.stopped && status.failed > 0) {
+    task["FailureReason"] =
+        fmt::format("{} of the messages stayed: {}", status.failed, text_of(status.last_error));
+  } else if (!status.stopped && status.skipped > 0) {
+    task["FailureReason"] = "CouldNotDetermineMessageSource";
+  }
+  return task;
+}
+
+}  // namespace
+
+Outcome start_message_move_task(ManagementCall& call) {
+  const nlohmann::json& input = call.request.input;
+  if (MaybeError error = check_integer(input, "MaxNumberOfMessagesPerSecond", moves_per_second))
+    return failure(std::move(*error));
+  const auto source = queue_in_parameter(input, "SourceArn");
+  if (!source) return failure(source.error());
+  RedriveOptions options;
+  options.rate = static_cast<std::uint32_t>(integer_of(input, "MaxNumberOfMessagesPerSecond").value_or(0));
+  if (!string_of(input, "DestinationArn").empty()) {
+    auto target = queue_in_parameter(input, "DestinationArn");
+    if (!target) return failure(target.error());
+    options.target = std::move(*target);
+  }
+  const auto queue = call.service.open_queue(*source);
+  if (!queue) return failure(move_error(queue.error()));
+  if (const auto started = queue->redrive(options); !started) return failure(move_error(started.error()));
+  const auto status = read_managed_redrive(call, *source);
+  if (!status) return failure(move_error(status.error()));
+  if (!*status) return failure(move_error(errc::queue_deleted));
+  nlohmann::json output;
+  output["TaskHandle"] = task_handle(*source, **status);
+  return success(std::move(output));
+}
+
+Outcome cancel_message_move_task(ManagementCall& call) {
+  const SqsError not_running{ErrorCode::resource_not_found, "no running task has this TaskHandle"};
+  const std::string_view handle = string_of(call.request.input, "TaskHandle");
+  const std::string decoded = base64_decode(handle).value_or("");
+  const std::string source = decoded.substr(0, decoded.find(':'));
+  if (!is_visible_queue(source)) return failure(not_running);
+  const auto queue = call.service.open_queue(source);
+  if (!queue) return failure(move_error(queue.error()));
+  const auto before = read_managed_redrive(call, source);
+  if (!before) return failure(move_error(before.error()));
+  if (!*before || (*before)->finished || task_handle(source, **before) != handle) return failure(not_running);
+  if (const auto stopped = queue->stop_redrive(); !stopped) return failure(move_error(stopped.error()));
+  const auto after = read_managed_redrive(call, source).value_or(std::nullopt);
+  nlohmann::json output;
+  output["ApproximateNumberOfMessagesMoved"] = after.value_or(**before).moved;
+  return success(std::move(output));
+}
+
+Outcome list_message_move_tasks(ManagementCall& call) {
+  if (MaybeError error = check_integer(call.request.input, "MaxResults", move_tasks_per_page))
+    return failure(std::move(*error));
+  const auto source = queue_in_parameter(call.request.input, "SourceArn");
+  if (!source) return failure(source.error());
+  const auto status = read_redrive(call.node.as(call.request.user), *source);
+  if (!status) return failure(move_error(status.error()));
+  nlohmann::json output;
+  output["Results"] = nlohmann::json::array();
+  if (*status) output["Results"].push_back(task_json(call.request, *source, **status));
+  return success(std::move(output));
+}
+
+}  // namespace peerq::http::sqs

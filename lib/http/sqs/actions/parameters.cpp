@@ -1,0 +1,137 @@
+#include "http/sqs/actions/parameters.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <set>
+
+namespace peerq::http::sqs {
+
+namespace {
+
+bool is_identifier_character(char c) noexcept {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
+}
+
+}  // namespace
+
+const nlohmann::json& member_of(const nlohmann::json& object, std::string_view name) {
+  static const nlohmann::json absent;
+  const auto found = object.find(name);
+  return found == object.end() ? absent : *found;
+}
+
+std::string_view string_of(const nlohmann::json& object, std::string_view name) {
+  const auto* text = member_of(object, name).get_ptr<const std::string*>();
+  return text == nullptr ? std::string_view() : std::string_view(*text);
+}
+
+std::optional<std::int64_t> integer_of(const nlohmann::json& object, std::string_view name) {
+  const nlohmann::json& value = member_of(object, name);
+  if (!value.is_number_integer()) return std::nullopt;
+  return value.get<std::int64_t>();
+}
+
+std::optional<std::int64_t> parse_decimal(std::string_view text) noexcept {
+  std::int64_t value = 0;
+  const char* const end = text.data() + text.size();
+  const auto parsed = std::from_chars(text.data(), end, value);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  return value;
+}
+
+bool is_identifier(std::string_view text, std::size_t size_max) noexcept {
+  return !text.empty() && text.size() <= size_max &&
+         std::all_of(text.begin(), text.end(), is_identifier_character);
+}
+
+std::string quoted_input(std::string_view text) {
+  constexpr std::size_t shown = 100;
+  return fmt::format("\"{}{}\"", text.substr(0, shown), text.size() > shown ? "..." : "");
+}
+
+MaybeError check_integer(const nlohmann::json& object, std::string_view name, IntegerRange range) {
+  const auto value = integer_of(object, name);
+  if (!value || (*value >= range.min && *value <= range.max)) return std::nullopt;
+  return invalid_parameter(
+      fmt::format("{} is {}, but must be between {} and {}", name, *value, range.min, range.max));
+}
+
+MaybeError check_token(const nlohmann::json& object, std::string_view name) {
+  if (member_of(object, name).is_null()) return std::nullopt;
+  const std::string_view token = string_of(object, name);
+  const auto is_allowed = [](char c) { return c > ' ' && c <= '~'; };
+  if (!token.empty() && token.size() <= token_size_max && std::all_of(token.begin(), token.end(), is_allowed))
+    return std::nullopt;
+  return invalid_parameter(
+      fmt::format("{} must have 1 to {} ASCII letters, digits or punctuation marks", name, token_size_max));
+}
+
+MaybeError check_batch_entries(const nlohmann::json& entries) {
+  if (entries.empty()) return SqsError{ErrorCode::empty_batch_request, "the batch has no entries"};
+  if (entries.size() > batch_entries_max) {
+    return SqsError{
+        ErrorCode::too_many_entries_in_batch_request,
+        fmt::format("the batch has {} entries, but the limit is {}", entries.size(), batch_entries_max)};
+  }
+  std::set<std::string_view> ids;
+  for (const nlohmann::json& entry : entries) {
+    const std::string_view id = string_of(entry, "Id");
+    if (!is_identifier(id, batch_entry_id_size_max)) {
+      return SqsError{ErrorCode::invalid_batch_entry_id,
+                      fmt::format("the entry id {} must have 1 to {} letters, digits, hyphens or underscores",
+                                  quoted_input(id), batch_entry_id_size_max)};
+    }
+    if (!ids.insert(id).second)
+      return SqsError{ErrorCode::batch_entry_ids_not_distinct, "two entries have the id " + quoted_input(id)};
+  }
+  return std::nullopt;
+}
+
+bool is_visible_queue(std::string_view name) noexcept {
+  const auto is_allowed = [](char c) { return is_identifier_character(c) || c == '.'; };
+  return !name.empty() && name.size() <= limits::queue_name_size_max && !name.starts_with('.') &&
+         !name.starts_with("_sys.") && std::all_of(name.begin(), name.end(), is_allowed);
+}
+
+SqsError no_such_queue(std::string_view name) {
+  return {ErrorCode::queue_does_not_exist, fmt::format("queue {} does not exist", quoted_input(name))};
+}
+
+SqsResult<std::string> queue_name_of(const Call& call) {
+  std::string_view name = string_of(call.input, "QueueUrl");
+  if (name.ends_with('/')) name.remove_suffix(1);
+  if (const auto slash = name.rfind('/'); slash != std::string_view::npos) name.remove_prefix(slash + 1);
+  if (!is_visible_queue(name)) return no_such_queue(name);
+  return std::string(name);
+}
+
+std::optional<std::string> queue_name_in_arn(std::string_view arn) {
+  // arn:PARTITION:sqs:REGION:ACCOUNT:NAME
+  if (!arn.starts_with("arn:") || std::count(arn.begin(), arn.end(), ':') != 5) return std::nullopt;
+  if (!arn.substr(arn.find(':', 4)).starts_with(":sqs:")) return std::nullopt;
+  const std::string_view name = arn.substr(arn.rfind(':') + 1);
+  if (!is_visible_queue(name)) return std::nullopt;
+  return std::string(name);
+}
+
+std::string queue_url(const Call& call, std::string_view name) {
+  return fmt::format("{}/{}/{}", call.base_url, account_id, name);
+}
+
+std::string queue_arn(std::string_view region, std::string_view name) {
+  return fmt::format("arn:aws:sqs:{}:{}:{}", region, account_id, name);
+}
+
+std::string message_id_text(const MessageId& id) {
+  std::string text = to_string(id);
+  for (const std::size_t position : {20U, 16U, 12U, 8U}) text.insert(position, 1, '-');
+  return text;
+}
+
+std::int64_t epoch_milliseconds(std::chrono::system_clock::time_point time) noexcept {
+  return std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()).count();
+}
+
+}  // namespace peerq::http::sqs

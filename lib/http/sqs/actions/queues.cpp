@@ -1,0 +1,293 @@
+// The actions that create, list, change and delete queues.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "http/sqs/actions/management.hpp"
+#include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/actions/queue_attributes.hpp"
+#include "http/sqs/protocol/encoding.hpp"
+
+namespace peerq::http::sqs {
+
+namespace {
+
+constexpr std::string_view fifo_suffix = ".fifo";
+
+constexpr const char* ready_count = "ApproximateNumberOfMessages";
+constexpr const char* in_flight_count = "ApproximateNumberOfMessagesNotVisible";
+constexpr const char* delayed_count = "ApproximateNumberOfMessagesDelayed";
+constexpr std::array<std::string_view, 6> read_only_attributes{
+    ready_count, in_flight_count, delayed_count, "QueueArn", "CreatedTimestamp", "LastModifiedTimestamp"};
+
+Outcome url_outcome(const Call& request, std::string_view name) {
+  nlohmann::json output;
+  output["QueueUrl"] = queue_url(request, name);
+  return success(std::move(output));
+}
+
+SqsError invalid_queue_name(std::string_view name) {
+  return invalid_parameter(fmt::format(
+      "the queue name {} must have 1 to {} letters, digits, hyphens or underscores, including the "
+      "suffix {} if, and only if, FifoQueue is true",
+      quoted_input(name), limits::queue_name_size_max, fifo_suffix));
+}
+
+/// The node would create a missing dead-letter queue (S11), which would hide a misspelled name.
+MaybeError check_dead_letter_queue(ManagementCall& call, const std::string& name) {
+  if (name.empty()) return std::nullopt;
+  const auto found = call.service.open_queue(name);
+  if (found) return std::nullopt;
+  if (found.error() != errc::queue_not_found) return to_sqs_error(found.error());
+  return invalid_parameter(fmt::format("the dead-letter queue \"{}\" does not exist", name));
+}
+
+/// Answers CreateQueue for an existing queue. Only the attributes and tags that were given must match.
+Outcome match_existing_queue(const Call& request, const QueueDescription& existing) {
+  QueueOptions wanted = existing.options;
+  if (MaybeError error = apply_attributes(member_of(request.input, "Attributes"), wanted))
+    return failure(std::move(*error));
+  const auto differs = [&](std::string_view what) {
+    return failure(
+        SqsError{ErrorCode::queue_name_exists,
+                 fmt::format("queue \"{}\" already exists with different {}", existing.name, what)});
+  };
+  if (read_attributes(wanted, request.region) != read_attributes(existing.options, request.region))
+    return differs("attributes");
+  const nlohmann::json& tags = member_of(request.input, "tags");
+  for (auto tag = tags.begin(); tag != tags.end(); ++tag) {
+    const auto found = existing.options.tags.find(tag.key());
+    if (found == existing.options.tags.end() || found->second != string_of(tags, tag.key()))
+      return differs("tags");
+  }
+  return url_outcome(request, existing.name);
+}
+
+SqsResult<QueueOptions> options_of_new_queue(ManagementCall& call, std::string_view name) {
+  QueueOptions options = default_queue_options();
+  if (MaybeError error = apply_attributes(member_of(call.request.input, "Attributes"), options))
+    return *error;
+  const bool has_suffix = name.ends_with(fifo_suffix);
+  const std::string_view stem = name.substr(0, name.size() - (has_suffix ? fifo_suffix.size() : 0));
+  if (has_suffix != (options.type == QueueType::fifo) || !is_identifier(stem, limits::queue_name_size_max))
+    return invalid_queue_name(name);
+  if (MaybeError error = add_tags(member_of(call.request.input, "tags"), options)) return *error;
+  if (MaybeError error = check_dead_letter_queue(call, options.dead_letter_queue)) return *error;
+  return options;
+}
+
+/// Returns the names of the user's queues, until there are at least `enough`. If `dead_letter_queue` is not
+/// empty, it returns only that queue's sources.
+Result<std::vector<std::string>> find_queue_names(UserHandle& service, ListQueuesOptions options,
+                                                  std::string_view dead_letter_queue, std::size_t enough) {
+  if (dead_letter_queue.empty()) options.max_queues = std::min(enough, limits::page_max);
+  std::vector<std::string> names;
+  while (names.size() < enough) {
+    const auto page = service.list_queues(options);
+    if (!page) return page.error();
+    if (page->empty()) break;
+    options.after = page->back().name;
+    for (const QueueDescription& queue : *page) {
+      const bool matches = dead_letter_queue.empty() || queue.options.dead_letter_queue == dead_letter_queue;
+      if (matches && is_visible_queue(queue.name)) names.push_back(queue.name);
+    }
+  }
+  return names;
+}
+
+/// Returns a page of queue URLs in the member `list_name`.
+Outcome list_queue_urls(ManagementCall& call, const char* list_name, std::string_view dead_letter_queue) {
+  const nlohmann::json& input = call.request.input;
+  if (MaybeError error = check_integer(input, "MaxResults", queues_per_page))
+    return failure(std::move(*error));
+  const auto max_results = integer_of(input, "MaxResults");
+  const auto wanted = static_cast<std::size_t>(max_results.value_or(queues_per_page.max));
+  ListQueuesOptions options;
+  options.prefix = string_of(input, "QueueNamePrefix");
+  if (const std::string_view token = string_of(input, "NextToken"); !token.empty()) {
+    options.after = base64_decode(token).value_or("");
+    if (!is_visible_queue(options.after)) return failure(invalid_parameter("NextToken is not valid"));
+  }
+  // One name more than is wanted shows that there is another page.
+  auto names = find_queue_names(call.service, std::move(options), dead_letter_queue, wanted + 1);
+  if (!names) return failure(names.error());
+  nlohmann::json output;
+  if (names->size() > wanted) {
+    names->resize(wanted);
+    if (max_results) output["NextToken"] = base64_encode(names->back());
+  }
+  if (!dead_letter_queue.empty()) output[list_name] = nlohmann::json::array();  // a required member
+  for (const std::string& name : *names) output[list_name].push_back(queue_url(call.request, name));
+  return success(std::move(output));
+}
+
+/// Also lifts the limit on receives from the sources that the user may manage. They would otherwise park
+/// their failed messages (S37), where SQS clients cannot reach them.
+Result<void> delete_dead_letter_queue(ManagementCall& call) {
+  const auto sources = find_queue_names(call.service, {}, call.queue_name, SIZE_MAX);
+  if (!sources) return sources.error();
+  if (auto deleted = call.service.delete_queue(call.queue_name, {.force = true}); !deleted) return deleted;
+  for (const std::string& source : *sources) {
+    (void)call.service.edit_queue(source, [](QueueOptions& options) {
+      if (options.dead_letter_queue.empty()) options.max_receives = 0;
+    });
+  }
+  return {};
+}
+
+/// Adds the message counts that were asked for. With `All`, it leaves out those that the user may not see.
+MaybeError add_message_counts(ManagementCall& call, const std::set<std::string_view>& names,
+                              AttributeValues& values) {
+  const bool names_other_counts = names.contains(in_flight_count) || names.contains(delayed_count);
+  if (!names_other_counts && !names.contains(ready_count) && !names.contains("All")) return std::nullopt;
+  // Celery reads the number of ready messages whenever it declares a queue, so any right is enough for that
+  // one figure. The caller has already found the queue under the user's own rights.
+  const bool ready_only =
+      !names_other_counts && !call.node.rights(call.request.user, call.queue_name).has(Right::look);
+  UserHandle reader = call.node.as(ready_only ? UserIdentity() : call.request.user);
+  const auto queue = reader.open_queue(call.queue_name);
+  if (!queue) return to_sqs_error(queue.error());
+  const auto statistics = queue->statistics();
+  if (!statistics) return to_sqs_error(statistics.error());
+  values[ready_count] = std::to_string(statistics->ready);
+  if (ready_only) return std::nullopt;
+  values[in_flight_count] = std::to_string(statistics->in_flight);
+  values[delayed_count] = std::to_string(statistics->delayed);
+  return std::nullopt;
+}
+
+/// Changes the queue's options without losing concurrent changes. If `edit` fails, they stay as they are.
+Outcome edit_options(ManagementCall& call, UniqueFunction<MaybeError(QueueOptions&)> edit) {
+  MaybeError refusal;
+  const auto edited = call.service.edit_queue(call.queue_name, [&](QueueOptions& options) {
+    QueueOptions changed = options;
+    refusal = edit(changed);
+    if (!refusal) options = std::move(changed);
+  });
+  call.queues.invalidate(call.queue_name);
+  if (!edited) return failure(edited.error());
+  return refusal ? failure(std::move(*refusal)) : success();
+}
+
+MaybeError change_attributes(ManagementCall& call, QueueOptions& options) {
+  const QueueOptions old = options;
+  if (MaybeError error = apply_attributes(member_of(call.request.input, "Attributes"), options)) return error;
+  if (options == old) return std::nullopt;
+  if (options.type != old.type || options.deduplication_scope != old.deduplication_scope) {
+    return SqsError{ErrorCode::invalid_attribute_value,
+                    "FifoQueue and DeduplicationScope cannot be changed after the queue is created"};
+  }
+  if (options.dead_letter_queue != old.dead_letter_queue) {
+    if (MaybeError error = check_dead_letter_queue(call, options.dead_letter_queue)) return error;
+  }
+  QueueSettings settings = settings_of(options);
+  settings.modified = epoch_milliseconds(std::chrono::system_clock::now()) / 1'000;
+  return store_settings(settings, options);
+}
+
+}  // namespace
+
+Outcome create_queue(ManagementCall& call) {
+  const std::string name(string_of(call.request.input, "QueueName"));
+  if (!is_visible_queue(name)) return failure(invalid_queue_name(name));
+  // Looking first lets a user without the `manage` right "create" a queue that exists, as Celery does.
+  auto existing = call.service.describe_queue(name);
+  if (existing.error() == errc::queue_not_found) {
+    const auto options = options_of_new_queue(call, name);
+    if (!options) return failure(options.error());
+    const auto created = call.service.create_queue(name, *options);
+    call.queues.invalidate(name);
+    if (created) return url_outcome(call.request, name);
+    if (created.error() != errc::queue_exists) return failure(created.error());
+    existing = call.service.describe_queue(name);  // another caller was first
+  }
+  return existing ? match_existing_queue(call.request, *existing) : failure(existing.error());
+}
+
+Outcome get_queue_url(ManagementCall& call) {
+  const std::string_view name = string_of(call.request.input, "QueueName");
+  if (!is_visible_queue(name)) return failure(no_such_queue(name));
+  const auto queue = call.service.open_queue(name);
+  return queue ? url_outcome(call.request, name) : failure(queue.error());
+}
+
+Outcome list_queues(ManagementCall& call) { return list_queue_urls(call, "QueueUrls", ""); }
+
+Outcome list_dead_letter_source_queues(ManagementCall& call) {
+  const auto queue = call.service.open_queue(call.queue_name);
+  return queue ? list_queue_urls(call, "queueUrls", call.queue_name) : failure(queue.error());
+}
+
+Outcome delete_queue(ManagementCall& call) {
+  auto deleted = call.service.delete_queue(call.queue_name);
+  if (deleted.error() == errc::in_use) deleted = delete_dead_letter_queue(call);
+  call.queues.invalidate(call.queue_name);
+  return deleted ? success() : failure(deleted.error());
+}
+
+Outcome purge_queue(ManagementCall& call) {
+  const auto queue = call.service.open_queue(call.queue_name);
+  if (!queue) return failure(queue.error());
+  if (call.request.is_abandoned()) return failure(Error(errc::cancelled));
+  const auto purged = queue->purge();
+  return purged ? success() : failure(purged.error());
+}
+
+Outcome get_queue_attributes(ManagementCall& call) {
+  std::set<std::string_view> names;
+  for (const nlohmann::json& element : member_of(call.request.input, "AttributeNames")) {
+    const std::string_view name = element.get_ref<const std::string&>();
+    if (name != "All" && !is_settable_attribute(name) && std::ranges::count(read_only_attributes, name) == 0)
+      return failure(SqsError{ErrorCode::invalid_attribute_name, "unknown attribute " + quoted_input(name)});
+    names.insert(name);
+  }
+  const auto queue = call.service.describe_queue(call.queue_name);
+  if (!queue) return failure(queue.error());
+  AttributeValues values = read_attributes(queue->options, call.request.region);
+  const std::int64_t created = epoch_milliseconds(queue->created) / 1'000;
+  values["QueueArn"] = queue_arn(call.request.region, call.queue_name);
+  values["CreatedTimestamp"] = std::to_string(created);
+  values["LastModifiedTimestamp"] = std::to_string(std::max(created, settings_of(queue->options).modified));
+  if (MaybeError error = add_message_counts(call, names, values)) return failure(std::move(*error));
+  nlohmann::json output;
+  for (const auto& [name, value] : values) {
+    if (names.contains("All") || names.contains(name)) output["Attributes"][name] = value;
+  }
+  return success(std::move(output));
+}
+
+Outcome set_queue_attributes(ManagementCall& call) {
+  return edit_options(call, [&call](QueueOptions& options) { return change_attributes(call, options); });
+}
+
+Outcome tag_queue(ManagementCall& call) {
+  const nlohmann::json& tags = member_of(call.request.input, "Tags");
+  return edit_options(call, [&tags](QueueOptions& options) { return add_tags(tags, options); });
+}
+
+Outcome untag_queue(ManagementCall& call) {
+  const nlohmann::json& keys = member_of(call.request.input, "TagKeys");
+  return edit_options(call, [&keys](QueueOptions& options) { return remove_tags(keys, options); });
+}
+
+Outcome list_queue_tags(ManagementCall& call) {
+  const auto queue = call.service.describe_queue(call.queue_name);
+  if (!queue) return failure(queue.error());
+  nlohmann::json output;
+  for (const auto& [key, value] : queue->options.tags) {
+    // The application's tags can hold bytes that no response can carry.
+    if (key != settings_tag && is_xml_text(key) && is_xml_text(value)) output["Tags"][key] = value;
+  }
+  return success(std::move(output));
+}
+
+Outcome refuse_permission_change(ManagementCall& call) {
+  return failure(
+      SqsError{ErrorCode::unsupported_operation,
+               call.request.action + " is not supported: use `peerq user grant` and `peerq user revoke`"});
+}
+
+}  // namespace peerq::http::sqs

@@ -1,0 +1,183 @@
+// ReceiveMessage.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "http/sqs/actions/message_call.hpp"
+#include "http/sqs/actions/message_format.hpp"
+#include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/protocol/encoding.hpp"
+
+namespace peerq::http::sqs {
+
+namespace {
+
+using Deliveries = std::vector<Delivery>;
+
+/// A response with more bytes of bodies is built on a worker, so that it does not hold up the node's thread.
+constexpr std::size_t inline_response_bytes_max = 32'768;
+
+/// A pattern is a name, `All`, or a prefix followed by `.*`.
+bool selects_attribute(const nlohmann::json& patterns, std::string_view name) {
+  return std::any_of(patterns.begin(), patterns.end(), [name](const nlohmann::json& element) {
+    const std::string_view pattern = element.get_ref<const std::string&>();
+    if (pattern == name || pattern == "All" || pattern == "*") return true;
+    return pattern.ends_with(".*") && name.starts_with(pattern.substr(0, pattern.size() - 2));
+  });
+}
+
+nlohmann::json system_attributes_of(const MessageCall& call, const Delivery& delivery,
+                                    const SqsMessage& message) {
+  const auto first_received = call.state.first_receives.note(delivery);
+  const nlohmann::json& names = member_of(call.request.input, "MessageSystemAttributeNames");
+  const nlohmann::json& older_names = member_of(call.request.input, "AttributeNames");
+  nlohmann::json out;
+  if (names.empty() && older_names.empty()) return out;
+  const auto is_wanted = [&](const char* name) {
+    return selects_attribute(names, name) || selects_attribute(older_names, name);
+  };
+  const auto offer = [&](const char* name, std::string_view value) {
+    if (!value.empty() && is_wanted(name)) out[name] = value;
+  };
+  const Failure& past = delivery.failure();
+  const bool is_dead_letter =
+      past.cause != FailureCause::none && !past.source.empty() && past.source != call.queue_name;
+  offer("SenderId", account_id);
+  offer("SentTimestamp", std::to_string(epoch_milliseconds(delivery.sent_at())));
+  offer("ApproximateFirstReceiveTimestamp", std::to_string(epoch_milliseconds(first_received)));
+  offer("ApproximateReceiveCount",
+        std::to_string(delivery.receive_count() + (is_dead_letter ? past.attempts : 0)));
+  if (is_dead_letter) offer("DeadLetterQueueSourceArn", queue_arn(call.request.region, past.source));
+  offer("AWSTraceHeader", message.trace_header);
+  const std::string_view group = delivery.group_id();
+  offer("MessageGroupId", is_xml_text(group) ? std::string(group) : base64_encode(group));
+  if (!call.queue->fifo) return out;
+  offer("SequenceNumber", std::to_string(delivery.id().sequence.value));
+  if (!message.deduplication_id.empty()) {
+    offer("MessageDeduplicationId", message.deduplication_id);
+  } else if (call.queue->content_based_deduplication && is_wanted("MessageDeduplicationId")) {
+    offer("MessageDeduplicationId", sha256_hex(message.body));
+  }
+  return out;
+}
+
+nlohmann::json received_message_json(const MessageCall& call, const Delivery& delivery) {
+  SqsMessage message = from_stored_message(delivery.body(), delivery.attributes());
+  nlohmann::json out;
+  out["MessageId"] = message_id_text(delivery.id());
+  out["ReceiptHandle"] = delivery.receipt();
+  out["MD5OfBody"] = md5_hex(message.body);
+  if (nlohmann::json system = system_attributes_of(call, delivery, message); !system.empty())
+    out["Attributes"] = std::move(system);
+  // The marker is returned even if it was not asked for: without it the body would be misread.
+  const nlohmann::json& patterns = member_of(call.request.input, "MessageAttributeNames");
+  std::erase_if(message.attributes, [&patterns](const auto& attribute) {
+    return attribute.first != body_marker && !selects_attribute(patterns, attribute.first);
+  });
+  if (!message.attributes.empty()) {
+    out["MD5OfMessageAttributes"] = attributes_md5(message.attributes);
+    out["MessageAttributes"] = attributes_json(message.attributes);
+  }
+  out["Body"] = std::move(message.body);
+  return out;
+}
+
+Outcome received_outcome(const MessageCall& call, const Deliveries& deliveries) {
+  nlohmann::json output;
+  for (const Delivery& delivery : deliveries)
+    output["Messages"].push_back(received_message_json(call, delivery));
+  return success(std::move(output));
+}
+
+bool wants_zero_visibility(const MessageCall& call) {
+  const auto seconds = integer_of(call.request.input, "VisibilityTimeout");
+  return seconds ? *seconds == 0 : call.queue->zero_visibility;
+}
+
+/// A client that gave an attempt id may already have repeated the call and hold the same leases (S21).
+bool may_release(const MessageCall& call) {
+  return string_of(call.request.input, "ReceiveRequestAttemptId").empty();
+}
+
+/// Returns messages that no client has seen, without counting the attempt. If that fails, the leases expire.
+void release_unseen(Workers& workers, std::shared_ptr<const CachedQueue> queue, Deliveries deliveries,
+                    Task done) {
+  workers.post(
+      [queue = std::move(queue), deliveries = std::move(deliveries), done = std::move(done)]() mutable {
+        auto answer = [queue, done = std::move(done)](const Result<std::vector<Result<Returned>>>&) mutable {
+          done();
+        };
+        queue->handle.release_async(deliveries, std::move(answer), RunOn::any_thread);
+      });
+}
+
+void deliver_leased(const MessageCallPointer& call, Deliveries deliveries) {
+  Outcome outcome = received_outcome(*call, deliveries);
+  if (may_release(*call)) {
+    outcome.undelivered = [&workers = call->state.context.response_workers, queue = call->queue,
+                           deliveries = std::move(deliveries)]() mutable {
+      release_unseen(workers, std::move(queue), std::move(deliveries), [] {});
+    };
+  }
+  call->finish(std::move(outcome));
+}
+
+/// Ends the leases before it answers, so that the client's next receive finds the messages again.
+void deliver_visible(const MessageCallPointer& call, const Deliveries& deliveries) {
+  auto answer = [call, outcome = received_outcome(*call, deliveries)](
+                    const Result<std::vector<Result<Extended>>>&) mutable {
+    call->finish(std::move(outcome));
+  };
+  call->queue->handle.extend_async(deliveries, Milliseconds(0), std::move(answer), RunOn::any_thread);
+}
+
+/// Runs on a thread of the node, so it leaves further calls to the workers.
+void on_received(const MessageCallPointer& call, Result<Deliveries> received) {
+  if (!received && received.error() != errc::cancelled) return fail_message_call(call, received.error());
+  if (!received || received->empty()) return call->finish(success());
+  Workers& workers = call->state.context.response_workers;
+  if (call->request.stop.stop_requested() && may_release(*call))
+    return release_unseen(workers, call->queue, std::move(*received), [call] { call->finish(success()); });
+  if (wants_zero_visibility(*call))
+    return workers.post([call, deliveries = std::move(*received)] { deliver_visible(call, deliveries); });
+  std::size_t bytes = 0;
+  for (const Delivery& delivery : *received) bytes += delivery.body().size();
+  if (bytes <= inline_response_bytes_max) return deliver_leased(call, std::move(*received));
+  workers.post(
+      [call, deliveries = std::move(*received)]() mutable { deliver_leased(call, std::move(deliveries)); });
+}
+
+}  // namespace
+
+void receive_messages(const MessageCallPointer& call) {
+  const nlohmann::json& input = call->request.input;
+  MaybeError error = check_integer(input, "MaxNumberOfMessages", messages_per_receive);
+  if (!error) error = check_integer(input, "VisibilityTimeout", visibility_seconds);
+  if (!error) error = check_integer(input, "WaitTimeSeconds", wait_seconds);
+  if (!error) error = check_token(input, "ReceiveRequestAttemptId");
+  if (error) return call->finish(failure(std::move(*error)));
+
+  const auto queue = call->queue;
+  ReceiveOptions options;
+  options.max_messages = static_cast<std::uint32_t>(integer_of(input, "MaxNumberOfMessages").value_or(1));
+  const auto wait = integer_of(input, "WaitTimeSeconds");
+  options.wait = wait ? std::chrono::seconds(*wait) : queue->receive_wait;
+  if (wants_zero_visibility(*call)) {
+    options.visibility_timeout = std::chrono::seconds(1);  // until `deliver_visible` ends it
+  } else if (const auto seconds = integer_of(input, "VisibilityTimeout")) {
+    options.visibility_timeout = std::chrono::seconds(*seconds);
+    if (*options.visibility_timeout > queue->max_lease_time) {
+      return call->finish(failure(invalid_parameter(
+          fmt::format("VisibilityTimeout is {}, but the queue's max_lease_time is {} seconds", *seconds,
+                      queue->max_lease_time.count() / 1'000))));
+    }
+  }
+  options.attempt_id = string_of(input, "ReceiveRequestAttemptId");
+  options.stop = call->request.stop;
+  queue->handle.receive_async(
+      options, [call](Result<Deliveries> received) { on_received(call, std::move(received)); },
+      RunOn::any_thread);
+}
+
+}  // namespace peerq::http::sqs

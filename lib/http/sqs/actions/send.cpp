@@ -1,0 +1,133 @@
+// SendMessage and SendMessageBatch.
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include "http/sqs/actions/message_call.hpp"
+#include "http/sqs/actions/message_format.hpp"
+#include "http/sqs/actions/parameters.hpp"
+#include "http/sqs/protocol/encoding.hpp"
+
+namespace peerq::http::sqs {
+
+namespace {
+
+/// Checks the parameters whose meaning depends on the type of the queue.
+MaybeError check_send_parameters(const CachedQueue& queue, const nlohmann::json& entry) {
+  if (MaybeError error = check_integer(entry, "DelaySeconds", delay_seconds)) return error;
+  if (MaybeError error = check_token(entry, "MessageGroupId")) return error;
+  const bool has_deduplication_id = !string_of(entry, "MessageDeduplicationId").empty();
+  if (!queue.fifo) {
+    if (has_deduplication_id) return invalid_parameter("MessageDeduplicationId applies only to FIFO queues");
+    return std::nullopt;
+  }
+  if (string_of(entry, "MessageGroupId").empty())
+    return SqsError{ErrorCode::missing_parameter, "a message for a FIFO queue needs a MessageGroupId"};
+  if (!has_deduplication_id && !queue.content_based_deduplication) {
+    return invalid_parameter(
+        "a message for a FIFO queue needs a MessageDeduplicationId, unless the queue has "
+        "ContentBasedDeduplication");
+  }
+  if (integer_of(entry, "DelaySeconds").value_or(0) != 0)
+    return invalid_parameter("a FIFO queue allows DelaySeconds only as an attribute of the queue");
+  return std::nullopt;
+}
+
+nlohmann::json checksums_of(const SqsMessage& message) {
+  nlohmann::json checksums;
+  checksums["MD5OfMessageBody"] = md5_hex(message.body);
+  if (!message.attributes.empty()) checksums["MD5OfMessageAttributes"] = attributes_md5(message.attributes);
+  if (!message.trace_header.empty()) {
+    checksums["MD5OfMessageSystemAttributes"] =
+        attributes_md5({{"AWSTraceHeader", TypedValue{"String", message.trace_header}}});
+  }
+  return checksums;
+}
+
+/// Converts the entries of one call, in order.
+class OutgoingBatch {
+ public:
+  explicit OutgoingBatch(const CachedQueue& queue) noexcept : queue_(queue) {}
+
+  /// Returns the entry's checksums if it was accepted. In a FIFO queue, a refused entry also fails the later
+  /// ones of its group, which would otherwise overtake it when it is sent again (S14).
+  SqsResult<nlohmann::json> add(const nlohmann::json& entry) {
+    const std::string_view group = string_of(entry, "MessageGroupId");
+    if (failed_groups_.contains(group))
+      return invalid_parameter("the message was not sent because an earlier one of its group failed");
+    auto result = convert(entry);
+    if (!result && queue_.fifo && !group.empty()) failed_groups_.insert(group);
+    return result;
+  }
+
+  const std::vector<Message>& messages() const noexcept { return messages_; }
+  /// Returns the size of all well-formed entries, as SQS counts it.
+  std::uint64_t bytes() const noexcept { return bytes_; }
+
+ private:
+  SqsResult<nlohmann::json> convert(const nlohmann::json& entry) {
+    auto message = read_sqs_message(entry);
+    if (!message) return message.error();
+    bytes_ += message->size();
+    if (MaybeError error = check_send_parameters(queue_, entry)) return *error;
+    if (message->size() > queue_.max_message_size) {
+      return invalid_parameter(fmt::format("the message has {} bytes, but the queue's limit is {}",
+                                           message->size(), queue_.max_message_size));
+    }
+    nlohmann::json checksums = checksums_of(*message);
+    std::string deduplication_id = message->deduplication_id;
+    if (queue_.fifo && deduplication_id.empty()) deduplication_id = sha256_hex(message->body);
+    SendOptions& options = messages_.emplace_back(to_stored_message(std::move(*message))).options;
+    options.group_id = string_of(entry, "MessageGroupId");
+    options.deduplication_id = std::move(deduplication_id);
+    // Some clients always send a delay of 0, which must not override a FIFO queue's own.
+    if (const auto delay = integer_of(entry, "DelaySeconds"); delay && !queue_.fifo)
+      options.delay = std::chrono::seconds(*delay);
+    return checksums;
+  }
+
+  const CachedQueue& queue_;
+  std::vector<Message> messages_;
+  std::set<std::string_view> failed_groups_;
+  std::uint64_t bytes_ = 0;
+};
+
+/// Completes the result of each accepted entry with the node's answer.
+void add_send_results(const std::vector<Result<Sent>>& sent, bool fifo,
+                      std::vector<SqsResult<nlohmann::json>>& results) {
+  auto next = sent.begin();
+  for (auto& result : results) {
+    if (!result) continue;
+    const Result<Sent>& one = *next++;
+    if (!one) {
+      result = to_sqs_error(one.error());
+      continue;
+    }
+    (*result)["MessageId"] = message_id_text(one->id);
+    if (fifo) (*result)["SequenceNumber"] = std::to_string(one->id.sequence.value);
+  }
+}
+
+}  // namespace
+
+void send_messages(const MessageCallPointer& call) {
+  const auto queue = call->queue;
+  OutgoingBatch batch(*queue);
+  std::vector<SqsResult<nlohmann::json>> results;
+  for (const nlohmann::json& entry : call->entries()) results.push_back(batch.add(entry));
+  if (call->is_batch && batch.bytes() > batch_bytes_max) {
+    return call->finish(failure(SqsError{
+        ErrorCode::batch_request_too_long,
+        fmt::format("the batch has {} bytes, but the limit is {}", batch.bytes(), batch_bytes_max)}));
+  }
+  if (batch.messages().empty()) return finish_entries(*call, std::move(results));
+  auto answer = [call, results = std::move(results)](Result<std::vector<Result<Sent>>> sent) mutable {
+    if (!sent) return fail_message_call(call, sent.error());
+    add_send_results(*sent, call->queue->fifo, results);
+    finish_entries(*call, std::move(results));
+  };
+  queue->handle.send_async(batch.messages(), BatchOptions(), std::move(answer), RunOn::any_thread);
+}
+
+}  // namespace peerq::http::sqs

@@ -1,0 +1,255 @@
+#include "http/sqs/protocol/encoding.hpp"
+
+#include <openssl/core_names.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <cstring>
+#include <memory>
+#include <random>
+
+#include "peerq/base/assert.hpp"
+
+namespace peerq::http::sqs {
+namespace {
+
+constexpr std::string_view base64_alphabet =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr std::uint8_t not_base64 = 0xff;
+constexpr auto base64_values = [] {
+  std::array<std::uint8_t, 256> values{};
+  values.fill(not_base64);
+  for (std::size_t i = 0; i < base64_alphabet.size(); ++i) {
+    values[static_cast<unsigned char>(base64_alphabet[i])] = static_cast<std::uint8_t>(i);
+  }
+  return values;
+}();
+
+unsigned byte_of(char c) noexcept { return static_cast<unsigned char>(c); }
+
+int hex_digit_value(char c) noexcept {
+  if (c >= '0' && c <= '9') return c - '0';
+  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
+  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
+  return -1;
+}
+
+std::string_view without_padding(std::string_view text) noexcept {
+  for (int i = 0; i < 2 && text.ends_with('='); ++i) text.remove_suffix(1);
+  return text;
+}
+
+const unsigned char* unsigned_data(std::string_view bytes) noexcept {
+  // OpenSSL takes a null key to mean the previous key.
+  return reinterpret_cast<const unsigned char*>(bytes.empty() ? "" : bytes.data());
+}
+
+/// Fetching an algorithm costs more than hashing a small message, so each thread keeps one of these.
+class Digest {
+ public:
+  // MD5 serves only as a checksum, so it must be available on a system in FIPS mode too.
+  explicit Digest(const char* name) : algorithm_(EVP_MD_fetch(nullptr, name, "-fips"), EVP_MD_free) {
+    PEERQ_ASSERT(algorithm_ != nullptr && context_ != nullptr);
+  }
+
+  std::string hex_of(std::string_view bytes) {
+    std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
+    unsigned size = 0;
+    const bool done = EVP_DigestInit_ex2(context_.get(), algorithm_.get(), nullptr) == 1 &&
+                      EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) == 1 &&
+                      EVP_DigestFinal_ex(context_.get(), digest.data(), &size) == 1;
+    PEERQ_ASSERT(done);
+    return to_hex({reinterpret_cast<const char*>(digest.data()), size});
+  }
+
+ private:
+  std::unique_ptr<EVP_MD, void (*)(EVP_MD*)> algorithm_;
+  std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
+};
+
+using MacContext = std::unique_ptr<EVP_MAC_CTX, void (*)(EVP_MAC_CTX*)>;
+
+MacContext make_hmac_sha256_context() {
+  const std::unique_ptr<EVP_MAC, void (*)(EVP_MAC*)> hmac(EVP_MAC_fetch(nullptr, "HMAC", nullptr),
+                                                          EVP_MAC_free);
+  PEERQ_ASSERT(hmac != nullptr);
+  MacContext context(EVP_MAC_CTX_new(hmac.get()), EVP_MAC_CTX_free);
+  std::string digest = "SHA256";
+  const std::array parameters = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest.data(), 0),
+                                 OSSL_PARAM_construct_end()};
+  const bool ready = context != nullptr && EVP_MAC_CTX_set_params(context.get(), parameters.data()) == 1;
+  PEERQ_ASSERT(ready);
+  return context;
+}
+
+std::mt19937_64 make_seeded_generator() {
+  std::random_device device;
+  std::seed_seq seed{device(), device(), device(), device(), device(), device()};
+  return std::mt19937_64(seed);
+}
+
+}  // namespace
+
+std::string base64_encode(std::string_view bytes) {
+  std::string text((bytes.size() + 2) / 3 * 4, '=');
+  std::size_t length = 0;
+  unsigned pending = 0;
+  unsigned bits = 0;
+  for (const char c : bytes) {
+    pending = pending << 8 | byte_of(c);
+    for (bits += 8; bits >= 6; bits -= 6) text[length++] = base64_alphabet[pending >> (bits - 6) & 63];
+  }
+  if (bits != 0) text[length] = base64_alphabet[pending << (6 - bits) & 63];
+  return text;
+}
+
+bool is_base64(std::string_view text) noexcept {
+  return text.size() % 4 == 0 && std::ranges::none_of(without_padding(text), [](char c) {
+           return base64_values[byte_of(c)] == not_base64;
+         });
+}
+
+std::optional<std::string> base64_decode(std::string_view text) {
+  if (!is_base64(text)) return std::nullopt;
+  std::string bytes;
+  bytes.reserve(text.size() / 4 * 3);
+  unsigned pending = 0;
+  unsigned bits = 0;
+  for (const char c : without_padding(text)) {
+    pending = pending << 6 | base64_values[byte_of(c)];
+    bits += 6;
+    if (bits < 8) continue;
+    bits -= 8;
+    bytes += static_cast<char>(pending >> bits & 0xff);
+  }
+  return bytes;
+}
+
+std::string to_hex(std::string_view bytes) {
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text(bytes.size() * 2, '0');
+  for (std::size_t i = 0; i < bytes.size(); ++i) {
+    text[2 * i] = digits[byte_of(bytes[i]) >> 4];
+    text[2 * i + 1] = digits[byte_of(bytes[i]) & 15];
+  }
+  return text;
+}
+
+std::optional<std::string> percent_decode(std::string_view text) {
+  std::string bytes(text.size(), ' ');
+  std::size_t length = 0;
+  for (std::size_t i = 0; i < text.size(); ++i, ++length) {
+    if (text[i] == '%') {
+      if (text.size() - i < 3) return std::nullopt;
+      const int high = hex_digit_value(text[++i]);
+      const int low = hex_digit_value(text[++i]);
+      if (high < 0 || low < 0) return std::nullopt;
+      bytes[length] = static_cast<char>(high * 16 + low);
+    } else if (text[i] != '+') {
+      bytes[length] = text[i];
+    }
+  }
+  bytes.resize(length);
+  return bytes;
+}
+
+std::string percent_encode(std::string_view bytes) {
+  constexpr std::string_view digits = "0123456789ABCDEF";
+  std::string text;
+  text.reserve(bytes.size());
+  for (const char c : bytes) {
+    if (base64_values[byte_of(c)] < 62 || c == '-' || c == '.' || c == '_' || c == '~') {
+      text += c;
+    } else {
+      text += {'%', digits[byte_of(c) >> 4], digits[byte_of(c) & 15]};
+    }
+  }
+  return text;
+}
+
+std::string md5_hex(std::string_view bytes) {
+  thread_local Digest digest("MD5");
+  return digest.hex_of(bytes);
+}
+
+std::string sha256_hex(std::string_view bytes) {
+  thread_local Digest digest("SHA256");
+  return digest.hex_of(bytes);
+}
+
+std::string hmac_sha256(std::string_view key, std::string_view bytes) {
+  thread_local const MacContext context = make_hmac_sha256_context();
+  std::string mac(32, '\0');
+  std::size_t size = 0;
+  const bool done =
+      EVP_MAC_init(context.get(), unsigned_data(key), key.size(), nullptr) == 1 &&
+      EVP_MAC_update(context.get(), unsigned_data(bytes), bytes.size()) == 1 &&
+      EVP_MAC_final(context.get(), reinterpret_cast<unsigned char*>(mac.data()), &size, mac.size()) == 1;
+  PEERQ_ASSERT(done && size == mac.size());
+  return mac;
+}
+
+bool equal_in_constant_time(std::string_view a, std::string_view b) noexcept {
+  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
+}
+
+std::size_t utf8_sequence_length(std::string_view text) noexcept {
+  if (text.empty()) return 0;
+  const unsigned lead = byte_of(text[0]);
+  if (lead < 0x80) return 1;
+  if (lead < 0xc2 || lead > 0xf4) return 0;
+  const std::size_t length = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+  if (text.size() < length) return 0;
+  // The range of the second byte excludes overlong forms, surrogates and values above U+10FFFF.
+  const unsigned lowest = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
+  const unsigned highest = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
+  if (byte_of(text[1]) < lowest || byte_of(text[1]) > highest) return 0;
+  for (std::size_t i = 2; i < length; ++i) {
+    if ((byte_of(text[i]) & 0xc0) != 0x80) return 0;
+  }
+  return length;
+}
+
+std::size_t xml_character_length(std::string_view text) noexcept {
+  if (text.empty()) return 0;
+  const char c = text[0];
+  if (byte_of(c) < 0x80) return byte_of(c) >= 0x20 || c == '\t' || c == '\n' || c == '\r' ? 1 : 0;
+  if (text.starts_with("\xef\xbf\xbe") || text.starts_with("\xef\xbf\xbf")) return 0;
+  return utf8_sequence_length(text);
+}
+
+bool is_utf8(std::string_view text) noexcept {
+  while (!text.empty()) {
+    const std::size_t length = byte_of(text[0]) < 0x80 ? 1 : utf8_sequence_length(text);
+    if (length == 0) return false;
+    text.remove_prefix(length);
+  }
+  return true;
+}
+
+bool is_xml_text(std::string_view text) noexcept {
+  while (!text.empty()) {
+    const bool printable = byte_of(text[0]) >= 0x20 && byte_of(text[0]) < 0x80;
+    const std::size_t length = printable ? 1 : xml_character_length(text);
+    if (length == 0) return false;
+    text.remove_prefix(length);
+  }
+  return true;
+}
+
+std::string random_uuid() {
+  thread_local std::mt19937_64 generator = make_seeded_generator();
+  const std::array<std::uint64_t, 2> words = {generator(), generator()};
+  std::array<char, 16> bytes{};
+  std::memcpy(bytes.data(), words.data(), bytes.size());
+  bytes[6] = static_cast<char>((byte_of(bytes[6]) & 0x0f) | 0x40);
+  bytes[8] = static_cast<char>((byte_of(bytes[8]) & 0x3f) | 0x80);
+  std::string text = to_hex({bytes.data(), bytes.size()});
+  for (const std::size_t position : {8U, 13U, 18U, 23U}) text.insert(position, 1, '-');
+  return text;
+}
+
+}  // namespace peerq::http::sqs

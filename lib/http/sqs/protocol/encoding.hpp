@@ -1,0 +1,47 @@
+#pragma once
+// Text encodings and digests. Binary data is passed in strings. **Thread** any.
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace peerq::http::sqs {
+
+/// Uses the standard alphabet, with padding.
+std::string base64_encode(std::string_view bytes);
+/// Returns nothing unless `is_base64(text)`.
+std::optional<std::string> base64_decode(std::string_view text);
+/// Accepts the standard alphabet with padding, and no white space.
+bool is_base64(std::string_view text) noexcept;
+
+/// Uses lower-case digits.
+std::string to_hex(std::string_view bytes);
+
+/// Decodes `%XX`, and `+` as a space. Returns nothing if a `%` lacks its two digits.
+std::optional<std::string> percent_decode(std::string_view text);
+/// Encodes every byte except letters, digits and `-._~`.
+std::string percent_encode(std::string_view bytes);
+
+/// These return lower-case hexadecimal digits.
+std::string md5_hex(std::string_view bytes);
+std::string sha256_hex(std::string_view bytes);
+/// Returns 32 bytes.
+std::string hmac_sha256(std::string_view key, std::string_view bytes);
+/// The time it takes depends only on the lengths.
+bool equal_in_constant_time(std::string_view a, std::string_view b) noexcept;
+
+/// Returns the length of the well-formed UTF-8 sequence at the start of `text`, or 0 if there is none.
+std::size_t utf8_sequence_length(std::string_view text) noexcept;
+/// Rejects overlong forms, surrogates and values above U+10FFFF.
+bool is_utf8(std::string_view text) noexcept;
+/// Whether this is UTF-8 with only the characters that XML 1.0, and therefore an SQS message, may contain:
+/// tab, line feed, carriage return, U+0020 to U+D7FF, U+E000 to U+FFFD, and U+10000 to U+10FFFF.
+bool is_xml_text(std::string_view text) noexcept;
+/// Returns the length of such a character at the start of `text`, or 0 if there is none.
+std::size_t xml_character_length(std::string_view text) noexcept;
+
+/// Returns a version 4 UUID. It is unique, but not fit to be a secret.
+std::string random_uuid();
+
+}  // namespace peerq::http::sqs

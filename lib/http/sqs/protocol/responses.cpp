@@ -1,0 +1,161 @@
+#include "http/sqs/protocol/responses.hpp"
+
+#include <utility>
+
+#include "http/sqs/protocol/encoding.hpp"
+
+namespace peerq::http::sqs::protocol {
+namespace {
+
+class XmlWriter {
+ public:
+  /// `action` gives the entries of a batch result their name.
+  XmlWriter(std::string root, std::string_view action) : root_(std::move(root)), action_(action) {
+    xml_.reserve(1'024);
+    xml_.append(R"(<?xml version="1.0" encoding="UTF-8"?><)").append(root_);
+    xml_.append(R"( xmlns="http://queue.amazonaws.com/doc/2012-11-05/">)");
+  }
+
+  void open(std::string_view name) { ((xml_ += '<') += name) += '>'; }
+  void close(std::string_view name) { ((xml_ += "</") += name) += '>'; }
+
+  void text_element(std::string_view name, std::string_view text) {
+    open(name);
+    escape(text);
+    close(name);
+  }
+
+  /// Writes a scalar, or a structure with its members.
+  void element(std::string_view name, const nlohmann::json& value) {
+    open(name);
+    if (value.is_string()) {
+      escape(value.get_ref<const std::string&>());
+    } else if (value.is_object()) {
+      for (const auto& [key, item] : value.get_ref<const nlohmann::json::object_t&>()) member(key, item);
+    } else if (value.is_number() || value.is_boolean()) {
+      xml_ += value.dump();
+    }
+    close(name);
+  }
+
+  std::string finish() {
+    close(root_);
+    return std::move(xml_);
+  }
+
+ private:
+  void member(std::string_view name, const nlohmann::json& value) {
+    if (value.is_array()) {
+      const std::string item_name = list_element_name(name);
+      for (const nlohmann::json& item : value) element(item_name, item);
+    } else if (value.is_object()) {
+      // Attributes, MessageAttributes or Tags: no result has a structure directly within a structure.
+      const std::string_view entry_name = name.substr(0, name.size() - 1);
+      for (const auto& [key, item] : value.get_ref<const nlohmann::json::object_t&>()) {
+        open(entry_name);
+        text_element(name == "Tags" ? "Key" : "Name", key);
+        element("Value", item);
+        close(entry_name);
+      }
+    } else if (!value.is_null()) {
+      element(name, value);
+    }
+  }
+
+  std::string list_element_name(std::string_view list) const {
+    if (list == "Successful" || list == "Results") return concatenate({action_, "ResultEntry"});
+    if (list == "Failed") return "BatchResultErrorEntry";
+    if (list == "queueUrls") return "QueueUrl";
+    return std::string(list.substr(0, list.size() - 1));
+  }
+
+  static std::string_view entity_for(char c) {
+    switch (c) {
+      case '<': return "&lt;";
+      case '>': return "&gt;";
+      case '&': return "&amp;";
+      case '"': return "&quot;";
+      case '\r': return "&#xD;";  // A parser would turn a literal one into a line feed.
+      default: return {};
+    }
+  }
+
+  void escape(std::string_view text) {
+    std::size_t written = 0;
+    for (std::size_t i = 0; i < text.size();) {
+      std::string_view replacement = entity_for(text[i]);
+      if (replacement.empty()) {
+        const bool printable = text[i] >= ' ' && text[i] <= '~';
+        const std::size_t length = printable ? 1 : xml_character_length(text.substr(i));
+        i += length;
+        if (length != 0) continue;
+        replacement = "\xef\xbf\xbd";
+      }
+      xml_.append(text.substr(written, i - written)).append(replacement);
+      written = ++i;
+    }
+    xml_.append(text.substr(written));
+  }
+
+  const std::string root_;
+  const std::string_view action_;
+  std::string xml_;
+};
+
+std::string json_text(const nlohmann::json& value) {
+  return value.is_null() ? "{}" : value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+Response response_without_body(Protocol protocol, const std::string& request_id) {
+  Response response;
+  response.content_type = protocol == Protocol::json ? "application/x-amz-json-1.0" : "text/xml";
+  response.headers.emplace_back("x-amzn-RequestId", request_id);
+  return response;
+}
+
+}  // namespace
+
+Response result_response(Protocol protocol, const ActionShape& action, const nlohmann::json& output) {
+  const std::string request_id = random_uuid();
+  Response response = response_without_body(protocol, request_id);
+  if (protocol == Protocol::json) {
+    response.body = json_text(output);
+    return response;
+  }
+  XmlWriter xml(concatenate({action.name, "Response"}), action.name);
+  if (action.has_result) xml.element(concatenate({action.name, "Result"}), output);
+  xml.open("ResponseMetadata");
+  xml.text_element("RequestId", request_id);
+  xml.close("ResponseMetadata");
+  response.body = xml.finish();
+  // A GET can receive messages, so no cache may answer it.
+  response.headers.emplace_back("Cache-Control", "no-store");
+  return response;
+}
+
+Response error_response(Protocol protocol, const SqsError& error) {
+  const ErrorDescription description = describe(error.code);
+  const std::string_view fault = description.sender_fault ? "Sender" : "Receiver";
+  const std::string request_id = random_uuid();
+  Response response = response_without_body(protocol, request_id);
+  response.status = description.status;
+  if (protocol == Protocol::json) {
+    nlohmann::json body;
+    body["__type"] = concatenate({"com.amazonaws.sqs#", description.json_type});
+    body["message"] = error.message;
+    response.body = json_text(body);
+    response.headers.emplace_back("x-amzn-query-error", concatenate({description.query_code, ";", fault}));
+    return response;
+  }
+  XmlWriter xml("ErrorResponse", {});
+  xml.open("Error");
+  xml.text_element("Type", fault);
+  xml.text_element("Code", description.query_code);
+  xml.text_element("Message", error.message);
+  xml.close("Error");
+  xml.text_element("RequestId", request_id);
+  response.body = xml.finish();
+  return response;
+}
+
+}  // namespace peerq::http::sqs::protocol

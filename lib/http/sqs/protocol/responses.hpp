@@ -1,0 +1,15 @@
+#pragma once
+// Responses in both protocols. They are well-formed whatever bytes the strings hold: what a format cannot
+// carry becomes U+FFFD.
+
+#include "http/handler.hpp"
+#include "http/sqs/protocol/shapes.hpp"
+
+namespace peerq::http::sqs::protocol {
+
+enum class Protocol { json, query };
+
+Response result_response(Protocol protocol, const ActionShape& action, const nlohmann::json& output);
+Response error_response(Protocol protocol, const SqsError& error);
+
+}  // namespace peerq::http::sqs::protocol

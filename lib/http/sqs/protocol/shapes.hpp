@@ -1,0 +1,55 @@
+#pragma once
+// The parameters of the 23 actions.
+
+#include <span>
+#include <string_view>
+
+#include "http/sqs/protocol/text.hpp"
+
+namespace peerq::http::sqs::protocol {
+
+enum class ValueType { string, integer, blob, structure };
+enum class Container { none, list, map };
+
+struct Structure;
+
+struct Member {
+  /// The name in the JSON protocol.
+  std::string_view name;
+  /// The type of the member, or of the values in its container.
+  ValueType type = ValueType::string;
+  Container container = Container::none;
+  /// The name of a container's elements in the Query protocol.
+  std::string_view element_name = {};
+  /// Set if `type` is `structure`.
+  const Structure* structure = nullptr;
+  bool required = false;
+};
+
+struct Structure {
+  std::span<const Member> members;
+
+  /// Returns null if there is no member of this name.
+  const Member* find(std::string_view name) const noexcept;
+};
+
+struct ActionShape {
+  std::string_view name;
+  Structure input;
+  /// Whether the XML response has a result element.
+  bool has_result = false;
+};
+
+/// Returns null if SQS has no action of this name.
+const ActionShape* find_action(std::string_view name) noexcept;
+
+/// Refuses an object that lacks a required member. It does not check nested objects.
+Refusal check_required(const Structure& structure, const nlohmann::json& object);
+
+SqsError unknown_action(std::string_view name);
+SqsError unknown_parameter(std::string_view name);
+SqsError repeated_parameter(std::string_view name);
+SqsError too_many_parameters();
+SqsError wrong_type(std::string_view name, ValueType expected);
+
+}  // namespace peerq::http::sqs::protocol

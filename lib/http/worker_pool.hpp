@@ -1,0 +1,48 @@
+#pragma once
+// Threads for blocking calls, started when they are needed.
+
+#include <condition_variable>
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+#include "http/context.hpp"
+#include "peerq/port/observer.hpp"
+
+namespace peerq::http {
+
+/// A task that throws is logged and destroyed. **Thread** any.
+class WorkerPool final : public Workers {
+ public:
+  WorkerPool(const char* thread_name, std::size_t max_threads, std::shared_ptr<Observer> log) noexcept
+      : thread_name_(thread_name), max_threads_(max_threads), log_(std::move(log)) {}
+  ~WorkerPool() override { close(); }
+
+  /// Starts the first thread, so that tasks run even if no other can be created. **Errors** limit_exceeded.
+  Result<void> start();
+  void post(Task task) override;
+  /// Runs all tasks, including those that they post, and ends the threads.
+  void close();
+
+ private:
+  /// Called with `mutex_` held.
+  Result<void> add_thread();
+  void work();
+  void run(Task task) const;
+
+  const char* const thread_name_;
+  const std::size_t max_threads_;
+  const std::shared_ptr<Observer> log_;
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<Task> tasks_;
+  std::vector<std::thread> threads_;
+  /// Threads that are running a task.
+  std::size_t busy_ = 0;
+  bool is_closing_ = false;
+};
+
+}  // namespace peerq::http
