@@ -55,7 +55,7 @@ void count_outcomes(const Ledger& ledger, Audit& audit) {
 }
 
 std::uint64_t messages_in(const peerq::QueueStatistics& queue) {
-  return queue.ready + queue.delayed + queue.in_flight + queue.parked;
+  return queue.ready + queue.delayed + queue.in_flight + queue.parked + queue.moving;
 }
 
 /// Queue statistics also survive crashes.

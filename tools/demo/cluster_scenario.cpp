@@ -4,10 +4,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
+#include <filesystem>
 #include <fstream>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -24,8 +27,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The time limit for an election or a membership change.
-constexpr auto change_timeout = 30s;
+/// The time limit for an election, or for a membership change with its moves.
+constexpr auto change_timeout = 90s;
 
 /// The peer processes, by number, and the producer.
 class ClusterProcesses {
@@ -88,41 +91,86 @@ peerq::ClusterStatus await_status(peerq::Client& client, const std::string& what
   }
 }
 
-/// The steps of the scenario. Each returns a description of what it did.
+bool has_replica(const peerq::ShardSummary& shard, std::uint64_t peer) {
+  return std::ranges::count(shard.replicas, peer, &peerq::ReplicaSummary::peer) != 0;
+}
+
+bool stores_replicas(const peerq::ClusterStatus& status, std::uint64_t peer) {
+  return std::ranges::any_of(status.shards, [peer](const auto& shard) { return has_replica(shard, peer); });
+}
+
+/// The steps of the scenario. Each prints what it does, with the progress at its start.
 class ClusterSteps {
  public:
   ClusterSteps(ClusterProcesses& processes, peerq::Client& client) : processes_(processes), client_(client) {}
 
-  std::string kill_leader() {
+  void kill_leader(const Counts& counts) {
     const std::size_t leader = processes_.number_at(find_peer(true).address);
     processes_.kill(leader);
     processes_.start(leader);
-    return fmt::format("kill -9: killed and restarted the leader, peer {}; the others continue", leader);
+    print_step(fmt::format("kill -9: killed and restarted the leader, peer {}; the others continue", leader),
+               counts);
   }
 
-  std::string add_peer() {
+  void add_peer(const Counts& counts) {
     const std::size_t number = initial_peers + 1;
+    print_step(fmt::format("adding peer {}, which takes over a share of the replicas", number), counts);
     client_.add_peer(processes_.address(number)).value();
     processes_.start(number);
-    return fmt::format("added peer {}; it catches up while the others continue", number);
+    print_placement(watch_moves("replicas on the new peer", [&](const peerq::ClusterStatus& status) {
+      const auto added =
+          std::ranges::find(status.peers, processes_.address(number), &peerq::PeerStatus::address);
+      return status.is_settled() && added != status.peers.end() && stores_replicas(status, added->id);
+    }));
   }
 
-  std::string remove_peer() {
-    await_settled(initial_peers + 1);
+  void remove_peer(const Counts& counts) {
     const peerq::PeerStatus follower = find_peer(false);
     const std::size_t number = processes_.number_at(follower.address);
+    print_step(fmt::format("removing peer {}, whose process is stopped when its replicas have moved", number),
+               counts);
     const auto process = processes_.detach(number);
     client_.remove_peer(follower.id).value();
+    watch_moves("the replicas of the removed peer to move",
+                [&](const peerq::ClusterStatus& status) { return !stores_replicas(status, follower.id); });
     process->kill();  // its status is now stale, and the client may be connected to it
-    await_settled(initial_peers);
-    return fmt::format("removed peer {} and stopped its process", number);
+    print_placement(watch_moves("the removed peer to leave", [](const peerq::ClusterStatus& status) {
+      return status.is_settled() && status.peers.size() == initial_peers;
+    }));
   }
 
  private:
-  void await_settled(std::size_t peers) {
-    await_status(client_, fmt::format("{} settled peers", peers), [&](const peerq::ClusterStatus& status) {
-      return status.is_settled() && status.peers.size() == peers;
+  /// Like `await_status`, and prints each move that it sees.
+  peerq::ClusterStatus watch_moves(const std::string& what,
+                                   const std::function<bool(const peerq::ClusterStatus&)>& condition) {
+    return await_status(client_, what, [&](const peerq::ClusterStatus& status) {
+      for (const peerq::PeerStatus& peer : status.peers)
+        numbers_[peer.id] = processes_.number_at(peer.address);
+      for (const peerq::ShardSummary& shard : status.shards) print_move(shard);
+      return condition(status);
     });
+  }
+
+  void print_move(const peerq::ShardSummary& shard) {
+    const auto& replicas = shard.replicas;
+    const auto from =
+        std::ranges::find(replicas, peerq::ReplicaStage::leaving, &peerq::ReplicaSummary::stage);
+    const auto to = std::ranges::find(replicas, peerq::ReplicaStage::joining, &peerq::ReplicaSummary::stage);
+    if (from == replicas.end() || to == replicas.end() || !printed_.insert(to->id).second) return;
+    print_detail(fmt::format("shard {}: a replica moves from peer {} to peer {}", shard.id,
+                             numbers_[from->peer], numbers_[to->peer]));
+  }
+
+  void print_placement(const peerq::ClusterStatus& status) {
+    std::map<std::size_t, std::string> lines;
+    for (const peerq::ShardSummary& shard : status.shards) {
+      for (const peerq::ReplicaSummary& replica : shard.replicas) {
+        lines[numbers_[replica.peer]] +=
+            fmt::format(" {}{}", shard.id, replica.peer == shard.leader ? " (leader)" : "");
+      }
+    }
+    for (const auto& [number, shards] : lines)
+      print_detail(fmt::format("peer {} stores shards{}", number, shards));
   }
 
   /// Returns the leader, or an initial member that is a follower.
@@ -138,12 +186,17 @@ class ClusterSteps {
 
   ClusterProcesses& processes_;
   peerq::Client& client_;
+  /// The peers' numbers by their ids.
+  std::map<std::uint64_t, std::size_t> numbers_;
+  /// The new replicas whose moves have been printed.
+  std::set<std::uint64_t> printed_;
 };
 
 }  // namespace
 
 ScenarioResult run_cluster_scenario(const Workspace& workspace, std::size_t records) {
   prepare_peers(workspace);
+  std::ofstream(workspace.changes_pending()).close();
   ScenarioResult result{.scenario = Scenario::clustered, .run = {}, .audit = {}};
   Monitor monitor(workspace, records);
   const auto begin = std::chrono::steady_clock::now();
@@ -159,8 +212,9 @@ ScenarioResult run_cluster_scenario(const Workspace& workspace, std::size_t reco
     if (!in_progress) throw std::runtime_error("the work finished before the membership changes");
     const Counts counts = monitor.counts();
     if (step == &ClusterSteps::kill_leader) result.run.kills.push_back(counts);
-    print_step((steps.*step)(), counts);
+    (steps.*step)(counts);
   }
+  std::filesystem::remove(workspace.changes_pending());
   monitor.until(records + 1, has_ended);
   monitor.pause();
   result.run.time = std::chrono::steady_clock::now() - begin;

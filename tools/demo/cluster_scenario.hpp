@@ -1,5 +1,6 @@
 #pragma once
-// The cluster scenario: under load, the leader is killed, one peer joins and one leaves.
+// The cluster scenario: under load, the leader is killed, one peer joins and one leaves, and the replicas of
+// a spread queue follow.
 
 #include "report.hpp"
 #include "workspace.hpp"

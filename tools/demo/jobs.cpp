@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <charconv>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <mutex>
@@ -63,6 +64,7 @@ class Producer {
   Producer(const peerq::Queue& queue, const Workspace& workspace, std::chrono::milliseconds time)
       : queue_(queue),
         names_(read_records(workspace.records())),
+        changes_pending_(workspace.changes_pending()),
         acknowledged_(workspace.acknowledged(), number_line_size) {
     std::vector<bool> done(names_.size());
     for (const auto number : read_numbers(workspace.acknowledged())) done.at(number) = true;
@@ -75,9 +77,10 @@ class Producer {
   /// Sends batches until none is left.
   void run() {
     for (;;) {
-      const std::size_t begin = next_.fetch_add(batch_size);
+      const std::size_t wanted = must_save_records() ? 1 : batch_size;
+      const std::size_t begin = next_.fetch_add(wanted);
       if (begin >= unsent_.size()) return;
-      const std::size_t count = std::min(batch_size, unsent_.size() - begin);
+      const std::size_t count = std::min(wanted, unsent_.size() - begin);
       send(std::span(unsent_).subspan(begin, count));
       std::this_thread::sleep_for(pause_);
     }
@@ -85,6 +88,21 @@ class Producer {
   std::chrono::milliseconds longest_gap() const { return gap_.get(); }
 
  private:
+  /// On a slow machine the last records are sent one by one, so that the load outlasts the cluster's changes.
+  bool must_save_records() const { return next_ >= unsent_.size() * 9 / 10 && exists(changes_pending_); }
+
+  /// Returns false if a server died before it answered. The batch is not atomic, because its messages may go
+  /// to different shards, so each has its own result.
+  bool try_send(std::span<const peerq::Message> messages) const {
+    const auto results = queue_.send(messages, {.timeout = send_timeout});
+    if (results.error() == peerq::errc::outcome_unknown) return false;
+    for (const auto& sent : results.value()) {
+      if (sent.error() == peerq::errc::outcome_unknown) return false;
+      sent.value();
+    }
+    return true;
+  }
+
   void send(std::span<const RecordNumber> numbers) {
     std::vector<peerq::Message> messages;
     std::string lines;
@@ -92,19 +110,14 @@ class Producer {
       messages.push_back(message_of(number, names_[number]));
       lines += number_line(number);
     }
-    for (;;) {
-      const auto sent = queue_.send(messages, {.atomic = true, .timeout = send_timeout});
-      // The server died before it answered. Deduplication makes the retry safe.
-      if (!sent && sent.error() == peerq::errc::outcome_unknown) continue;
-      sent.value();
-      break;
-    }
-    acknowledged_.append(lines);  // only after the messages are on disk
+    while (!try_send(messages)) continue;  // deduplication makes the retry safe
+    acknowledged_.append(lines);           // only after the messages are on disk
     gap_.record();
   }
 
   peerq::Queue queue_;
   std::vector<std::string> names_;
+  std::filesystem::path changes_pending_;
   std::vector<RecordNumber> unsent_;
   std::atomic<std::size_t> next_ = 0;
   /// How long each thread sleeps after a batch.
@@ -138,7 +151,7 @@ class Handler {
 
 bool is_empty(const peerq::Queue& queue) {
   const auto now = queue.statistics().value();
-  return now.ready + now.delayed + now.in_flight + now.parked == 0;
+  return now.ready + now.delayed + now.in_flight + now.parked + now.moving == 0;
 }
 
 /// Journals and deletes the dead letters. An operator would inspect them and their `failure()` first.

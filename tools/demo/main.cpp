@@ -3,7 +3,8 @@
 //
 // 1. The queue is embedded in a worker, which is killed and restarted.
 // 2. The queue is in a server, which is killed and restarted while its clients keep running.
-// 3. Three workers form a cluster. The leader is killed, and peers are added and removed.
+// 3. Three workers form a cluster with a spread queue. The leader is killed, and the cluster grows and
+// shrinks.
 //
 // This process is the supervisor, and runs its own executable for each role. records.cpp reads the input,
 // jobs.cpp is the application, roles.cpp and peers.cpp are its processes, supervisor.cpp and

@@ -64,8 +64,9 @@ void print_scenario(Scenario scenario) {
       : scenario == Scenario::served
           ? "Scenario 2: the queue is in a server, which is killed. The producer (over shared memory)\n"
             "and the consumer (over TCP) are separate processes and keep running."
-          : "Scenario 3: three workers form a cluster, connected by shared memory and TCP. The leader is\n"
-            "killed twice, a fourth peer joins, and one leaves. The producer is a client of the cluster.";
+          : "Scenario 3: three workers form a cluster, connected by shared memory and TCP. The queue is\n"
+            "spread over four shards, whose replicas move when a fourth peer joins and when one leaves.\n"
+            "The leader is killed twice. The producer is a client of the cluster.";
   fmt::print("\n{}\n\n", text);
   std::fflush(stdout);
 }
@@ -81,6 +82,11 @@ void print_kill(Scenario scenario, const Counts& counts) {
 void print_step(const std::string& what, const Counts& counts) {
   fmt::print("  After {} acknowledged and {} processed records:\n  {}.\n", with_commas(counts.acknowledged),
              with_commas(counts.processed), what);
+  std::fflush(stdout);
+}
+
+void print_detail(const std::string& line) {
+  fmt::print("    {}\n", line);
   std::fflush(stdout);
 }
 

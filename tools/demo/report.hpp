@@ -22,6 +22,8 @@ void print_scenario(Scenario scenario);
 void print_kill(Scenario scenario, const Counts& counts);
 /// Reports a step of the cluster scenario.
 void print_step(const std::string& what, const Counts& counts);
+/// Reports what happens during a step.
+void print_detail(const std::string& line);
 void print_summary(const ScenarioResult& result);
 /// Prints the totals of all scenarios as "name value" lines, for scripts.
 void print_totals(const std::vector<ScenarioResult>& results);

@@ -22,8 +22,10 @@ inline constexpr std::uint32_t attempts_max = 5;
 inline constexpr std::chrono::milliseconds retry_delay = std::chrono::milliseconds(20);
 
 /// The cluster scenario spreads its sends over this time, so that membership changes happen under load.
-inline constexpr std::chrono::milliseconds sending_time = std::chrono::seconds(15);
+inline constexpr std::chrono::milliseconds sending_time = std::chrono::seconds(20);
 inline constexpr std::size_t initial_peers = 3;
+/// Its queue has a shard for each partition, so that four peers store three replicas each.
+inline constexpr std::uint32_t cluster_partitions = 4;
 
 inline constexpr std::uint32_t fails_always_every = 500;
 inline constexpr std::uint32_t fails_once_every = 50;

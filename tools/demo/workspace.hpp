@@ -32,6 +32,8 @@ struct Workspace {
   std::filesystem::path cluster_key() const { return root / "cluster.key"; }
   std::filesystem::path queues_of(std::size_t peer) const { return root / fmt::format("peer{}.peerq", peer); }
   std::filesystem::path longest_gap() const { return root / "longest_gap"; }
+  /// Cluster scenario: exists until the supervisor has made all its changes to the cluster.
+  std::filesystem::path changes_pending() const { return root / "changes_pending"; }
   /// The data directory of peerq.
   std::filesystem::path queues() const { return root / "queues.peerq"; }
 };

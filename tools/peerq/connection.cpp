@@ -60,6 +60,10 @@ Reached reach(const Common& common) {
   if (!common.directory.empty()) return open_data_directory(common);
   if (common.servers.empty())
     refuse_usage("name a server with --server or PEERQ_SERVER, or a data directory with --dir");
+  return {connect_to_server(common), common.timeout};
+}
+
+Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer) {
   // A command may connect several times, but a pipe or a prompt gives the password only once.
   static const Secret password = login_password(common);
   ClientOptions options{.credentials = {.user = common.user,
@@ -69,6 +73,7 @@ Reached reach(const Common& common) {
   options.tls = {.certificate_file = common.certificate_file,
                  .key_file = common.certificate_key_file,
                  .authority_file = common.authority_file};
+  options.observer = std::move(observer);
   options.shm.allowed_uids = common.server_uids;
   if (common.timeout) options.connect_timeout = options.call_timeout = *common.timeout;
   auto client = connect_with_retries(common, options);
@@ -76,7 +81,7 @@ Reached reach(const Common& common) {
     options.credentials.password = password.verbatim;
     client = connect_with_retries(common, options);
   }
-  return {need(std::move(client)), common.timeout};
+  return need(std::move(client));
 }
 
 }  // namespace peerq::tool

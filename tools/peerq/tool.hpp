@@ -83,6 +83,8 @@ class Reached : public QueueService {
 };
 /// Connects to --server or opens --dir.
 Reached reach(const Common& common);
+/// Connects to --server.
+Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer = nullptr);
 
 /// Prints a table headed by the keys of the first row, or one JSON object per row.
 void print(const Common& common, const std::vector<Json>& rows);

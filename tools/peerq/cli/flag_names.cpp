@@ -18,6 +18,7 @@ constexpr std::pair<std::string_view, std::string_view> advice_in_flags[] = {
     {"open it with NodeOptions::cluster", "start it with peerq serve --peer"},
     {"certificate_file on every peer", "--cert-file on every peer"},
     {"delete with force", "delete with --force"},
+    {"public_url must be", "--http-public-url must be"},
     {"set insecure", "set --insecure"},
     {" (TcpOptions::insecure for your own transport)", ""},
     {" (recover_from_lost_majority)", ""},

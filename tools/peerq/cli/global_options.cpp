@@ -27,6 +27,8 @@ bool works_on_local_files(const std::string& path) {
 /// Why the command has no use for a connection option; empty if it has.
 std::string why_option_is_unused(const std::string& option, const CLI::App& command, const Common& common) {
   std::string path = path_of(command);
+  if (path == "peerq backup" && command.count("--output") != 0)
+    return option == "--dir" ? "--output, which backs up a server; use peerq backup DIRECTORY TO" : "";
   if (works_on_local_files(path))
     return fmt::format("{}, which works on local files; usage: {}", path, usage_of(command));
   if (prints_a_document(path) || path == "peerq version") return path;

@@ -1,7 +1,8 @@
-// peerq backup, restore and inspect, which work on the files of a data directory.
+// peerq backup, restore and inspect, which work on the files of a data directory or a backup.
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <csignal>
 #include <stop_token>
 
@@ -15,6 +16,8 @@ namespace {
 struct CopyArguments {
   std::string from;
   std::string to;
+  /// The target of a backup of a server.
+  std::string output;
   std::uint64_t bytes_per_second = 0;
   bool check = false;
   bool skip_check = false;
@@ -54,9 +57,48 @@ auto run_copy(std::string_view activity, const CopyArguments& wanted, Options op
   return need(std::move(summary));
 }
 
+/// Prints the warnings of `Client::backup`, which logs them on the calling thread. The client's other
+/// warnings are about connections that it restores by itself.
+class BackupWarnings final : public Observer {
+ public:
+  explicit BackupWarnings(const Common& common) : common_(common) {}
+
+  void log(LogLevel level, std::string_view line) noexcept override {
+    if (level == LogLevel::warning && line.starts_with("the backup ")) warn(common_, line);
+  }
+
+ private:
+  const Common& common_;
+};
+
+bool has_spread_shards(const std::string& directory) {
+  const auto found = inspect(directory);
+  return found && std::ranges::any_of(found->shards, [](const ShardInspection& shard) {
+           return shard.name.starts_with("data-");
+         });
+}
+
 void make_backup(const Common& common, const CopyArguments& wanted) {
   const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, &backup);
+  if (has_spread_shards(wanted.to)) {
+    warn(common, fmt::format("if {} belongs to a cluster, its replicas may lag by different amounts, and the "
+                             "backup may lack a dead letter that was moving between shards; peerq backup "
+                             "--output of the running cluster avoids that",
+                             wanted.from));
+  }
   print(common, Json{{"backup", wanted.to}, {"bytes", made.bytes}});
+}
+
+void back_up_server(const Common& common, const CopyArguments& wanted) {
+  if (common.servers.empty()) refuse_usage("--output needs a server; name one with --server or PEERQ_SERVER");
+  Client client = connect_to_server(common, std::make_shared<BackupWarnings>(common));
+  const auto copy = [&](const std::string&, const std::string&, const BackupOptions& options) {
+    auto made = client.backup(wanted.output, options);
+    (void)client.close();  // waits until the leaders have released their files
+    return made;
+  };
+  const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, copy);
+  print(common, Json{{"backup", wanted.output}, {"bytes", made.bytes}});
 }
 
 void restore_backup(const Common& common, const CopyArguments& wanted) {
@@ -76,7 +118,7 @@ Json shard_row(const ShardInspection& shard) {
           {"entries_after_checkpoint", shard.entries_after_checkpoint()}};
 }
 
-Json queue_row(const QueueInspection& queue) {
+Json queue_row(const Common& common, const QueueInspection& queue, bool has_spread_queues) {
   Json row{{"queue", queue.name}, {"paused", queue.paused}};
   const QueueStatistics counted = queue.statistics.value_or(QueueStatistics());
   row.update({{"ready", counted.ready},
@@ -84,6 +126,11 @@ Json queue_row(const QueueInspection& queue) {
               {"in_flight", counted.in_flight},
               {"parked", counted.parked},
               {"bytes", counted.bytes}});
+  if (common.json) {
+    row.update({{"parts", queue.parts}, {"parts_counted", queue.parts_counted}});
+  } else if (has_spread_queues) {
+    row["parts_counted"] = fmt::format("{} of {}", queue.parts_counted, queue.parts);
+  }
   return row;
 }
 
@@ -110,7 +157,10 @@ void inspect_directory(const Common& common, const CopyArguments& wanted) {
   say(common, "");
   print(common, shards);
   std::vector<Json> queues;
-  for (const auto& queue : found.queues) queues.push_back(queue_row(queue));
+  const bool has_spread_queues = std::ranges::any_of(found.queues, [](const QueueInspection& queue) {
+    return queue.options.placement == QueuePlacement::spread;
+  });
+  for (const auto& queue : found.queues) queues.push_back(queue_row(common, queue, has_spread_queues));
   say(common, "");
   print(common, queues);
   for (const auto& place : found.damages)
@@ -134,11 +184,23 @@ CLI::App* add_copy(CLI::App& app, const char* name, const char* description, con
 
 void add_copy_commands(CLI::App& app, const Common& common) {
   const auto wanted = std::make_shared<CopyArguments>();
-  auto* save = add_copy(app, "backup", "Back up a data directory on this machine. Its server may be running",
-                        "The data directory", *wanted);
+  auto* save =
+      add_copy(app, "backup", "Back up a data directory on this machine, or a server with all its shards",
+               "The data directory. Its server may be running, unless it has spread queues", *wanted);
   save->add_flag("--no-check", wanted->skip_check, "Do not read the backup again to verify it");
-  examples(save, {"peerq backup /var/lib/peerq /backups/monday --bytes-per-second 50MB"});
-  save->callback([wanted, &common] { make_backup(common, *wanted); });
+  auto* output =
+      save->add_option("-o,--output", wanted->output,
+                       "Back up the server, or its whole cluster, to this directory on this machine");
+  output->type_name("DIR")->each([save](const std::string&) {
+    for (const char* name : {"directory", "to"}) save->get_option(name)->required(false);
+  });
+  examples(save, {"peerq backup /var/lib/peerq /backups/monday --bytes-per-second 50MB",
+                  "peerq --server tls://a.example:7400 backup --output /backups/monday"});
+  save->callback([wanted, output, &common] {
+    if (output->count() == 0) return make_backup(common, *wanted);
+    if (!wanted->from.empty()) refuse_usage("--output backs up a server, and takes no data directory");
+    back_up_server(common, *wanted);
+  });
 
   auto* load = add_copy(app, "restore", "Create a data directory from a backup", "The backup", *wanted);
   examples(load, {"peerq restore /backups/monday /var/lib/peerq"});

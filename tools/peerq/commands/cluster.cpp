@@ -1,4 +1,4 @@
-// peerq cluster: changes to the members and the leader of a cluster.
+// peerq cluster: changes to the members, the leader and the shard settings of a cluster.
 
 #include <fmt/format.h>
 
@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "tools/peerq/commands/cluster_status.hpp"
+#include "tools/peerq/commands/shard_status.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -24,7 +25,9 @@ struct PeerRequest {
   std::string directory;
   std::int64_t wait_ms = 0;
   bool learner = false;
+  bool holds_shards = false;
   bool ends_drain = false;
+  bool allow_missing_shards = false;
   /// The peers to be removed, promoted and drained, as they were before the change.
   std::optional<PeerStatus> leaver;
   std::uint64_t promoted = 0;
@@ -106,9 +109,14 @@ void replace_peer(QueueService& service, PeerRequest& wanted, const Common& comm
   need(service.replace_peer(old.id, wanted.address));
 }
 
-/// True if no peer is joining or leaving, and the status shows the requested change. The peer that was asked
-/// may learn of it a moment late.
+/// True if no peer or replica is joining or leaving, every shard has its replicas and a leader, and the
+/// status shows the requested change. The peer that was asked may learn of it a moment late.
 bool is_done(const ClusterStatus& status, const PeerRequest& wanted) {
+  const auto is_unsettled = [&](const ShardSummary& shard) {
+    return shard.is_moving() || (wanted.drained == 0 && status.lacks_replicas(shard)) || shard.leader == 0 ||
+           shard.leader == wanted.drained;
+  };
+  if (std::ranges::any_of(status.shards, is_unsettled)) return false;
   const auto has = [&status](const auto& is_it) {
     return std::any_of(status.peers.begin(), status.peers.end(), is_it);
   };
@@ -135,7 +143,7 @@ bool has_left(const Error& error, const PeerRequest& wanted) {
   return error.code == errc::peer_rejected && wanted.leaver && wanted.leaver->is_this;
 }
 
-/// The progress of joining and leaving peers, and the voters that block them.
+/// The progress of joining and leaving peers, the voters that block them, and unsettled shards.
 std::string text_of_changes(const ClusterStatus& status) {
   constexpr Milliseconds long_silence = std::chrono::seconds(3);
   std::vector<std::string> parts;
@@ -149,8 +157,16 @@ std::string text_of_changes(const ClusterStatus& status) {
       parts.push_back(peer.address + ": still the leader");
     } else if (peer.votes && peer.silent_for > long_silence) {
       parts.push_back(peer.address + " is down and may block the change: restart, remove or replace it");
+    } else if (peer.drained && std::ranges::count(status.shards, peer.id, &ShardSummary::leader) != 0) {
+      parts.push_back(peer.address + ": still leads a shard");
     }
   }
+  for (std::string& move : shard_moves(status)) parts.push_back(std::move(move));
+  for (const ShardSummary& shard : status.shards) {
+    if (!shard.is_moving() && status.lacks_replicas(shard))
+      parts.push_back(fmt::format("shard {} lacks a replica", shard.id));
+  }
+  if (std::string text = leaderless_text(status); !text.empty()) parts.push_back(std::move(text));
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 
@@ -247,15 +263,20 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
 }
 
 void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
-  auto* add = add_change(cluster, "add",
-                         "Add a peer. Start it before or afterwards, with --peer naming existing members",
-                         common, wanted, [](QueueService& service, const PeerRequest& of) {
-                           need(service.add_peer(of.address, {.votes = !of.learner}));
-                         });
+  auto* add = add_change(
+      cluster, "add", "Add a peer. Start it before or afterwards, with --peer naming existing members",
+      common, wanted, [](QueueService& service, const PeerRequest& of) {
+        need(service.add_peer(of.address, {.votes = !of.learner, .holds_shards = of.holds_shards}));
+      });
   add->add_option("address", wanted->address, "The new peer's address")->required();
-  add->add_flag("--learner", wanted->learner, "The peer replicates, but does not vote until it is promoted");
+  auto* learner = add->add_flag("--learner", wanted->learner,
+                                "The peer replicates, but does not vote until it is promoted");
+  add->add_flag("--holds-shards", wanted->holds_shards,
+                "With --learner: the peer stores shards of spread queues, as every voter does")
+      ->needs(learner);
   add_wait(*add, wanted);
-  examples(add, {"peerq cluster add tls://d.example:7400 --wait 10m"});
+  examples(add, {"peerq cluster add tls://d.example:7400 --wait 10m",
+                 "peerq cluster add tls://f.example:7400 --learner --holds-shards"});
 
   auto* promote = add_change(cluster, "promote", "Make a learner a voter", common, wanted,
                              [](QueueService& service, PeerRequest& of) {
@@ -292,17 +313,57 @@ void add_leadership(CLI::App& cluster, const Common& common, const std::shared_p
   add_peer_option(*transfer, wanted);
   examples(transfer, {"peerq cluster transfer tls://b.example:7400"});
 
-  auto* drain = add_change(cluster, "drain", "Keep leadership away from a peer, before maintenance", common,
-                           wanted, [](QueueService& service, PeerRequest& of) {
-                             const std::uint64_t peer = resolve_peer(service, of).id;
-                             need(service.drain_peer(peer, !of.ends_drain));
-                             if (!of.ends_drain) of.drained = peer;
-                           });
+  auto* drain =
+      add_change(cluster, "drain", "Keep leadership and shards away from a peer, before maintenance", common,
+                 wanted, [](QueueService& service, PeerRequest& of) {
+                   const std::uint64_t peer = resolve_peer(service, of).id;
+                   need(service.drain_peer(peer, !of.ends_drain));
+                   if (!of.ends_drain) of.drained = peer;
+                 });
   add_peer_option(*drain, wanted);
   drain->add_flag("--end", wanted->ends_drain, "End the drain, so that the peer may lead again");
   add_wait(*drain, wanted);
   examples(drain, {"peerq cluster drain tls://a.example:7400 --wait 1m",
                    "peerq cluster drain tls://a.example:7400 --end"});
+}
+
+/// The settings that were given; an empty text or 0 keeps the present value.
+struct ShardChanges {
+  std::string spread_by_default;
+  std::string replicas;
+  std::uint32_t replicas_per_peer = 0;
+};
+
+void configure_shards(const Common& common, const ShardChanges& given) {
+  Reached service = reach(common);
+  ShardOptions options = need(service.cluster_status()).shard_options;
+  if (!given.spread_by_default.empty()) options.spread_by_default = given.spread_by_default == "true";
+  if (!given.replicas.empty()) options.replicas = static_cast<std::uint32_t>(std::stoul(given.replicas));
+  if (given.replicas_per_peer != 0) options.replicas_per_peer = given.replicas_per_peer;
+  if (!given.spread_by_default.empty() || !given.replicas.empty() || given.replicas_per_peer != 0)
+    need(service.configure_shards(options));
+  print(common, settings_of(options));
+}
+
+void add_shard_settings(CLI::App& cluster, const Common& common) {
+  const auto given = std::make_shared<ShardChanges>();
+  auto* command = cluster.add_subcommand(
+      "shards", "Show the settings for spread queues, and change those that are given");
+  take_word(command->add_option("--spread-by-default", given->spread_by_default,
+                                "Whether a new sync queue without --placement is spread"),
+            {"true", "false"});
+  take_word(command->add_option("--replicas", given->replicas, "How many peers store each shard"),
+            {"3", "5"});
+  take_number(
+      command->add_option(
+          "--replicas-per-peer", given->replicas_per_peer,
+          fmt::format(
+              "New queues get new shards until the peers have this many replicas on average (1 to {})",
+              limits::shards_max)),
+      1, limits::shards_max)
+      ->default_str("");
+  examples(command, {"peerq cluster shards", "peerq cluster shards --spread-by-default true --replicas 5"});
+  command->callback([given, &common] { configure_shards(common, *given); });
 }
 
 void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
@@ -322,13 +383,18 @@ void recover(const Common& common, const PeerRequest& wanted) {
   confirm(common, fmt::format("Start a new cluster from {}, and lose what only the other peers have?",
                               wanted.directory));
   show_progress("recovering " + wanted.directory);
-  const auto done = need(recover_from_lost_majority(wanted.directory, {.address = wanted.address}));
+  const auto done = need(recover_from_lost_majority(
+      wanted.directory, {.address = wanted.address, .allow_missing_shards = wanted.allow_missing_shards}));
   end_progress();
   say(common, done.warning);
   Json row{{"directory", wanted.directory},
            {"cluster", done.cluster_id},
            {"lost_peers", fmt::format("{}", fmt::join(done.lost_peers, " "))}};
-  if (common.json) row["warning"] = done.warning;
+  if (common.json) {
+    row.update({{"warning", done.warning}, {"missing_shards", Json::array()}});
+    for (const MissingShard& shard : done.missing_shards)
+      row["missing_shards"].push_back({{"shard", shard.id}, {"queues", shard.queues}});
+  }
   print(common, row);
 }
 
@@ -339,6 +405,8 @@ void add_recover(CLI::App& cluster, const Common& common, const std::shared_ptr<
       "cluster. Whatever only the other peers had is lost");
   command->add_option("directory", wanted->directory, "The surviving peer's data directory")->required();
   command->add_option("--address", wanted->address, "The peer's new address, if it changes");
+  command->add_flag("--allow-missing-shards", wanted->allow_missing_shards,
+                    "Give up the messages of spread shards of which the directory has no replica");
   examples(command, {"peerq cluster recover /var/lib/peerq"});
   command->callback([wanted, &common] { recover(common, *wanted); });
 }
@@ -346,16 +414,19 @@ void add_recover(CLI::App& cluster, const Common& common, const std::shared_ptr<
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, const Common& common) {
-  auto& cluster = *app.add_subcommand("cluster", "Show and change the members of a cluster");
+  auto& cluster = *app.add_subcommand("cluster", "Show and change the members and shards of a cluster");
   cluster.require_subcommand(1);
   const auto wanted = std::make_shared<PeerRequest>();
-  auto* status =
-      cluster.add_subcommand("status", "Show the peers and their health. Exits with 3 if there is no quorum");
+  auto* status = cluster.add_subcommand(
+      "status",
+      "Show the peers, the shards and their health. Exits with 3 if there is no quorum, "
+      "or a shard has no leader");
   examples(status, {"peerq cluster status", "peerq --json cluster status"});
   status->callback([&common] { show_cluster_status(common); });
   add_id(cluster, common, wanted);
   add_members(cluster, common, wanted);
   add_leadership(cluster, common, wanted);
+  add_shard_settings(cluster, common);
   add_recover(cluster, common, wanted);
   examples(cluster, {"peerq cluster status", "peerq cluster add tls://d.example:7400"});
 }

@@ -7,25 +7,11 @@
 #include <thread>
 #include <vector>
 
+#include "tools/peerq/commands/shard_status.hpp"
+
 namespace peerq::tool {
 
 namespace {
-
-std::string health_text(const PeerStatus& peer) {
-  if (!peer.reachable.value_or(true)) return "unreachable";
-  switch (peer.problem) {
-    case PeerProblem::none: return peer.reachable ? "ok" : "unknown";
-    case PeerProblem::disk_full: return "disk_full";
-    case PeerProblem::disk_stalled: return "disk_stalled";
-    case PeerProblem::disk_full_or_stalled: return "disk_full_or_stalled";
-    case PeerProblem::old_copy: return "old_copy";
-    case PeerProblem::shard_stopped: return "shard_stopped";
-    case PeerProblem::version_too_old: return "version_too_old";
-    case PeerProblem::receiving_snapshot: return "receiving_snapshot";
-    case PeerProblem::not_applying: return "not_applying";
-  }
-  return "unknown";
-}
 
 Json row_of(const PeerStatus& peer) {
   Json row{{"peer", peer.id},
@@ -41,7 +27,7 @@ Json row_of(const PeerStatus& peer) {
   row["term"] = or_null(peer.term);
   row["applied"] = or_null(peer.applied);
   row["digest"] = or_null(peer.digest);
-  row["health"] = health_text(peer);
+  row["health"] = health_text(peer.reachable, peer.problem);
   return row;
 }
 
@@ -52,17 +38,20 @@ Json json_row_of(const PeerStatus& peer, const ClusterStatus& status) {
   row["problem"] = trouble.empty() ? Json() : Json(trouble);
   row["has_leader"] = status.has_leader;
   row["has_quorum"] = status.has_quorum;
+  row.update(shard_counts_of(status, peer.id));
+  row.update(shards_json(status));
   return row;
 }
 
 /// Leaves out what is only remembered of an unreachable peer.
-Json text_row_of(const PeerStatus& peer) {
+Json text_row_of(const PeerStatus& peer, const ClusterStatus& status) {
   Json row = row_of(peer);
   if (peer.digest) row["digest"] = peer.digest->substr(0, 8);
   if (!peer.reachable.value_or(true) && !peer.is_this) row["term"] = row["applied"] = row["digest"] = Json();
   for (Json& value : row) {
     if (value.is_null()) value = "-";
   }
+  if (!status.shards.empty()) row.update(shard_counts_of(status, peer.id));
   return row;
 }
 
@@ -75,7 +64,41 @@ bool digests_agree(const ClusterStatus& status) {
   return true;
 }
 
+void print_peers(const Common& common, const ClusterStatus& status) {
+  if (status.peers.empty()) {
+    Json alone{{"peers", 0}};
+    alone.update(shards_json(status));
+    return say(common, "this node is not part of a cluster", alone);
+  }
+  std::vector<Json> rows;
+  std::string notes;
+  for (const PeerStatus& peer : status.peers) {
+    rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer, status));
+    if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
+  }
+  if (!digests_agree(status))
+    notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";
+  print(common, rows);
+  if (!notes.empty()) say(common, notes);
+}
+
 }  // namespace
+
+std::string health_text(std::optional<bool> reachable, PeerProblem problem) {
+  if (!reachable.value_or(true)) return "unreachable";
+  switch (problem) {
+    case PeerProblem::none: return reachable ? "ok" : "unknown";
+    case PeerProblem::disk_full: return "disk_full";
+    case PeerProblem::disk_stalled: return "disk_stalled";
+    case PeerProblem::disk_full_or_stalled: return "disk_full_or_stalled";
+    case PeerProblem::old_copy: return "old_copy";
+    case PeerProblem::shard_stopped: return "shard_stopped";
+    case PeerProblem::version_too_old: return "version_too_old";
+    case PeerProblem::receiving_snapshot: return "receiving_snapshot";
+    case PeerProblem::not_applying: return "not_applying";
+  }
+  return "unknown";
+}
 
 std::string trouble_of(const PeerStatus& peer) {
   const std::string name = fmt::format("peer {} at {}", peer.id, peer.address);
@@ -88,7 +111,12 @@ std::string trouble_of(const PeerStatus& peer) {
   return peer.problem == PeerProblem::none ? "" : fmt::format("{} {}", name, explanation_of(peer.problem));
 }
 
+bool is_available(const ClusterStatus& status) {
+  return status.has_quorum && leaderless_shards(status).empty();
+}
+
 std::string why_no_quorum(const ClusterStatus& status) {
+  if (status.has_quorum) return "no quorum: " + leaderless_text(status);
   std::size_t voters = 0;
   std::size_t reachable = 0;
   std::vector<std::string> away;
@@ -114,7 +142,7 @@ Result<ClusterStatus> settled_status(QueueService& service) {
   const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(1);
   for (;;) {
     auto status = service.cluster_status();
-    if (!status || status->has_quorum || std::chrono::steady_clock::now() >= until) return status;
+    if (!status || is_available(*status) || std::chrono::steady_clock::now() >= until) return status;
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
 }
@@ -134,18 +162,9 @@ std::string stage_text(const PeerStatus& peer) {
 void show_cluster_status(const Common& common) {
   Reached service = reach(common);
   const ClusterStatus status = need(settled_status(service));
-  if (status.peers.empty()) return say(common, "this node is not part of a cluster", {{"peers", 0}});
-  std::vector<Json> rows;
-  std::string notes;
-  for (const PeerStatus& peer : status.peers) {
-    rows.push_back(common.json ? json_row_of(peer, status) : text_row_of(peer));
-    if (const std::string trouble = trouble_of(peer); !trouble.empty()) notes += "\n" + printable(trouble);
-  }
-  if (!digests_agree(status))
-    notes += "\nPeers at the same applied entry have different digests; one of them is corrupt";
-  print(common, rows);
-  if (!notes.empty()) say(common, notes);
-  if (!status.has_quorum)
+  print_peers(common, status);
+  print_shards(common, status);
+  if (!is_available(status))
     throw Failure{.error = {errc::no_quorum, why_no_quorum(status)}, .detail_only = true};
 }
 

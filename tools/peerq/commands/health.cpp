@@ -25,7 +25,7 @@ std::optional<T> if_permitted(Result<T> result) {
 
 void probe_server(QueueService& service, ServerHealth& health) {
   if (const auto cluster = if_permitted(settled_status(service))) {
-    if (!cluster->has_quorum) throw Failure{{errc::no_quorum, why_no_quorum(*cluster)}};
+    if (!is_available(*cluster)) throw Failure{{errc::no_quorum, why_no_quorum(*cluster)}};
     for (const PeerStatus& peer : cluster->peers) {
       if (!peer.is_this || trouble_of(peer).empty()) continue;
       const bool is_full = peer.problem == PeerProblem::disk_full;

@@ -188,6 +188,33 @@ void add_fixed(ParameterOptions& add) {
              "Number of partitions; with more than one, only groups keep their order");
   add.choice("--deduplication-scope", &QueueOptions::deduplication_scope, {"queue", "group"},
              "Compare deduplication ids across the whole queue, or within each group");
+  add.option<std::string>(
+      "--placement", "shared|spread", "",
+      "Store a sync queue on every peer, or on shards that are spread over the peers. The default is shared, "
+      "unless peerq cluster shards has changed it",
+      [](const std::string& typed) {
+        const bool spreads = read_for_flag("--placement", read_word(typed, {"shared", "spread"})) == 1;
+        return ParameterOptions::set<QueuePlacement>(
+            &QueueOptions::placement, spreads ? QueuePlacement::spread : QueuePlacement::shared);
+      });
+  add.option<std::string>(
+      "--beside", "NAME", "",
+      "Use the shards of this queue, so that one transaction can use both. It needs the same --partitions",
+      [](const std::string& typed) {
+        if (typed.empty()) refuse_usage("--beside needs the name of a queue");
+        return ParameterOptions::set<std::string>(&QueueOptions::beside, typed);
+      });
+}
+
+/// Adds hidden options that only explain why an update cannot take them.
+void refuse_placement(ParameterOptions& add) {
+  add.section("");
+  for (const char* flag : {"--placement", "--beside"}) {
+    add.option<std::string>(flag, "", "", "", [flag](const std::string&) -> ParameterOptions::Edit {
+      refuse_usage(
+          fmt::format("{} is fixed when a queue is created; to change it, create another queue", flag));
+    });
+  }
 }
 
 void add_sizes(ParameterOptions& add) {
@@ -372,12 +399,18 @@ std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates) {
   add_failures(add);
   add_rates(add);
   add_order(add);
+  if (!creates) refuse_placement(add);
   return edits;
 }
 
 QueueOptions edited(QueueOptions options, const Edits& edits) {
   for (const auto& edit : edits) edit(options);
   return options;
+}
+
+Json placement_of(const QueueOptions& options) {
+  if (options.durability != Durability::sync) return nullptr;
+  return options.placement == QueuePlacement::spread ? "spread" : "shared";
 }
 
 Json parameters_of(const QueueOptions& options) {
@@ -419,7 +452,8 @@ Json parameters_of(const QueueOptions& options) {
       {"deduplication_scope", options.deduplication_scope == DeduplicationScope::queue ? "queue" : "group"},
       {"content_based_deduplication", options.content_based_deduplication},
       {"windows", windows_of(options)},
-      {"tags", options.tags}};
+      {"tags", options.tags},
+      {"placement", placement_of(options)}};
 }
 
 }  // namespace peerq::tool

@@ -19,6 +19,9 @@ std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates);
 
 QueueOptions edited(QueueOptions options, const Edits& edits);
 
+/// "shared" or "spread"; null for an `interval` or `memory` queue, which only its home stores.
+Json placement_of(const QueueOptions& options);
+
 /// All parameters, named as their options with `_` for `-`. Durations are in milliseconds.
 Json parameters_of(const QueueOptions& options);
 

@@ -28,6 +28,33 @@ void list_queues(const Common& common, const std::string& prefix) {
     hint_on_terminal(common, "No queues. Create one with `peerq queue create NAME`.");
 }
 
+/// Which spread queues are beside each other is not reported, so only shared ones are known to be.
+void refuse_beside_if_exists(QueueService& service, const std::string& name, const std::string& beside) {
+  const auto existing = service.open_queue(name);
+  if (!existing && existing.error() == errc::queue_not_found) return;
+  const auto is_shared = [](const Result<Queue>& queue) {
+    return placement_of(need(need(queue).options())) == "shared";
+  };
+  if (is_shared(existing) && is_shared(service.open_queue(beside))) return;
+  throw Failure{
+      {errc::queue_exists, fmt::format("queue {} exists, and --beside applies only to a new queue", name)}};
+}
+
+/// The library ignores `placement` and `beside` if the queue exists.
+void create_queue(const Common& common, const std::string& name, const QueueOptions& wanted) {
+  Reached service = reach(common);
+  if (!wanted.beside.empty()) refuse_beside_if_exists(service, name, wanted.beside);
+  const Queue queue = need(service.create_queue(name, wanted));
+  if (wanted.placement != QueuePlacement::unset) {
+    if (const Json actual = placement_of(need(queue.options())); actual != placement_of(wanted)) {
+      throw Failure{
+          {errc::queue_exists, fmt::format("queue {} exists with --placement {}, which cannot change", name,
+                                           actual.get<std::string>())}};
+    }
+  }
+  say(common, "created " + name, {{"created", name}});
+}
+
 void show_queue(const Common& common, const Queue& queue) {
   Json out{{"queue", queue.name()}};
   out.update(parameters_of(need(queue.options())));
@@ -86,12 +113,11 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
       parent.add_subcommand("create", "Create a queue; succeeds if it exists with the same options");
   create->add_option("queue", *name, "Name of the queue")->required();
   create->callback([name, edits = add_parameters(*create, true), &common] {
-    Reached service = reach(common);
-    need(service.create_queue(*name, edited({}, *edits)));
-    say(common, "created " + *name, {{"created", *name}});
+    create_queue(common, *name, edited({}, *edits));
   });
   examples(create, {"peerq queue create orders", "peerq queue create payments --type fifo",
-                    "peerq queue create orders --max-receives 5 --dead-letter-queue failed"});
+                    "peerq queue create orders --max-receives 5 --dead-letter-queue failed",
+                    "peerq queue create events --placement spread --partitions 8"});
 
   auto* update = parent.add_subcommand("update", "Change the given options of a queue, and keep the others");
   update->add_option("queue", *name, "Name of the queue")->required();

@@ -3,6 +3,7 @@
 #include <signal.h>
 
 #include <fmt/format.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include <mutex>
 #include <optional>
 
+#include "peerq/http.hpp"
 #include "peerq/server.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/cli/command_line.hpp"
@@ -24,6 +26,12 @@ namespace peerq::tool {
 
 namespace {
 
+struct ServeHttp {
+  std::vector<std::string> addresses;
+  std::string public_url;
+  bool plain_http = false;
+};
+
 struct Serve {
   std::string config_file;
   std::string log_level = "info";
@@ -32,6 +40,7 @@ struct Serve {
   TlsOptions tls;
   std::vector<std::uint32_t> allowed_uids;
   bool plain_tcp = false;
+  ServeHttp http;
   std::uint64_t max_disk_bytes = 0;
   std::uint64_t memory_budget = limits::memory_budget_default;
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
@@ -130,23 +139,50 @@ Node open_unless_stopped(const NodeOptions& options, const sigset_t& stop_signal
   return need(opening.get());
 }
 
+/// Each is set if it has an address.
+struct Servers {
+  std::optional<Server> native;
+#ifndef PEERQ_WITHOUT_HTTP
+  std::optional<HttpServer> http;
+#endif
+};
+
+/// Every connection takes a descriptor, and the usual soft limit is only 1,024.
+void raise_descriptor_limit() {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  ::setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 /// Listens at the addresses where the node does not listen itself, then reports that the server is ready.
-std::optional<Server> start_listening(const Node& node, const Serve& wanted, const Common& common,
-                                      ServerLog& log) {
+Servers start_listening(const Node& node, const Serve& wanted, const Common& common, ServerLog& log) {
   const auto first_other = wanted.addresses.begin() + (wanted.peers.empty() ? 0 : 1);
   std::vector<std::string> bound(wanted.addresses.begin(), first_other);
   for (std::string& address : bound)
     address = standard_address(address, !wanted.tls.certificate_file.empty());
-  std::optional<Server> server;
+  Servers servers;
   if (first_other != wanted.addresses.end()) {
-    server = need(Server::start(node, {first_other, wanted.addresses.end()},
-                                {.tls = wanted.tls,
-                                 .shm = {.allowed_uids = wanted.allowed_uids},
-                                 .plain_tcp = wanted.plain_tcp,
-                                 .insecure = common.insecure}));
-    bound.insert(bound.end(), server->addresses().begin(), server->addresses().end());
+    servers.native = need(Server::start(node, {first_other, wanted.addresses.end()},
+                                        {.tls = wanted.tls,
+                                         .shm = {.allowed_uids = wanted.allowed_uids},
+                                         .plain_tcp = wanted.plain_tcp,
+                                         .insecure = common.insecure}));
+    bound.insert(bound.end(), servers.native->addresses().begin(), servers.native->addresses().end());
   }
-  const auto is_tls = [](const std::string& address) { return folded(address).starts_with("tls:"); };
+#ifndef PEERQ_WITHOUT_HTTP
+  if (!wanted.http.addresses.empty()) {
+    servers.http = need(HttpServer::start(node, wanted.http.addresses,
+                                          {.tls = wanted.tls,
+                                           .plain_http = wanted.http.plain_http,
+                                           .insecure = common.insecure,
+                                           .public_url = wanted.http.public_url}));
+    bound.insert(bound.end(), servers.http->addresses().begin(), servers.http->addresses().end());
+  }
+#endif
+  const auto is_tls = [](const std::string& address) {
+    return folded(address).starts_with("tls:") || address.starts_with("https:");
+  };
   const bool has_tls_options = !wanted.tls.certificate_file.empty() || !wanted.tls.authority_file.empty() ||
                                wanted.tls.require_client_certificate;
   if (has_tls_options && std::none_of(bound.begin(), bound.end(), is_tls))
@@ -156,7 +192,7 @@ std::optional<Server> start_listening(const Node& node, const Serve& wanted, con
   for (const std::string& address : bound) say(common, "listening on " + address, {{"listening", address}});
   std::cout.flush();
   if (const auto told = notify_systemd("READY=1"); !told) log.log(LogLevel::warning, told.error().detail);
-  return server;
+  return servers;
 }
 
 void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
@@ -167,6 +203,7 @@ void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
   sigaddset(&stop_signals, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &stop_signals, nullptr);
   ::signal(SIGPIPE, SIG_IGN);  // the server outlives the reader of its log
+  if (!wanted.http.addresses.empty()) raise_descriptor_limit();
 
   const auto log = std::make_shared<ServerLog>(common, command, wanted.log_level);
   const std::unique_ptr<ServerLog, void (*)(ServerLog*)> detach_at_end(log.get(),
@@ -178,20 +215,29 @@ void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
                                    .observer = log,
                                    .cluster = cluster_of(wanted, common)},
                                   stop_signals, *log);
-  std::optional<Server> server = start_listening(node, wanted, common, *log);
+  std::optional<Servers> servers = start_listening(node, wanted, common, *log);
   int signal = 0;
   sigwait(&stop_signals, &signal);
   (void)notify_systemd("STOPPING=1");
   if (!log->node_failed())
     log->log(LogLevel::info, signal == SIGINT ? "stopping on SIGINT" : "stopping on SIGTERM");
   say(common, "closing");
-  if (server) server->close();
+  servers.reset();  // closes them
   const auto closed = node.close();
   if (log->node_failed())
     throw Failure{
         {errc::node_failed, wanted.directory + " has stopped after a failure; the log has the cause"}};
   if (!closed) throw Failure{.error = closed.error(), .detail_only = closed.error() == errc::storage_full};
   log->log(LogLevel::info, "stopped");
+}
+
+void check_http_options(const ServeHttp& http) {
+#ifdef PEERQ_WITHOUT_HTTP
+  if (!http.addresses.empty())
+    throw Failure{{errc::not_supported, "this peerq has no --http; build it with -DPEERQ_WITH_HTTP=ON"}};
+#endif
+  if (http.addresses.empty() && (http.plain_http || !http.public_url.empty()))
+    refuse_usage("--plain-http and --http-public-url apply only to an HTTP listener; add --http");
 }
 
 /// Adds the configuration file to the command line, and checks what neither can require alone.
@@ -206,7 +252,12 @@ void complete_serve_options(Serve& wanted, const Common& common, CLI::App& comma
   };
   if (wanted.directory.empty())
     refuse_usage("a data directory is required, as in peerq serve data" + or_key("dir = /var/lib/peerq"));
-  if (wanted.addresses.empty())
+  check_http_options(wanted.http);
+  for (const std::string& address : wanted.addresses) {
+    if (address.starts_with("http://") || address.starts_with("https://"))
+      refuse_usage("--listen is for peerq's own protocol; use --http for an HTTP address");
+  }
+  if (wanted.addresses.empty() && (wanted.http.addresses.empty() || !wanted.peers.empty()))
     refuse_usage("--listen is required, as in --listen shm:///tmp/peerq.sock" + or_key("listen = ADDRESS"));
   for (const CLI::Option* option : command.get_options()) {
     if (!wanted.peers.empty() || option->get_group() != "Cluster" || option->count() == 0) continue;
@@ -248,22 +299,35 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
 
 void add_listener_options(CLI::App& command, Serve& wanted) {
   take_one_each(command.add_option("-l,--listen", wanted.addresses,
-                                   "Listen at shm:///path, tcp://host:port or tls://host:port. Required; "
-                                   "repeat it for several addresses"))
+                                   "Listen at shm:///path, tcp://host:port or tls://host:port; repeat it "
+                                   "for several addresses. Required, except for a single server with --http"))
       ->type_name("ADDRESS");
   const auto add_file = [&command](const char* name, std::string& path, const char* description) {
     command.add_option(name, path, description)->type_name("FILE");
   };
-  add_file("--cert-file", wanted.tls.certificate_file, "The server's certificate, for tls://");
+  add_file("--cert-file", wanted.tls.certificate_file, "The server's certificate, for tls:// and https://");
   add_file("--cert-key-file", wanted.tls.key_file, "The private key of --cert-file");
   add_file("--client-ca-file", wanted.tls.authority_file,
            "The certificate authority that signs the certificates of clients and peers");
   command.add_flag("--require-client-cert", wanted.tls.require_client_certificate,
-                   "Refuse tls:// clients without a certificate");
+                   "Refuse tls:// and https:// clients without a certificate");
   take_one_each(command.add_option("--allow-uid", wanted.allowed_uids,
                                    "Over shm://, also let the system user with this id connect and log in"));
   command.add_flag("--plain-tcp", wanted.plain_tcp,
                    "Allow unencrypted tcp:// beyond this machine. Clients log in with a key");
+}
+
+void add_http_options(CLI::App& command, ServeHttp& http) {
+  take_one_each(command.add_option("--http", http.addresses,
+                                   "Serve the SQS API, /metrics and the dashboard at http://host:port or "
+                                   "https://host:port; repeat it for several addresses"))
+      ->type_name("URL");
+  command
+      .add_option("--http-public-url", http.public_url,
+                  "The beginning of queue URLs, if clients come through a proxy")
+      ->type_name("URL");
+  command.add_flag("--plain-http", http.plain_http,
+                   "Allow unencrypted http:// beyond this machine. Credentials are still checked");
 }
 
 }  // namespace
@@ -280,6 +344,7 @@ void add_serve(CLI::App& app, const Common& common) {
                    "dir, insecure and json. The command line overrides the file")
       ->type_name("FILE");
   add_listener_options(*command, *wanted);
+  add_http_options(*command, wanted->http);
   take_size(command->add_option("--max-disk", wanted->max_disk_bytes,
                                 "Limit the size of the data files; 0 means the whole disk"));
   take_size(command->add_option("--memory", wanted->memory_budget, "Memory for state not yet checkpointed"));
@@ -290,6 +355,7 @@ void add_serve(CLI::App& app, const Common& common) {
   examples(command,
            {"peerq serve data --listen shm:///tmp/peerq.sock", "peerq serve --config /etc/peerq/peerq.conf",
             "peerq serve data -l tls://0.0.0.0:7401 --cert-file a.crt --cert-key-file a.key",
+            "peerq serve data --http http://127.0.0.1:9324 --insecure",
             "peerq serve data.a -l shm:///tmp/a --peer shm:///tmp/a,shm:///tmp/b,shm:///tmp/c"});
   command->callback([wanted, &common, command] {
     complete_serve_options(*wanted, common, *command);

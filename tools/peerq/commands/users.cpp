@@ -29,6 +29,8 @@ struct UserArguments {
   std::vector<std::string> rights;
   std::string path;
   bool show = false;
+  std::string access_key_id;
+  std::string secret_file;
 };
 
 constexpr std::array every_right{Right::send, Right::receive, Right::manage, Right::look};
@@ -73,7 +75,9 @@ Json user_as_row(const UserDescription& user, bool json) {
            {"password", user.has_password},
            {"keys", user.keys.size()},
            {"rights", rights}};
-  if (json) row.update(Json{{"public_keys", user.keys}, {"grants", grants}});
+  if (json)
+    row.update(Json{{"public_keys", user.keys}, {"grants", grants}, {"access_keys", user.access_keys}});
+  if (!json) row["access_keys"] = fmt::format("{}", fmt::join(user.access_keys, " "));
   return row;
 }
 
@@ -174,6 +178,36 @@ void make_login_key(const Common& common, const UserArguments& wanted) {
   say(common, key, {{"key", key}});
 }
 
+/// Prints the secret only if it was generated.
+void add_access_key(const Common& common, const UserArguments& wanted) {
+  const std::string secret = wanted.secret_file.empty() ? "" : secret_of(wanted.secret_file, "Secret: ");
+  Reached service = reach(common);
+  const AccessKey key =
+      need(service.add_access_key(wanted.name, {.id = wanted.access_key_id, .secret = secret}));
+  Json added{{"user", wanted.name}, {"id", key.id}};
+  if (secret.empty()) added["secret"] = key.secret;
+  print(common, added);
+  if (secret.empty()) hint_on_terminal(common, "Save the secret now; it cannot be shown again.");
+}
+
+void list_access_keys(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  const auto users = wanted.name.empty() ? all_users(service) : std::vector{find_user(service, wanted.name)};
+  std::vector<Json> rows;
+  for (const UserDescription& user : users) {
+    for (const std::string& id : user.access_keys) rows.push_back({{"user", user.name}, {"id", id}});
+  }
+  print(common, rows);
+  if (rows.empty())
+    hint_on_terminal(common, "No access keys. Add one with `peerq user access-key add USER`.");
+}
+
+void remove_access_key(const Common& common, const UserArguments& wanted) {
+  Reached service = reach(common);
+  need(service.remove_access_key(wanted.name, wanted.access_key_id));
+  say(common, "removed " + wanted.access_key_id, {{"user", wanted.name}, {"removed", wanted.access_key_id}});
+}
+
 CLI::Option* add_new_password_option(CLI::App& command, UserArguments& wanted) {
   return command.add_option("--new-password-file", wanted.new_password_file,
                             "File with the new password; - reads standard input, or prompts on a terminal");
@@ -205,6 +239,35 @@ void add_rights_arguments(CLI::App& command, UserArguments& wanted) {
                 ->default_str("")
                 ->required(),
             {"send", "receive", "manage", "look", "all"});
+}
+
+void add_access_key_commands(CLI::App& user, const Common& common,
+                             const std::shared_ptr<UserArguments>& wanted) {
+  auto& parent =
+      *user.add_subcommand("access-key", "Manage the access keys with which SQS clients sign requests");
+  parent.require_subcommand(1);
+  examples(parent, {"peerq user access-key add shop", "peerq user access-key list"});
+
+  auto* command =
+      parent.add_subcommand("add", "Give a user an access key; a generated secret is printed once");
+  command->callback([&common, wanted] { add_access_key(common, *wanted); });
+  command->add_option("name", wanted->name, "Name of the user")->required();
+  command->add_option("--id", wanted->access_key_id, "Use this id instead of generating one");
+  command->add_option("--secret-file", wanted->secret_file,
+                      "File with the secret to use; - reads standard input, or prompts on a terminal");
+  examples(command, {"peerq user access-key add shop",
+                     "peerq user access-key add shop --id shop-1 --secret-file shop.secret"});
+
+  command = parent.add_subcommand("list", "List the ids of the access keys");
+  command->callback([&common, wanted] { list_access_keys(common, *wanted); });
+  command->add_option("name", wanted->name, "List only the keys of this user");
+  examples(command, {"peerq user access-key list", "peerq user access-key list shop"});
+
+  command = parent.add_subcommand("remove", "Remove an access key; further requests with it are refused");
+  command->callback([&common, wanted] { remove_access_key(common, *wanted); });
+  command->add_option("name", wanted->name, "Name of the user")->required();
+  command->add_option("id", wanted->access_key_id, "Id of the access key")->required();
+  examples(command->alias("delete"), {"peerq user access-key remove shop shop-1"});
 }
 
 }  // namespace
@@ -259,6 +322,8 @@ void add_user_commands(CLI::App& app, const Common& common) {
       add("revoke", "Take away rights that were granted for exactly this name or prefix", revoke_rights));
   add_rights_arguments(*command, *wanted);
   examples(command, {"peerq user revoke ann orders receive"});
+
+  add_access_key_commands(parent, common, wanted);
 
   command = add("key", "Create a private key file and print its public key; needs no server", make_login_key);
   command->add_option("file", wanted->path, "File for the private key")->required();

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
@@ -92,6 +93,9 @@ QueuesByName queues_to_export(QueueService& service, const std::vector<std::stri
   for (const std::string& name : names) {
     const Queue queue = need(service.open_queue(name));
     out[name] = {name, need(queue.options()), need(queue.statistics()).paused};
+    if (out[name].options.placement != QueuePlacement::spread) continue;
+    for (const QueueDescription& listed : need(service.list_queues({.prefix = name, .max_queues = 1})))
+      out[name].family = listed.family;
   }
   for (std::string after; names.empty();) {
     const auto page = need(service.list_queues({.after = after}));
@@ -110,6 +114,46 @@ void order_for_creation(const std::string& name, QueuesByName& rest, std::vector
   if (queue.empty()) return;
   order_for_creation(queue.mapped().options.dead_letter_queue, rest, order);
   order.push_back(std::move(queue.mapped()));
+}
+
+/// Whether this is a spread queue that has several partitions but must be on one shard. Only
+/// `spread_by_default` or `beside` can spread it; asking for that is refused.
+bool is_unsplittable(const QueueDescription& queue) {
+  const QueueOptions& options = queue.options;
+  return queue.family != 0 && options.type == QueueType::fifo && options.partitions > 1 &&
+         options.deduplication_scope == DeduplicationScope::queue;
+}
+
+/// Unsplittable queues come first, because the first queue of a family decides on how many shards it is.
+std::vector<QueueDescription> in_creation_order(QueuesByName rest) {
+  std::vector<std::string> unsplittable;
+  for (const auto& [name, queue] : rest) {
+    if (is_unsplittable(queue)) unsplittable.push_back(name);
+  }
+  std::vector<QueueDescription> order;
+  for (const std::string& name : unsplittable) order_for_creation(name, rest, order);
+  while (!rest.empty()) order_for_creation(rest.begin()->first, rest, order);
+  return order;
+}
+
+/// Sets `placement` and `beside` so that creating the queues in this order places them as they are now. An
+/// export without spread queues has neither option, so that older versions can import it.
+void state_placement(std::vector<QueueDescription>& queues) {
+  if (std::ranges::none_of(queues, &QueueDescription::family)) return;
+  std::map<std::pair<std::uint64_t, std::uint32_t>, QueueDescription*> first_of_family;
+  for (QueueDescription& queue : queues) {
+    QueueOptions& options = queue.options;
+    if (queue.family == 0) {
+      if (options.durability == Durability::sync) options.placement = QueuePlacement::shared;
+      continue;
+    }
+    const auto [entry, is_first] = first_of_family.try_emplace({queue.family, options.partitions}, &queue);
+    QueueDescription& first = *entry->second;
+    if (!is_first) options.beside = first.name;
+    if (!is_first || is_unsplittable(queue)) options.placement = QueuePlacement::unset;
+    // A dead-letter queue had to come first. Spread, it would take several shards and leave this queue out.
+    if (is_unsplittable(queue) && !is_unsplittable(first)) first.options.placement = QueuePlacement::shared;
+  }
 }
 
 class Exporter {
@@ -185,9 +229,8 @@ class Exporter {
 
 void export_queues(const Common& common, const std::vector<std::string>& names, const std::string& path) {
   Reached service = reach(common);
-  std::vector<QueueDescription> queues;
-  for (QueuesByName rest = queues_to_export(service, names); !rest.empty();)
-    order_for_creation(rest.begin()->first, rest, queues);
+  std::vector<QueueDescription> queues = in_creation_order(queues_to_export(service, names));
+  state_placement(queues);
 
   ExportOutput output(path);
   output.write(export_header());

@@ -90,6 +90,8 @@ void ImportLoader::skip(const ExportRecord& record) {
   const QueueOptions current = need(need(service_.open_queue(queue->name)).options());
   QueueOptions wanted = queue->options;
   wanted.home = current.home;
+  wanted.placement = current.placement;
+  wanted.beside.clear();
   if (current != wanted && current == without_limits(wanted))
     need(service_.update_queue(queue->name, wanted));
 }
@@ -118,10 +120,12 @@ void ImportLoader::check_existing(const QueueDescription& wanted) {
   if (!opened && opened.error() == errc::queue_not_found) return;
   const Queue queue = need(std::move(opened));
   check_unused(queue, need(queue.statistics()));
-  const Json there = exported::options_json(need(queue.options()));
+  QueueOptions existing = need(queue.options());
+  if (existing.placement == QueuePlacement::unset) existing.placement = QueuePlacement::shared;
+  const Json there = exported::options_json(existing);
   const Json here = exported::options_json(wanted.options);
   for (auto option = here.begin(); option != here.end(); ++option) {
-    if (option.key() == "home" || there.at(option.key()) == *option) continue;
+    if (option.key() == "home" || option.key() == "beside" || there.at(option.key()) == *option) continue;
     throw Failure{{errc::queue_exists,
                    fmt::format("queue {} exists with {} {}, but the export has {}; delete the queue, or use "
                                "--append to keep its options",

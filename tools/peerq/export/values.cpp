@@ -62,6 +62,7 @@ bool is_text(std::string_view bytes) {
 
 std::vector<std::string_view> words_of(QueueType) { return {"standard", "fifo"}; }
 std::vector<std::string_view> words_of(Durability) { return {"sync", "interval", "memory"}; }
+std::vector<std::string_view> words_of(QueuePlacement) { return {"unset", "shared", "spread"}; }
 std::vector<std::string_view> words_of(Overflow) { return {"reject", "drop_oldest", "block"}; }
 std::vector<std::string_view> words_of(Poison) { return {"block", "park_group"}; }
 std::vector<std::string_view> words_of(PriorityMode) { return {"strict", "weighted"}; }
@@ -227,6 +228,8 @@ Json options_json(const QueueOptions& options) {
   QueueOptions copy = options;
   Json out;
   visit_options(copy, [&out](const char* key, const auto& field) { out[key] = option_json(field); });
+  if (options.placement != QueuePlacement::unset) out["placement"] = option_json(options.placement);
+  if (!options.beside.empty()) out["beside"] = options.beside;
   return out;
 }
 
@@ -280,6 +283,10 @@ void read_value(const Json& value, QueueOptions& out) {
   visit_options(out, [&fields](const char* key, auto&& field) {
     fields.with(key, [&field](const Json& given) { read_option(given, field); });
   });
+  fields.with("placement", [&out](const Json& given) {
+    if (!given.is_null()) read_option(given, out.placement);
+  });
+  fields.optional("beside", out.beside);
   fields.refuse_others();
 }
 

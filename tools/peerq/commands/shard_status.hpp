@@ -1,0 +1,32 @@
+#pragma once
+// The shards of spread queues and their settings, as the cluster commands print them.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tools/peerq/tool.hpp"
+
+namespace peerq::tool {
+
+/// The ids of the shards that have no leader.
+std::vector<std::uint32_t> leaderless_shards(const ClusterStatus& status);
+
+/// Such as "shard 4 has no leader"; empty if every shard has one.
+std::string leaderless_text(const ClusterStatus& status);
+
+/// A sentence for each shard that is moving, such as "shard 4 is moving from peer 1 to peer 2, 12 MiB left".
+std::vector<std::string> shard_moves(const ClusterStatus& status);
+
+/// How many `replicas` the peer stores, and how many `leaders` are among them.
+Json shard_counts_of(const ClusterStatus& status, std::uint64_t peer);
+
+Json settings_of(const ShardOptions& options);
+
+/// An object with the keys `shard_options` and `shards`.
+Json shards_json(const ClusterStatus& status);
+
+/// Prints the table of shards, their moves and the settings. Prints nothing with --json or without shards.
+void print_shards(const Common& common, const ClusterStatus& status);
+
+}  // namespace peerq::tool
