@@ -26,6 +26,9 @@ if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
   peerq_test_suite(model RECURSE COMPUTES always)
 endif()
 peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
+if(PEERQ_WITH_HTTP)
+  peerq_test_suite(http RECURSE TIMEOUT 300 PROGRAM peerq_http_tests LIBRARIES peerq_http)
+endif()
 
 add_subdirectory(preload)
 add_subdirectory(soak)
@@ -43,5 +46,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" 
   if(PEERQ_BUILD_TOOLS)
     add_subdirectory(tool)
     add_subdirectory(docs)
+    if(PEERQ_WITH_HTTP)
+      add_subdirectory(clients)
+    endif()
   endif()
 endif()

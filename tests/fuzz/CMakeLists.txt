@@ -5,4 +5,4 @@ find_library(PEERQ_LIBFUZZER "clang_rt.fuzzer_no_main-${CMAKE_SYSTEM_PROCESSOR}"
   PATHS "${resources}/lib/linux" NO_DEFAULT_PATH)
 add_executable(soak_fuzz EXCLUDE_FROM_ALL fuzz.cpp)
 peerq_target(soak_fuzz)
-target_link_libraries(soak_fuzz PRIVATE peerq_test_support "${PEERQ_LIBFUZZER}")
+target_link_libraries(soak_fuzz PRIVATE peerq::http peerq_test_support "${PEERQ_LIBFUZZER}")

@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "http/sqs_protocol/fuzz_targets.hpp"
 #include "support/crash/process.hpp"
 #include "support/crash/soak_program.hpp"
 #include "support/fuzz/fuzz.hpp"
@@ -30,9 +31,16 @@ namespace {
 
 using namespace peerq;
 
+constexpr auto all_targets = [] {
+  using test::sqs_protocol::sqs_fuzz_targets;
+  std::array<test::FuzzTarget, test::fuzz_targets.size() + sqs_fuzz_targets.size()> targets{};
+  std::ranges::copy(sqs_fuzz_targets, std::ranges::copy(test::fuzz_targets, targets.begin()).out);
+  return targets;
+}();
+
 /// In memory that the processes share: libFuzzer's word on how much it did is not enough.
 struct Counts {
-  std::array<std::atomic<std::uint64_t>, test::fuzz_targets.size()> inputs{};
+  std::array<std::atomic<std::uint64_t>, all_targets.size()> inputs{};
 };
 
 const test::FuzzTarget* fuzzed = nullptr;
@@ -85,7 +93,7 @@ class Processes {
 
   void run(const test::FuzzTarget& target) {
     while (running_.size() >= std::max(1U, std::thread::hardware_concurrency())) take_ended();
-    auto& count = counts_->inputs.at(static_cast<std::size_t>(&target - test::fuzz_targets.data()));
+    auto& count = counts_->inputs.at(static_cast<std::size_t>(&target - all_targets.data()));
     running_.push_back({&target, &count, crash::start_fork([&] { return fuzz(target, count, plan_); })});
   }
 
@@ -134,14 +142,16 @@ int run(int count, char** arguments) {
   std::string only;
   std::string keep;
   program.options().add_option("--runs", plan.runs, "how many inputs for each")->check(CLI::PositiveNumber);
-  program.options().add_option("--only", only, "one of them");
+  std::vector<std::string> names;
+  for (const auto& target : all_targets) names.emplace_back(target.name);
+  program.options().add_option("--only", only, "only this target")->check(CLI::IsMember(names));
   program.options().add_option("--keep", keep, "directory for inputs that are new");
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
   crash::ScratchDirectory scratch("fuzz");
   plan.seed = program.seed();
   plan.directory = keep.empty() ? scratch.path() : keep;
   Processes processes(program, plan);
-  for (const auto& target : test::fuzz_targets) {
+  for (const auto& target : all_targets) {
     if (only.empty() || only == target.name) processes.run(target);
   }
   processes.wait();

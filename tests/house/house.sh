@@ -86,6 +86,12 @@ test_layers() {
   layers_of 'pure function' 1 include/peerq/engine/bad.hpp '#include <random>\n'
   layers_of 'no floats' 1 include/peerq/engine/bad.hpp 'inline double half = 0.5;\n'
   layers_of 'no floats' 0 include/peerq/engine/sound.hpp '// a double delivery\n'
+  layers_of '.' 0 lib/http/server/sound.cpp '#include <boost/beast.hpp>\n#include "peerq/queue.hpp"\n'
+  layers_of '.' 0 lib/http/monitoring/sound.cpp '#include <prometheus/counter.h>\n#include <openssl/evp.h>\n'
+  layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "node/node.hpp"\n'
+  layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "checksum/checksum.hpp"\n'
+  layers_of 'does not belong' 1 lib/http/sqs/bad.cpp '#include <boost/asio/post.hpp>\n'
+  layers_of 'does not belong' 1 lib/api/bad.cpp '#include <prometheus/counter.h>\n'
   layers_of 'no layer' 1 lib/elsewhere/bad.cpp 'int x;\n'
 }
 
@@ -287,6 +293,20 @@ test_tests() {
   expect 1 '^status 0$' status_of ${test% --all}
   expect 1 '^status 0$' status_of ${test% --all} --fast
   expect 1 '^status 0$' status_of $test model
+
+  # Only --all, or a filter that selects them, runs the tests with outside clients and needs their packages.
+  echo 'need() { echo "needs $*"; }' >>tools/dev/packages.sh
+  program ctest 'case "$*" in
+      *"-L clients -R model" | *"-L loop_device"*) echo "Total Tests: 0" ;;
+      *" -N "*) echo "Total Tests: 1" ;;
+      *) echo "runs $*" ;;
+    esac'
+  expect 1 '^needs .*clients' $test
+  expect 0 '^runs .*clients' $test
+  expect 0 '^needs .*clients' ${test% --all}
+  expect 1 '^runs .*-LE .*clients' ${test% --all}
+  expect 0 '^needs .*clients' ${test% --all} model
+  expect 1 '^needs .*clients' ${test% --all} celery
 }
 
 # A suite that fails loses neither its own lines nor those of the others.
@@ -308,7 +328,7 @@ test_bench() {
   # Only the peers suite gets servers, and it runs only when it is named.
   echo 'unpack_servers() { echo unpacked; }' >>tools/dev/packages.sh
   program $bin/peerq_bench 'echo "measured $1|$2|$3"'
-  expect 6 '^measured' $bench
+  expect 7 '^measured' $bench
   expect 0 'unpacked|peers' $bench
   expect 2 '^(unpacked|measured peers\|--only\|a b)$' $bench peers --only 'a b'
   expect 1 '^status 2$' status_of $bench peers --only

@@ -21,6 +21,10 @@ peerq_packaging_test("FetchContent builds the shared library and the README's fi
 foreach(kind static shared)
   peerq_packaging_test("find_package gives a program the ${kind} library" find_package_${kind}
     FIXTURES_REQUIRED installed_${kind})
+  if(PEERQ_WITH_HTTP)
+    peerq_packaging_test("a program serves SQS with the installed ${kind} peerq::http" http_${kind}
+      FIXTURES_REQUIRED installed_${kind})
+  endif()
 endforeach()
 peerq_packaging_test("pkg-config gives a program the static library" pkg_config_static
   FIXTURES_REQUIRED installed_static)

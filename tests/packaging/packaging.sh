@@ -34,11 +34,31 @@ run_consumers() {
   run_program "$scratch/build/tcp_program"
 }
 
+# As a user who has none of the libraries that only peerq::http needs.
+without_http_libraries="-DCMAKE_DISABLE_FIND_PACKAGE_PrometheusCore=ON
+  -DCMAKE_DISABLE_FIND_PACKAGE_nlohmann_json=ON"
+
 find_package() {
   rm -rf "$scratch/build"
-  cmake -G Ninja -S "$here/installed" -B "$scratch/build" "-DCMAKE_PREFIX_PATH=$work/prefix_$1"
+  cmake -G Ninja -S "$here/installed" -B "$scratch/build" "-DCMAKE_PREFIX_PATH=$work/prefix_$1" \
+    $without_http_libraries
   cmake --build "$scratch/build"
   run_consumers
+}
+
+# Builds a program against the installed peerq::http, with CMake and with pkg-config.
+http_program() {
+  rm -rf "$scratch/build" "$scratch/refused"
+  configure() { cmake -G Ninja -S "$here/installed" "-DCMAKE_PREFIX_PATH=$prefix" -DWITH_HTTP=ON "$@"; }
+  prefix=$work/prefix_$1
+  configure -B "$scratch/build"
+  cmake --build "$scratch/build" -t http_program
+  run_program "$scratch/build/http_program"
+  pc_dir=$(dirname "$(find "$work/prefix_$1" -name peerq.pc)")
+  ${CXX:-c++} -o "$scratch/program" "$scratch/build/CMakeFiles/http_program.dir/http_program.cpp.o" \
+    $(PKG_CONFIG_PATH=$pc_dir pkg-config --libs peerq-http)
+  LD_LIBRARY_PATH=$(dirname "$pc_dir") run_program "$scratch/program"
+  [ "$1" = shared ] || fails_with prometheus-cpp configure -B "$scratch/refused" $without_http_libraries
 }
 
 pkg_config() {
@@ -177,6 +197,7 @@ case $step in
     install_tree "$scratch/build" shared
     ;;
   find_package_*) find_package "${step#find_package_}" ;;
+  http_*) http_program "${step#http_}" ;;
   pkg_config_*) pkg_config "${step#pkg_config_}" ;;
   exported_names)
     library=$(find "$work/prefix_shared" -name 'libpeerq.so')
@@ -195,7 +216,7 @@ case $step in
     ;;
   minimal_shared) minimal shared -DBUILD_SHARED_LIBS=ON ;;
   minimal_static) minimal static ;;
-  fetch_static) fetch ;;
+  fetch_static) fetch $without_http_libraries ;;
   no_exceptions) no_exceptions ;;
   readme) readme ;;
   *) echo "packaging.sh: unknown step $step" >&2; exit 2 ;;

@@ -2,6 +2,7 @@
 //
 // PEERQ_FAIL_DIRECTORY  absolute path of the directory
 // PEERQ_FAIL_AT         number of the call, from 1; 0 = none fails
+// PEERQ_FAIL_ONLY       if set, only calls of this name are counted, such as fdatasync
 // PEERQ_FAIL_WITH       EIO, ENOSPC, EINTR, or short: a write that stops half-way
 // PEERQ_FAIL_REPORT     file that gets "<calls> <name of the failed call or ->" when the process asks for it,
 // or ends
@@ -73,6 +74,7 @@ class Faults {
   /// Counts a call; whether it is the one to fail. `can` says whether it can fail in the way that is asked
   /// for.
   bool strikes(const char* name, bool is_write, bool is_map = false) {
+    if (!only_.empty() && only_ != name) return false;
     if (calls_.fetch_add(1) + 1 != at_) return false;
     const bool can = short_ ? is_write : !(is_map && code_ == EINTR);
     std::snprintf(struck_, sizeof(struck_), "%s", can ? name : "none");
@@ -108,6 +110,7 @@ class Faults {
     if (std::strcmp(with, "ENOSPC") == 0) code_ = ENOSPC;
     if (std::strcmp(with, "EINTR") == 0) code_ = EINTR;
     if (report != nullptr) report_ = report;
+    if (const char* only = std::getenv("PEERQ_FAIL_ONLY")) only_ = only;
   }
 
   bool below(const char* path) const {
@@ -117,6 +120,7 @@ class Faults {
 
   std::string root_;
   std::string report_;
+  std::string only_;
   std::uint64_t at_ = 0;
   bool short_ = false;
   int code_ = EIO;

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <string>
+#include <vector>
+
 #include "support/crash/io_errors.hpp"
 #include "support/crash/soak_program.hpp"
 
@@ -19,7 +22,9 @@ int run(int count, char** arguments) {
       .add_option("--stride", options.stride, "only every so many-th call")
       ->check(CLI::PositiveNumber);
   program.options().add_option("--call", options.only_call, "only this call fails");
-  program.options().add_option("--way", options.only_way, "only this way: EIO, ENOSPC, EINTR, short");
+  program.options()
+      .add_option("--way", options.only_way, "only this kind of failure")
+      ->check(CLI::IsMember(std::vector<std::string>(io_error_ways.begin(), io_error_ways.end())));
   if (const int status = program.parse(count, arguments); status != go_on) return status;
   options.seed = program.seed();
   if (options.only_call != 0) options.workers = 1;

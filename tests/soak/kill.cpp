@@ -1,10 +1,11 @@
 // kill -9: a process at work on one directory is killed again and again, or with --peers those of a cluster;
-// at the end everything is checked.
+// at the end everything is checked. Without --peers, as many kills then hit a store while it shrinks.
 
 #include <fmt/format.h>
 
 #include "support/crash/kill.hpp"
 #include "support/crash/kill_peers.hpp"
+#include "support/crash/kill_shrink.hpp"
 #include "support/crash/soak_program.hpp"
 
 namespace {
@@ -24,12 +25,14 @@ int run(int count, char** arguments) {
   options.progress = [&](std::uint64_t cycles) { program.progress(fmt::format("{} cycles", cycles)); };
   options.report = [&](const std::string& line) { program.say(line); };
   const KillResult result = peers == 1 ? run_kill(options) : run_kill_peers(options, peers);
-  const std::string of_peers =
-      peers == 1 ? "" : fmt::format(" pauses {} restarts_of_all {}", result.pauses, result.restarts_of_all);
-  const std::string words =
-      fmt::format("cycles {}{} records {} duplicates {} recovery_p99_ms {} lost {}", result.cycles, of_peers,
-                  result.records, result.duplicates, result.recovery_p99_ms, result.lost);
-  return program.finish(words, result.violations, result.cycles == options.cycles);
+  const KillResult shrinking = peers == 1 ? run_kill_shrink(options) : KillResult();
+  const std::string particular =
+      peers == 1 ? fmt::format(" killed_shrinks {}", shrinking.cycles)
+                 : fmt::format(" pauses {} restarts_of_all {}", result.pauses, result.restarts_of_all);
+  const std::string words = fmt::format("cycles {}{} records {} duplicates {} recovery_p99_ms {} lost {}",
+                                        result.cycles, particular, result.records, result.duplicates,
+                                        result.recovery_p99_ms, result.lost + shrinking.lost);
+  return program.finish(words, result.violations + shrinking.violations, result.cycles == options.cycles);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <array>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "support/crash/soak_program.hpp"
 #include "support/model/catalog_run.hpp"
@@ -85,7 +86,9 @@ int run(int count, char** arguments) {
   std::uint64_t steps = 1'000'000;
   std::string only;
   program.options().add_option("--steps", steps, "how many commands")->check(CLI::PositiveNumber);
-  program.options().add_option("--only", only, "one setting: naive, codec, memory, delta, lmdb or catalog");
+  std::vector<std::string> settings;
+  for (const Share& share : shares) settings.emplace_back(share.setting);
+  program.options().add_option("--only", only, "only this setting")->check(CLI::IsMember(settings));
   if (const int status = program.parse(count, arguments); status != peerq::crash::go_on) return status;
   ModelSoak soak(program, steps, only);
   soak.run();

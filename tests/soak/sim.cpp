@@ -1,7 +1,7 @@
 // Simulated lives of whole clusters, each with faults of other kinds: crashes, power cuts, cut links, disks
 // that are slow, full or lost, pauses, calendars that jump, peers that come and go. Each life is from one
 // seed and in a process of its own, so that one that dies is told too. A run of many must have met every
-// situation that support/sim/sometimes.hpp names.
+// situation that support/sim/sometimes.hpp names. Further lives have their queues on spread shards.
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -18,6 +18,7 @@
 #include "support/crash/process.hpp"
 #include "support/crash/soak_program.hpp"
 #include "support/sim/cluster_life.hpp"
+#include "support/sim/spread/spread_life.hpp"
 
 namespace {
 
@@ -25,10 +26,13 @@ using namespace peerq;
 
 /// So many lives meet everything that can be met.
 constexpr std::uint64_t complete_seeds = 100;
+/// By default there is one life with spread queues for this many without.
+constexpr std::uint64_t seeds_per_spread_seed = 5;
 
 struct Wanted {
   std::size_t peers = 0;
   std::uint64_t steps = 0;
+  bool is_spread = false;
 };
 
 /// Some are longer than others, and no core is to wait.
@@ -36,12 +40,14 @@ std::size_t lives_at_once() { return 2 * std::max(1U, std::thread::hardware_conc
 
 /// How to see a life again.
 std::string again(std::uint64_t seed, const Wanted& wanted) {
-  return fmt::format("again with: ./run soak --only sim --seeds 1 --seed {} --peers {} --steps {}", seed,
-                     wanted.peers, wanted.steps);
+  return fmt::format("again with: ./run soak --only sim {} --seed {} --peers {} --steps {}",
+                     wanted.is_spread ? "--seeds 0 --spread-seeds 1" : "--seeds 1", seed, wanted.peers,
+                     wanted.steps);
 }
 
+template <class Life>
 test::ClusterFacts live(std::uint64_t seed, const Wanted& wanted) {
-  test::ClusterLife life(seed, wanted.peers);
+  Life life(seed, wanted.peers);
   life.run(wanted.steps);
   life.prove();
   auto facts = life.facts();
@@ -65,7 +71,8 @@ LifeApart begin_apart(std::uint64_t seed, const Wanted& wanted) {
   int ends[2];
   if (pipe(ends) != 0) throw std::system_error(errno, std::generic_category(), "pipe");
   const pid_t process = crash::start_fork([&] {
-    const auto facts = live(seed, wanted);
+    const auto facts =
+        wanted.is_spread ? live<test::SpreadLife>(seed, wanted) : live<test::ClusterLife>(seed, wanted);
     return write(ends[1], &facts, sizeof(facts)) == sizeof(facts) ? 0 : 1;
   });
   close(ends[1]);
@@ -81,12 +88,15 @@ std::optional<test::ClusterFacts> end_apart(const LifeApart& life) {
 }
 
 /// Tells what no life has met; whether there was nothing of that kind.
-bool has_met_all(const test::Met& met, const crash::SoakProgram& program) {
+bool has_met_all(const test::Met& met, bool is_spread, const crash::SoakProgram& program) {
+  bool has_all = true;
   for (std::size_t i = 0; i < met.size(); ++i) {
-    if (met[i] == 0)
-      program.say(fmt::format("sim: no life has met {}", test::name_of(static_cast<test::Sometimes>(i))));
+    const auto situation = static_cast<test::Sometimes>(i);
+    if (met[i] != 0 || (situation >= test::first_spread_situation) != is_spread) continue;
+    program.say(fmt::format("sim: no life has met {}", test::name_of(situation)));
+    has_all = false;
   }
-  return std::find(met.begin(), met.end(), 0U) == met.end();
+  return has_all;
 }
 
 /// Tells which checker could not decide more than a twentieth; whether there was none.
@@ -101,20 +111,16 @@ bool has_decided_enough(const test::Tallies& tallies, const crash::SoakProgram& 
   return enough;
 }
 
-int run(int count, char** arguments) {
-  crash::SoakProgram program("sim", "Runs simulated lives of clusters and checks what they promise.");
-  std::uint64_t seeds = 100;
-  Wanted wanted{.peers = 0, .steps = 30};
-  program.options().add_option("--seeds", seeds, "how many lives")->check(CLI::PositiveNumber);
-  program.options()
-      .add_option("--steps", wanted.steps, "how often something breaks or is mended in each")
-      ->check(CLI::PositiveNumber);
-  program.options()
-      .add_option("--peers", wanted.peers, "3 or 5; left out: both in turn")
-      ->check(CLI::IsMember({3, 5}));
-  if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
+/// A short run need not meet everything.
+bool is_enough(std::uint64_t seeds, const test::ClusterFacts& sum, bool is_spread,
+               const crash::SoakProgram& program) {
+  return seeds < complete_seeds ||
+         (has_met_all(sum.met, is_spread, program) && has_decided_enough(sum.tallies, program));
+}
+
+/// Runs this many lives, beginning with the program's seed, and returns their sum.
+test::ClusterFacts live_all(std::uint64_t seeds, const Wanted& wanted, const crash::SoakProgram& program) {
   test::ClusterFacts sum;
-  const auto began = std::chrono::steady_clock::now();
   std::deque<LifeApart> under_way;
   for (std::uint64_t begun = 0, ended = 0; ended < seeds; ++ended) {
     for (; begun < seeds && under_way.size() < lives_at_once(); ++begun) {
@@ -133,14 +139,39 @@ int run(int count, char** arguments) {
     }
     program.progress(fmt::format("{} lives, {} messages", ended + 1, sum.acknowledged));
   }
+  return sum;
+}
+
+int run(int count, char** arguments) {
+  crash::SoakProgram program("sim", "Runs simulated lives of clusters and checks what they promise.");
+  std::uint64_t seeds = 100;
+  Wanted wanted{.peers = 0, .steps = 30};
+  program.options().add_option("--seeds", seeds, "how many lives with shared queues");
+  std::optional<std::uint64_t> chosen_spread_seeds;
+  program.options().add_option("--spread-seeds", chosen_spread_seeds,
+                               "how many lives with spread queues; left out: a fifth of --seeds");
+  program.options()
+      .add_option("--steps", wanted.steps, "how many faults and repairs each run has")
+      ->check(CLI::PositiveNumber);
+  program.options()
+      .add_option("--peers", wanted.peers, "3 or 5; left out: both in turn")
+      ->check(CLI::IsMember({3, 5}));
+  if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
+  const auto began = std::chrono::steady_clock::now();
+  test::ClusterFacts sum = live_all(seeds, wanted, program);
+  bool is_complete = is_enough(seeds, sum, false, program);
+  wanted.is_spread = true;
+  const std::uint64_t spread_seeds = chosen_spread_seeds.value_or(seeds / seeds_per_spread_seed);
+  const test::ClusterFacts spread = live_all(spread_seeds, wanted, program);
+  is_complete = is_enough(spread_seeds, spread, true, program) && is_complete;
+  sum.add(spread);
   const std::chrono::duration<double, std::ratio<60>> took = std::chrono::steady_clock::now() - began;
   const std::string words = fmt::format(
-      "seeds {} messages {} deliveries {} crashes {} leaders {} checkpoints {} states {} "
-      "node_hours_per_minute {:.1f}",
-      seeds, sum.acknowledged, sum.deliveries, sum.crashes, sum.leaders, sum.checkpoints, sum.states,
+      "seeds {} spread_seeds {} messages {} deliveries {} crashes {} leaders {} checkpoints {} states {} "
+      "moves {} node_hours_per_minute {:.1f}",
+      seeds, spread_seeds, sum.acknowledged, sum.deliveries, sum.crashes, sum.leaders, sum.checkpoints,
+      sum.states, sum.met[static_cast<std::size_t>(test::Sometimes::replica_moved)],
       static_cast<double>(sum.node_seconds) / 3600 / took.count());
-  const bool is_complete =
-      seeds < complete_seeds || (has_met_all(sum.met, program) && has_decided_enough(sum.tallies, program));
   return program.finish(words, sum.violations, sum.acknowledged > 0 && is_complete);
 }
 

@@ -1,5 +1,8 @@
 # Tests of the command line tool. Each step in a script's `# steps:` lines becomes one test (see common.sh).
 file(GLOB scripts CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.sh")
+if(NOT PEERQ_WITH_HTTP)
+  list(FILTER scripts EXCLUDE REGEX "/http\\.sh$")
+endif()
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${scripts})
 foreach(script IN LISTS scripts)
   get_filename_component(stem "${script}" NAME_WE)

@@ -3,6 +3,7 @@
 # A step whose name ends in _dir repeats another one with --dir instead of a server.
 # steps: sending send_options pipes slow_readers failed_output browsing browsing_dir settling settling_dir
 # steps: groups groups_dir schedules schedules_dir redrive redrive_dir accounts accounts_dir confirmation
+# steps: access_keys access_keys_dir
 . "$(dirname "$0")/common.sh"
 
 directory=
@@ -261,6 +262,44 @@ accounts() {
   expect 2 'does not have the key' peerq user update ann --remove-key "$old"
   expect 2 'name something to change' peerq user update ann
   expect 6 'user_not_found' peerq user update bob --no-keys
+}
+
+access_keys() {
+  start
+  umask 077
+  peerq user add ann >/dev/null
+  peerq user add bob >/dev/null
+  expect 0 '^{"user":"ann","id":"[A-Z0-9]\{20\}","secret":"[A-Za-z0-9]\{40\}"}$' \
+    peerq --json user access-key add ann
+  id=$(cut -d '"' -f 8 output)
+  secret=$(cut -d '"' -f 12 output)
+
+  # Adding a key again succeeds only with the same secret, so all these files hold the same one.
+  printf 'planted/+7431' >plain
+  printf 'planted/+7431\n' >line
+  printf '\357\273\277planted/+7431\r\n' >windows
+  for file in plain line windows; do
+    expect 0 '^{"user":"bob","id":"test"}$' peerq --json user access-key add bob --id test --secret-file $file
+  done
+  peerq user access-key add bob --id test --secret-file - <line | grep -q '^id  *test$' || fail "no id"
+  expect 1 'with another secret' peerq user access-key add bob --id test
+  expect 1 'belongs to user "bob"' peerq user access-key add ann --id test --secret-file plain
+  expect 2 'id of an access key must be' peerq user access-key add ann --id a/b
+  expect 6 'user_not_found' peerq user access-key add eve
+  expect 6 'there is no user eve' peerq user access-key list eve
+
+  same "$(peerq --json user access-key list bob)" '{"user":"bob","id":"test"}'
+  expect 0 "^ann  *$id" peerq user access-key list
+  expect 0 "^ann .*$id" peerq user list
+  expect 0 '"access_keys":\["test"\]' peerq --json user list
+  { peerq user list && peerq --json user list && peerq user show ann && peerq export; } >shown 2>&1
+  [ -z "$directory" ] || "$tool" inspect data >>shown
+  [ -n "$directory" ] || cat log >>shown
+  ! grep -F -e "$secret" -e planted shown || fail "a secret is shown"
+
+  expect 0 'removed test' peerq user access-key remove bob test
+  expect 2 'has no access key' peerq user access-key remove bob test
+  same "$(peerq --json user access-key list bob)" ''
 }
 
 confirmation() {

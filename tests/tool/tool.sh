@@ -220,7 +220,7 @@ completes() {
 # A server whose disk has failed ends, so that a supervisor can start it again.
 failure() {
   under="env LD_PRELOAD=$PEERQ_PRELOAD_FAIL
-    PEERQ_FAIL_DIRECTORY=$work/data PEERQ_FAIL_AT=300 PEERQ_FAIL_WITH=EIO"
+    PEERQ_FAIL_DIRECTORY=$work/data PEERQ_FAIL_ONLY=fdatasync PEERQ_FAIL_AT=100 PEERQ_FAIL_WITH=EIO"
   serve "shm://$work/socket"
   "$tool" bench >/dev/null 2>&1 &
   client=$!

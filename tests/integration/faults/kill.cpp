@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "support/crash/kill.hpp"
+#include "support/crash/kill_shrink.hpp"
 
 namespace peerq::crash {
 
@@ -18,6 +19,16 @@ TEST_CASE("a process that is killed again and again loses nothing acknowledged (
   CHECK(result.cycles == 10);
   CHECK(result.records > 0);
   CHECK(result.lost == 0);
+  CHECK(result.violations == 0);
+}
+
+TEST_CASE("a process that is killed while its store shrinks loses nothing acknowledged", "[kill][heavy]") {
+  KillOptions options;
+  options.cycles = 4;
+  options.report = [](const std::string& line) { std::fprintf(stderr, "%s\n", line.c_str()); };
+  const KillResult result = run_kill_shrink(options);
+  CHECK(result.cycles == 4);
+  CHECK(result.records > 0);
   CHECK(result.violations == 0);
 }
 

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "support/crash/power.hpp"
+#include "support/crash/recorded_shrink.hpp"
 #include "support/crash/recorded_take_over.hpp"
 #include "support/crash/recorded_upgrade.hpp"
 #include "support/paths.hpp"
@@ -37,6 +38,13 @@ TEST_CASE("a power loss while a shard takes over another peer's state leaves the
   CHECK(result.violations == 0);
   CHECK(result.old_states > 20);
   CHECK(result.new_states > 20);
+}
+
+TEST_CASE("a power loss while a store shrinks loses nothing", "[power][heavy]") {
+  const ShrinkResult result = run_shrink(150, 11);
+  CHECK(result.violations == std::vector<std::string>{});
+  CHECK(result.large_states > 20);
+  CHECK(result.small_states > 20);
 }
 
 TEST_CASE("a power loss while a directory of an older format is upgraded loses nothing", "[power][heavy]") {

@@ -11,3 +11,9 @@ foreach(program core_program=core asio_program=peerq testkit_program=testkit tcp
   add_executable(${name} ${name}.cpp)
   target_link_libraries(${name} PRIVATE peerq::${target})
 endforeach()
+
+if(WITH_HTTP)
+  find_package(peerq 0.1 REQUIRED COMPONENTS http)
+  add_executable(http_program http_program.cpp)
+  target_link_libraries(http_program PRIVATE peerq::http)
+endif()

@@ -1,6 +1,5 @@
 #include "clients.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "support/history/recorder.hpp"
@@ -37,19 +36,38 @@ void Clients::send_bulk(Host server, std::size_t count, std::size_t bytes) {
 }
 
 bool Clients::have_sent_since(std::int64_t time_us) const {
-  return std::ranges::all_of(
-      plans_, [&](const auto& client) { return last_acknowledged_us(directory_, client.second) > time_us; });
+  for (const auto& [host, plan] : plans_) {
+    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue) {
+      if (last_acknowledged_us(directory_, plan, queue) <= time_us) return false;
+    }
+  }
+  return true;
 }
 
 void Clients::lose_majority(const Hosts& clients) {
   for (const Host host : clients) {
-    if (const auto since = reachable_since_us_.extract(host))
-      periods_.push_back({plans_.at(host).producer, since.mapped(), history::monotonic_us()});
+    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue) end_period(host, queue);
   }
 }
 
+void Clients::lose_spread_shards() {
+  for (const Host host : all()) {
+    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue) {
+      if (steady_queues.at(queue).placement == QueuePlacement::spread) end_period(host, queue);
+    }
+  }
+}
+
+void Clients::end_period(Host client, std::size_t queue) {
+  if (const auto since = reachable_since_us_.extract(plans_.at(client).producer_for(queue)))
+    periods_.push_back({since.key(), since.mapped(), history::monotonic_us()});
+}
+
 void Clients::regain_majority() {
-  for (const Host host : all()) reachable_since_us_.try_emplace(host, history::monotonic_us());
+  for (const auto& [host, plan] : plans_) {
+    for (std::size_t queue = 0; queue < steady_queues.size(); ++queue)
+      reachable_since_us_.try_emplace(plan.producer_for(queue), history::monotonic_us());
+  }
 }
 
 ClientPlan Clients::plan_for(Host first_server) {

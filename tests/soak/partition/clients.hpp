@@ -37,18 +37,21 @@ class Clients {
   void stop();
   /// Sends messages one at a time from a new client that begins at `server`. Returns after the last one.
   void send_bulk(Host server, std::size_t count, std::size_t bytes);
-  /// Whether each client has had an acknowledgement for a send that it made after this time.
+  /// Whether each client has had an acknowledgement from each queue for a send that it made after this time.
   bool have_sent_since(std::int64_t time_us) const;
 
   /// From now on these clients cannot reach a majority, so the limit on gaps does not apply to them.
   void lose_majority(const Hosts& clients);
-  /// From now on all clients can.
+  /// The same for all clients, but only for the spread queues.
+  void lose_spread_shards();
+  /// From now on all clients can reach all majorities.
   void regain_majority();
   /// Complete after `stop`.
   const std::vector<history::ReachablePeriod>& reachable_periods() const noexcept { return periods_; }
 
  private:
   ClientPlan plan_for(Host first_server);
+  void end_period(Host client, std::size_t queue);
 
   Processes& processes_;
   const Cluster& cluster_;
@@ -56,7 +59,8 @@ class Clients {
   const Host first_host_;
   std::uint32_t producer_count_ = 0;
   std::map<Host, ClientPlan> plans_;
-  std::map<Host, std::int64_t> reachable_since_us_;
+  /// By producer.
+  std::map<std::uint32_t, std::int64_t> reachable_since_us_;
   std::vector<history::ReachablePeriod> periods_;
 };
 

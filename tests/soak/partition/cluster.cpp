@@ -12,6 +12,7 @@
 #include "peerq/cluster.hpp"
 #include "support/certificates.hpp"
 #include "support/paths.hpp"
+#include "support/storage/rebuilt.hpp"
 #include "waiting.hpp"
 #include "workload.hpp"
 
@@ -48,6 +49,7 @@ void Cluster::form() {
   for (const Host server : members_) start(server);
   for (const Host server : members_) owner_of(server);
   prepare_workload(owner_of(0), directory_);
+  await_settled();
 }
 
 void Cluster::start(Host server) {
@@ -82,18 +84,61 @@ void Cluster::make_leader(Host server) {
              [&] { return owner_of(server).transfer_leadership(ids_.at(server)).has_value(); });
 }
 
-void Cluster::replace(Host member, Host coordinator) {
+void Cluster::replace(Host member, Host through) {
   wait_until("the replacement is accepted", [&] {
-    return owner_of(coordinator).replace_peer(ids_.at(member), address_of(spare())).has_value();
+    return owner_of(through).replace_peer(ids_.at(member), address_of(spare())).has_value();
   });
   start(spare());
   members_.erase(member);
   members_.insert(spare());
   wait_until(server_name(member) + " is replaced", [&] {
-    const auto status = status_of(coordinator);
+    const auto status = status_of(through);
     const auto is_old = [&](const PeerStatus& peer) { return peer.id == ids_.at(member); };
     return status && status->is_settled() && std::ranges::none_of(status->peers, is_old);
   });
+}
+
+void Cluster::add_spare(bool votes) {
+  wait_until("the new server is accepted", [&] {
+    return owner_of(coordinator())
+        .add_peer(address_of(spare()), {.votes = votes, .holds_shards = !votes})
+        .has_value();
+  });
+  start(spare());
+  members_.insert(spare());
+}
+
+void Cluster::remove(Host member) {
+  members_.erase(member);
+  wait_until("the removal is accepted",
+             [&] { return owner_of(coordinator()).remove_peer(ids_.at(member)).has_value(); });
+}
+
+void Cluster::await_move() {
+  wait_until("a replica moves", [&] {
+    return std::ranges::any_of(status_of(coordinator()).value_or(ClusterStatus()).shards,
+                               &ShardSummary::is_moving);
+  });
+}
+
+void Cluster::await_settled() {
+  wait_until("the shards have settled",
+             [&] { return is_settled(status_of(coordinator()).value_or(ClusterStatus())); });
+}
+
+bool Cluster::is_settled(const ClusterStatus& status) const {
+  std::set<std::uint64_t> holders;
+  for (const ShardSummary& shard : status.shards) {
+    if (shard.replicas.size() != status.shard_options.replicas) return false;
+    for (const ReplicaSummary& replica : shard.replicas) {
+      if (replica.is_lost) throw std::runtime_error(fmt::format("replica {} is lost", replica.id));
+      if (replica.reachable != true) return false;
+      holders.insert(replica.peer);
+    }
+  }
+  std::set<std::uint64_t> expected;
+  for (const Host server : members_) expected.insert(ids_.at(server));
+  return holders == expected && status.peers.size() == members_.size() && status.is_settled();
 }
 
 Client& Cluster::owner_of(Host server) {
@@ -133,7 +178,7 @@ void Cluster::check_agreement() {
   if (digests.size() != 1) throw std::runtime_error("the members differ at the same log entry");
   // A member that found itself differing has been rebuilt by now, and has left a copy of its files.
   for (const Host server : members_) {
-    if (std::filesystem::exists(disk_of(directory_, server) + "/data/damaged-1"))
+    if (test::has_rebuilt_a_shard(disk_of(directory_, server) + "/data"))
       throw std::runtime_error(server_name(server) + " had to be rebuilt");
   }
 }

@@ -40,8 +40,17 @@ class Cluster {
   void stop(Host server);
   void kill(Host server);
   void make_leader(Host server);
-  /// Replaces a member by the spare server, and waits until the change is complete on `coordinator`.
-  void replace(Host member, Host coordinator);
+  /// Replaces a member by the spare server, and waits until the change is complete on `through`.
+  void replace(Host member, Host through);
+  /// Starts the spare server as a new member that stores replicas. It has not joined yet on return.
+  void add_spare(bool votes);
+  /// Returns when the removal is committed. The server keeps running.
+  void remove(Host member);
+  /// Waits until a member shows a replica that is joining or leaving.
+  void await_move();
+  /// Waits until exactly the members are peers, each has a replica, nothing moves, and every shard has a
+  /// leader that reaches its three replicas.
+  void await_settled();
 
   /// A connection as the server's owner. Waits until the server accepts it.
   Client& owner_of(Host server);
@@ -57,6 +66,9 @@ class Cluster {
  private:
   bool connect(Host server);
   std::optional<ClusterStatus> status_of(Host server);
+  /// The member through which the cluster is changed and watched.
+  Host coordinator() const { return *members_.begin(); }
+  bool is_settled(const ClusterStatus& status) const;
 
   Processes& processes_;
   const std::string directory_;

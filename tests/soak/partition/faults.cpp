@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 
 #include "support/history/recorder.hpp"
 
@@ -48,12 +49,14 @@ void leader_cut_with_clients(Trial& trial) {
   Hosts side = leader_minority(trial);
   side.merge(trial.clients.at_leader());
   trial.clients.lose_majority(trial.clients.at_leader());
+  // Two servers can be the majority of a spread shard.
+  if (leader_minority(trial).size() > 1) trial.clients.lose_spread_shards();
   isolate(trial, side);
   pause_for(fault_time);
 }
 
-void leader_unplugged(Trial& trial) {
-  isolate(trial, {leader});
+void unplug(Trial& trial, Host server) {
+  isolate(trial, {server});
   pause_for(fault_time);
 }
 
@@ -82,6 +85,8 @@ void leader_outbound_loss(Trial& trial) {
 /// Two halves that only the third server connects. The leader keeps a majority through it.
 void bridge(Trial& trial) {
   const Hosts half = leader_minority(trial);
+  // Of five servers, a shard may have no replica on the bridge, and is then out of reach for one half.
+  if (half.size() > 1) trial.clients.lose_spread_shards();
   trial.network.cut(half, without(other_servers(trial, half), {2}));
   pause_for(fault_time);
 }
@@ -89,6 +94,7 @@ void bridge(Trial& trial) {
 /// Only the links of the last server remain. Of five servers, it alone can lead.
 void star(Trial& trial) {
   const Hosts rim = other_servers(trial, {*trial.cluster.members().rbegin()});
+  if (rim.size() > 2) trial.clients.lose_spread_shards();  // as in `bridge`
   trial.network.drop(rim, rim);
   pause_for(fault_time);
 }
@@ -235,6 +241,38 @@ void membership_change(Trial& trial) {
   pause_for(1s);
 }
 
+void kill_and_restart(Trial& trial, Host server) {
+  trial.cluster.kill(server);
+  pause_for(Duration(trial.random.below(2000)));
+  trial.cluster.start(server);
+}
+
+using ServerFault = void (*)(Trial&, Host);
+
+/// Hits a random one of the servers shortly after a replica has begun to move.
+void disturb_move(Trial& trial, const Hosts& servers, ServerFault fault) {
+  const Host server =
+      *std::next(servers.begin(), static_cast<std::ptrdiff_t>(trial.random.below(servers.size())));
+  trial.result.note = fmt::format("server {}", server + 1);
+  trial.cluster.await_move();
+  pause_for(Duration(trial.random.below(300)));
+  fault(trial, server);
+}
+
+void add_server(Trial& trial, ServerFault fault) {
+  trial.cluster.add_spare(false);
+  disturb_move(trial, trial.cluster.members(), fault);
+}
+
+/// A voter is added first, so that the root tolerates a fault throughout. The leader or a follower leaves.
+void remove_server(Trial& trial, ServerFault fault, bool may_hit_leaving) {
+  trial.cluster.add_spare(true);
+  trial.cluster.await_settled();
+  const Hosts before = trial.cluster.members();
+  trial.cluster.remove(trial.random.chance(1, 2) ? leader : 2);
+  disturb_move(trial, may_hit_leaving ? before : trial.cluster.members(), fault);
+}
+
 }  // namespace
 
 const std::vector<Fault>& all_faults() {
@@ -242,7 +280,7 @@ const std::vector<Fault>& all_faults() {
       {"leader_cut", [](Trial& trial) { cut_from_servers(trial, leader); }},
       {"follower_cut", [](Trial& trial) { cut_from_servers(trial, follower); }},
       {"leader_cut_with_clients", leader_cut_with_clients},
-      {"leader_unplugged", leader_unplugged},
+      {"leader_unplugged", [](Trial& trial) { unplug(trial, leader); }},
       {"short_cuts", short_cuts},
       {"leader_inbound_loss", leader_inbound_loss},
       {"leader_outbound_loss", leader_outbound_loss},
@@ -261,6 +299,11 @@ const std::vector<Fault>& all_faults() {
       {"rolling_restart", rolling_restart},
       {"full_disk", full_disk, true},
       {"membership_change", membership_change},
+      {"add_and_kill", [](Trial& trial) { add_server(trial, kill_and_restart); }},
+      {"add_and_unplug", [](Trial& trial) { add_server(trial, unplug); }},
+      // A server that is removed while it is down refuses to start.
+      {"remove_and_kill", [](Trial& trial) { remove_server(trial, kill_and_restart, false); }},
+      {"remove_and_unplug", [](Trial& trial) { remove_server(trial, unplug, true); }},
   };
   return faults;
 }

@@ -28,6 +28,7 @@ void recover(Trial& trial) {
     wait_until(trial.cluster.address_of(server) + " has caught up",
                [&] { return trial.cluster.applied_by(server) >= target; });
   }
+  trial.cluster.await_settled();
   pause_for(Duration(300));
 }
 
@@ -53,7 +54,11 @@ void check_history(Trial& trial, const std::string& directory) {
   for (const auto& entry : std::filesystem::directory_iterator(directory)) {
     if (entry.path().extension() == ".history") files.push_back(entry.path());
   }
-  const history::PipelineChecker checker(history::read_files(files), fifo_queue);
+  std::vector<std::string> fifo_queues;
+  for (const SteadyQueue& queue : steady_queues) {
+    if (queue.type == QueueType::fifo) fifo_queues.emplace_back(queue.name);
+  }
+  const history::PipelineChecker checker(history::read_files(files), fifo_queues);
   const auto& periods = trial.clients.reachable_periods();
   const std::chrono::microseconds limit = gap_limit + trial.extra_gap;
   TrialResult& result = trial.result;

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <filesystem>
 #include <fstream>
 #include <list>
 #include <optional>
@@ -16,9 +15,11 @@
 #include <stdexcept>
 #include <thread>
 
+#include "spread_queue.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "supervised_peer.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/storage/rebuilt.hpp"
 
 namespace peerq::upgrade {
 
@@ -50,6 +51,9 @@ class Cluster {
   }
 
   const std::vector<std::string>& addresses() const noexcept { return addresses_; }
+
+  /// A client that knows only this peer.
+  Client connect(std::size_t peer) const { return stage_.connect_as_admin({addresses_.at(peer)}).value(); }
 
   void lead_with(std::size_t peer) {
     const std::uint64_t id = status_of(peer).id;
@@ -109,7 +113,7 @@ class Cluster {
     }
     // A peer that found itself differing has been rebuilt by now, and has left a copy of its files.
     for (std::size_t peer = 0; peer < peer_count; ++peer) {
-      if (std::filesystem::exists(directory_of(peer) + "/damaged-1"))
+      if (test::has_rebuilt_a_shard(directory_of(peer)))
         throw std::runtime_error(name_of_peer(peer) + " had to be rebuilt");
     }
   }
@@ -162,9 +166,11 @@ void add_summary(const std::string& output, Counts& counts) {
 }
 
 /// Lets each peer lead under load, and then compares the peers while the clients are frozen.
-void exercise(Cluster& cluster, const std::list<Child>& clients) {
+void exercise(Cluster& cluster, const std::list<Child>& clients, bool has_old_peer = true) {
   for (std::size_t peer = 0; peer < peer_count; ++peer) {
     cluster.lead_with(peer);
+    for (std::size_t asked = 0; has_old_peer && asked < peer_count; ++asked)
+      check_that_spread_is_refused(cluster.connect(asked));
     std::this_thread::sleep_for(time_per_leader);
   }
   for (const Child& client : clients) client.signal(SIGSTOP);
@@ -210,10 +216,19 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
   for (const std::size_t peer : {second, third}) {
     cluster.lead_with(peer);
     cluster.take_down(peer);
+    check_that_spread_is_refused(cluster.connect(first));
     cluster.bring_up(peer, current);
     ++counts.upgraded_peers;
-    exercise(cluster, clients);
+    exercise(cluster, clients, peer != third);
   }
+
+  // A spread queue works now, and keeps its messages through a rolling restart.
+  fill_spread_queue(cluster.connect(first));
+  for (const std::size_t peer : order) {
+    cluster.take_down(peer);
+    cluster.bring_up(peer, current);
+  }
+  check_spread_queue(cluster.connect(third));
 
   std::ofstream(stage.directory() + "/stop").close();
   for (Child& client : clients) add_summary(client.finish(), counts);

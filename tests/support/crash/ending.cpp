@@ -19,21 +19,22 @@ T must(Result<T> result, const RecordedCalls& calls) {
 
 }  // namespace
 
-void wait_until_quiet(std::initializer_list<const RecordedCalls*> queues) {
+void wait_until_quiet(const std::vector<RecordedCalls*>& queues) {
   const auto until = std::chrono::steady_clock::now() + 40s;
   for (;;) {
     std::uint64_t busy = 0;
     for (const RecordedCalls* calls : queues) {
       const auto statistics = must(calls->queue().statistics(), *calls);
-      busy += statistics.in_flight + statistics.delayed;
+      busy += statistics.in_flight + statistics.delayed + statistics.moving;
     }
     if (busy == 0) return;
-    if (std::chrono::steady_clock::now() > until) throw std::runtime_error("leases and delays do not end");
+    if (std::chrono::steady_clock::now() > until)
+      throw std::runtime_error("leases, delays or moves do not end");
     std::this_thread::sleep_for(50ms);
   }
 }
 
-void dump(std::initializer_list<RecordedCalls*> queues, std::uint32_t number) {
+void dump(const std::vector<RecordedCalls*>& queues, std::uint32_t number) {
   for (RecordedCalls* calls : queues) {
     ListOptions options{.max_messages = limits::page_max};
     for (bool more = true; more;) {

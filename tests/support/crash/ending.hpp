@@ -3,16 +3,16 @@
 // All throw std::runtime_error when a call fails.
 
 #include <cstdint>
-#include <initializer_list>
+#include <vector>
 
 #include "support/crash/recorded_calls.hpp"
 
 namespace peerq::crash {
 
-/// Waits until no message is leased or delayed any more.
-void wait_until_quiet(std::initializer_list<const RecordedCalls*> queues);
+/// Waits until no message is leased, delayed or moving to another queue any more.
+void wait_until_quiet(const std::vector<RecordedCalls*>& queues);
 /// Records where each message is, under the number of this dump.
-void dump(std::initializer_list<RecordedCalls*> queues, std::uint32_t number);
+void dump(const std::vector<RecordedCalls*>& queues, std::uint32_t number);
 void kick_parked(RecordedCalls& calls);
 /// Receives and deletes, so many at once, until three polls are empty.
 void drain(RecordedCalls& calls, std::uint32_t max_messages = 100);

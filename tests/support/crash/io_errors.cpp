@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <sys/mman.h>
 
-#include <array>
 #include <atomic>
 #include <filesystem>
 #include <map>
@@ -21,7 +20,6 @@ namespace peerq::crash {
 
 namespace {
 
-constexpr std::array<const char*, 4> ways = {"EIO", "ENOSPC", "EINTR", "short"};
 constexpr auto scenario_time_max = std::chrono::seconds(40);
 
 /// The errors that a call may return after a failure. A failed mmap is a shortage of memory: limit_exceeded.
@@ -159,7 +157,7 @@ class IoErrorRun {
         continue;
       }
       bool any = false;
-      for (const std::string way : ways) {
+      for (const std::string way : io_error_ways) {
         if (!options_->only_way.empty() && way != options_->only_way) continue;
         const std::string struck = try_one(worker, call, way);
         any = any || struck != "-";

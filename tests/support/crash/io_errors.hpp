@@ -2,6 +2,7 @@
 // I/O errors: a scenario is run again and again, each time with another call of it failing in another
 // way.
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -9,6 +10,9 @@
 #include "support/crash/process.hpp"
 
 namespace peerq::crash {
+
+/// The ways in which a call is made to fail.
+inline constexpr std::array<const char*, 4> io_error_ways = {"EIO", "ENOSPC", "EINTR", "short"};
 
 struct IoErrorOptions {
   std::uint64_t seed = 1;

@@ -1,5 +1,5 @@
-// The scenario of io_errors.hpp: a new directory, work, checkpoints, three sessions. Every call may fail, if
-// it fails cleanly. What was acknowledged is noted beside the directory, one line a call:
+// The scenario of io_errors.hpp: a new directory, work, checkpoints, three sessions, a shrink. Every call may
+// fail, if it fails cleanly. What was acknowledged is noted beside the directory, one line a call:
 //   session NUMBER, send NUMBER, sent NUMBER, erase NUMBER, erased NUMBER, error CODE CALL, done
 
 #include <dlfcn.h>
@@ -15,6 +15,8 @@
 #include "support/crash/io_errors.hpp"
 #include "support/crash/random.hpp"
 #include "support/history/body.hpp"
+#include "support/storage/disk_usage.hpp"
+#include "support/storage/store_driver.hpp"
 
 namespace peerq::crash {
 
@@ -45,6 +47,7 @@ class Scenario {
       if (session == 1) continue;  // ends without a close
       good("close", node->close(5s));
     }
+    shrink();
     note("done");
   }
 
@@ -68,6 +71,22 @@ class Scenario {
       if (node || !(node.error() == errc::data_dir_locked) || tries == 100) return node;
       std::this_thread::sleep_for(20ms);
     }
+  }
+
+  /// A node would wait longer for this than the scenario takes. A step that fails is repeated, as a node
+  /// does.
+  void shrink() {
+    note("session 3");
+    test::StoreDriver driver(store_, disk_bytes_max);
+    Result<void> opened = driver.open();
+    for (int tries = 0; opened.error() == errc::data_dir_locked && tries < 100; ++tries) {
+      std::this_thread::sleep_for(20ms);
+      opened = driver.open();
+    }
+    if (!good("open", opened)) return;
+    const auto shrunk = test::shrink(driver.store());
+    if (good("shrink", shrunk) || shrunk.error() == errc::node_failed) return;
+    if (!test::continue_shrink(driver.store())) note("error repeated shrink");
   }
 
   void work(Node& node) {

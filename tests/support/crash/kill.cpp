@@ -13,6 +13,7 @@
 
 #include "support/crash/kill_run.hpp"
 #include "support/crash/kill_worker.hpp"
+#include "support/crash/order_queues.hpp"
 #include "support/crash/random.hpp"
 #include "support/history/checkers.hpp"
 #include "support/history/history.hpp"
@@ -96,8 +97,7 @@ class KillRun : AnyKillRun {
 
   void check_durable() {
     const History history = history::read_files({paths_.durable});
-    history::Rules rules;
-    rules.dead_letter = {{"orders", "orders.dead"}};
+    const history::Rules rules = order_rules();
     count_records(history);
     result_.duplicates = history::count_duplicates(history);
     const auto check = [&](const char* name, const history::Findings& findings) {

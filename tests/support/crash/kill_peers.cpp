@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <filesystem>
 #include <map>
 #include <sstream>
 #include <thread>
@@ -13,11 +12,13 @@
 #include <vector>
 
 #include "support/crash/kill_run.hpp"
+#include "support/crash/order_queues.hpp"
 #include "support/crash/random.hpp"
 #include "support/history/checkers.hpp"
 #include "support/history/history.hpp"
 #include "support/history/linearizable.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/storage/rebuilt.hpp"
 #include "support/storage/whole_file.hpp"
 
 namespace peerq::crash {
@@ -135,8 +136,8 @@ class KillPeersRun : AnyKillRun {
   /// I12. Nobody asks them for anything, so all get equally far.
   void check_states() {
     for (std::size_t peer = 0; peer < processes_.size(); ++peer) {
-      // Who differed from the others earlier was rebuilt from them, and does not show it any more.
-      if (std::filesystem::exists(fmt::format("{}/peer{}/damaged-1", directory_.path(), peer)))
+      // A peer that differed from the others earlier was rebuilt from them, and does not show it any more.
+      if (test::has_rebuilt_a_shard(fmt::format("{}/peer{}", directory_.path(), peer)))
         violation(fmt::format("I12: peer {} was damaged: {}", peer, last_words()));
     }
     for (auto waited = 0ms; waited < 2min; waited += 100ms) {
@@ -198,8 +199,7 @@ class KillPeersRun : AnyKillRun {
       files.push_back(fmt::format("{}/history{}", directory_.path(), peer));
     History history = history::read_files(files);
     add_first_times(history);
-    history::Rules rules;
-    rules.dead_letter = {{"orders", "orders.dead"}};
+    const history::Rules rules = order_rules();
     count_records(history);
     result_.duplicates = history::count_duplicates(history);
     for (const auto check :
@@ -212,10 +212,12 @@ class KillPeersRun : AnyKillRun {
       if (findings.undecided > std::max(findings.checked / 20, 10 * options_->cycles))
         violation(fmt::format("{} of {} could not be decided", findings.undecided, findings.checked));
     }
-    const history::Findings groups = history::check_groups(history, "line");
-    take(groups);
-    take(history::check_one_of_group(history, "line"));
-    if (groups.checked == 0) violation("nothing came of the FIFO queue");
+    for (const char* line : line_queues) {
+      const history::Findings groups = history::check_groups(history, line);
+      take(groups);
+      take(history::check_one_of_group(history, line));
+      if (groups.checked == 0) violation(fmt::format("queue {} delivered nothing", line));
+    }
     if (result_.records < options_->cycles)
       violation(fmt::format("only {} sends were acknowledged", result_.records));
   }

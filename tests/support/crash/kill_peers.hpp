@@ -3,11 +3,15 @@
 // started again at random, now and then all at once; at the end everything is drained, the recorded histories
 // are checked, and the peers' states compared.
 
+#include <array>
 #include <cstddef>
 
 #include "support/crash/kill.hpp"
 
 namespace peerq::crash {
+
+/// The FIFO queues of the workload. The first is shared, and the second is spread over several shards.
+inline constexpr std::array<const char*, 2> line_queues{"line", "spread_line"};
 
 /// `recovery_p99_ms`: from the start of a killed peer's process to the first send that it got acknowledged.
 /// Throws std::runtime_error when a process cannot be started.

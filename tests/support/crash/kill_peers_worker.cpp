@@ -12,6 +12,7 @@
 
 #include "support/crash/ending.hpp"
 #include "support/crash/kill_peers.hpp"
+#include "support/crash/order_queues.hpp"
 #include "support/crash/random.hpp"
 #include "support/crash/recorded_calls.hpp"
 #include "support/history/recorder.hpp"
@@ -58,16 +59,10 @@ class PeerLife {
 
   /// Until it is killed.
   void work() {
-    node_
-        .create_queue(
-            "orders",
-            {.visibility_timeout = peers_visibility, .max_receives = 4, .dead_letter_queue = "orders.dead"})
-        .value();
-    // While others are dead, too, there may be nobody who takes it.
-    while (!node_.create_queue("line", {.type = QueueType::fifo, .visibility_timeout = peers_visibility}))
-      std::this_thread::sleep_for(5ms);
-    RecordedCalls orders = calls("orders");
-    while (!orders.send(tag(), history::body_size_min)) std::this_thread::sleep_for(5ms);
+    // While other peers are dead too, there may be no leader.
+    while (!create_queues()) std::this_thread::sleep_for(5ms);
+    open_queues();
+    while (!queues_.front().orders.send(tag(), history::body_size_min)) std::this_thread::sleep_for(5ms);
     note_recovery();
     constexpr std::array roles{&PeerLife::consume, &PeerLife::produce,         &PeerLife::consume,
                                &PeerLife::produce, &PeerLife::produce_in_line, &PeerLife::consume_in_line};
@@ -91,25 +86,43 @@ class PeerLife {
   }
 
   void heal() {
-    RecordedCalls orders = calls("orders");
-    RecordedCalls dead = calls("orders.dead");
-    RecordedCalls line = calls("line");
-    wait_until_quiet({&orders, &dead, &line});
-    dump({&orders, &dead, &line}, 1);
-    kick_parked(dead);
-    drain(orders);
-    drain(dead);
-    drain(line, 1);
+    open_queues();
+    std::vector<RecordedCalls*> all;
+    for (OrderCalls& one : queues_) all.insert(all.end(), {&one.orders, &one.dead});
+    for (RecordedCalls& line : lines_) all.push_back(&line);
+    wait_until_quiet(all);
+    dump(all, 1);
+    for (auto& [orders, dead] : queues_) {
+      kick_parked(dead);
+      drain(orders);
+      drain(dead);
+    }
+    for (RecordedCalls& line : lines_) drain(line, 1);
     // What is left in the last dump is all there is.
-    if (!orders.send(tag(), history::body_size_min)) throw std::runtime_error("the last send failed");
-    dump({&orders, &dead, &line}, 2);
+    if (!queues_.front().orders.send(tag(), history::body_size_min))
+      throw std::runtime_error("the last send failed");
+    dump(all, 2);
   }
 
  private:
-  RecordedCalls calls(const std::string& name) {
-    return {node_.open_queue(name).value(), recorder_,
-            name == "orders.dead" ? limits::visibility_timeout_default : peers_visibility};
+  /// The queues are created in order, so a peer that has the last has all.
+  bool create_queues() {
+    const QueueOptions shared{.type = QueueType::fifo, .visibility_timeout = peers_visibility};
+    QueueOptions spread = shared;
+    spread.partitions = 4;
+    spread.deduplication_scope = DeduplicationScope::group;
+    spread.placement = QueuePlacement::spread;
+    return node_.open_queue(line_queues[1]) ||
+           (create_order_queues(node_, peers_visibility) && node_.create_queue(line_queues[0], shared) &&
+            node_.create_queue(line_queues[1], spread));
   }
+
+  void open_queues() {
+    queues_ = open_order_queues(node_, recorder_, peers_visibility);
+    for (const char* name : line_queues)
+      lines_.emplace_back(node_.open_queue(name).value(), recorder_, peers_visibility);
+  }
+
   history::BodyTag tag() { return {process_, ++last_number_}; }
 
   void note_recovery() const {
@@ -119,8 +132,8 @@ class PeerLife {
   }
 
   void produce(Random& random) {
-    RecordedCalls orders = calls("orders");
     for (std::uint64_t i = 1;; ++i) {
+      RecordedCalls& orders = one_of(queues_, random).orders;
       if (i % 32 == 0 && orders.is_full()) std::this_thread::sleep_for(100ms);
       if (random.chance(1, 8)) {
         std::vector<history::BodyTag> tags;
@@ -146,11 +159,11 @@ class PeerLife {
   }
 
   void consume(Random& random) {
-    RecordedCalls orders = calls("orders");
-    RecordedCalls dead = calls("orders.dead");
     for (;;) {
+      auto& [orders, dead] = one_of(queues_, random);
       if (random.chance(1, 2)) {
-        orders.erase(orders.receive({.max_messages = 50, .wait = 20ms}));
+        // A kill loses the reply, and the receive counts of all its messages can then not be checked.
+        orders.erase(orders.receive({.max_messages = 10, .wait = 20ms}));
         continue;
       }
       for (const auto& delivery : orders.receive({.max_messages = 8, .wait = 20ms}))
@@ -163,8 +176,8 @@ class PeerLife {
   /// Each life has a group, and sends to it one after the other. Takeovers last longer than it waits, so that
   /// it often does not know what became of a send.
   void produce_in_line(Random& random) {
-    RecordedCalls line = calls("line");
     for (std::uint64_t i = 1;; ++i) {
+      RecordedCalls& line = one_of(lines_, random);
       while (i % 8 == 0 && line.is_full()) std::this_thread::sleep_for(100ms);
       const history::BodyTag next = tag();
       line.send(next, 64 + random.below(600),
@@ -177,9 +190,9 @@ class PeerLife {
 
   /// One at a time, as the check of the order needs it.
   void consume_in_line(Random& random) {
-    RecordedCalls line = calls("line");
     for (;;) {
-      for (const auto& delivery : line.receive({.wait = 80ms})) {
+      RecordedCalls& line = one_of(lines_, random);
+      for (const auto& delivery : line.receive({.wait = 20ms})) {
         const std::uint64_t dice = random.below(100);
         if (dice < 90) line.erase(delivery);
         if (dice >= 90 && dice < 95) line.nack(delivery, Milliseconds(random.below(200)));
@@ -196,6 +209,9 @@ class PeerLife {
   std::uint64_t seed_;
   Node node_;
   history::Recorder recorder_;
+  /// Both are filled before the threads start.
+  std::vector<OrderCalls> queues_;
+  std::vector<RecordedCalls> lines_;
   std::atomic<std::uint64_t> last_number_{0};
 };
 

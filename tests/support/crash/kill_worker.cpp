@@ -16,6 +16,7 @@
 #include "peerq/node.hpp"
 #include "support/crash/ending.hpp"
 #include "support/crash/kill.hpp"
+#include "support/crash/order_queues.hpp"
 #include "support/crash/random.hpp"
 #include "support/crash/recorded_calls.hpp"
 #include "support/history/recorder.hpp"
@@ -100,8 +101,7 @@ class Life {
     const auto create = [&](const char* name, const QueueOptions& options) {
       need(node.create_queue(name, options), name);
     };
-    create("orders",
-           {.visibility_timeout = orders_visibility, .max_receives = 4, .dead_letter_queue = "orders.dead"});
+    create_order_queues(node, orders_visibility).value();
     create("parking", {.visibility_timeout = parking_visibility, .max_receives = 2});
     create("interval", {.durability = Durability::interval, .sync_interval = kill_sync_interval});
     create("memory", {.durability = Durability::memory, .max_messages = 100});
@@ -138,9 +138,10 @@ class Life {
   }
 
   void produce(Node& node, Random& random) {
-    auto orders = calls(node, "orders", *durable_, orders_visibility);
+    auto queues = open_order_queues(node, *durable_, orders_visibility);
     auto parking = calls(node, "parking", *durable_, parking_visibility);
     for (std::uint64_t i = 0; !stopping_; ++i) {
+      RecordedCalls& orders = one_of(queues, random).orders;
       if (i % 32 == 0 && orders.is_full()) std::this_thread::sleep_for(20ms);
       const std::uint64_t dice = random.below(100);
       if (dice < 60) {
@@ -191,10 +192,10 @@ class Life {
   }
 
   void consume(Node& node, Random& random) {
-    auto orders = calls(node, "orders", *durable_, orders_visibility);
+    auto queues = open_order_queues(node, *durable_, orders_visibility);
     auto parking = calls(node, "parking", *durable_, parking_visibility);
-    auto dead = calls(node, "orders.dead", *durable_, limits::visibility_timeout_default);
     while (!stopping_) {
+      auto& [orders, dead] = one_of(queues, random);
       const std::uint64_t dice = random.below(100);
       const auto count = static_cast<std::uint32_t>(1 + random.below(8));
       if (dice < 50) {
@@ -232,7 +233,9 @@ class Life {
     while (!stopping_) {
       const std::string name = fmt::format("temporary-{}-{}", process_, ++last_queue_);
       queues_.add("begin " + name);
-      const auto made = node.create_queue(name);
+      const auto made = node.create_queue(
+          name, {.partitions = 2,
+                 .placement = random.chance(1, 2) ? QueuePlacement::spread : QueuePlacement::shared});
       if (made) queues_.add("made " + name);
       if (made) (void)made->send("anything");
       if (random.chance(4, 5)) {
@@ -275,23 +278,24 @@ class Healing {
     history::Recorder interval(paths_.interval, process_ * turns_max);
     history::Recorder scratch(paths_.scratch, process_ * turns_max);
     write_names();
-    RecordedCalls orders = calls("orders", durable_);
-    RecordedCalls dead = calls("orders.dead", durable_);
+    auto queues = open_order_queues(node_, durable_, orders_visibility);
     RecordedCalls parking = calls("parking", durable_);
     RecordedCalls scratch_calls = calls("scratch", scratch);
-    wait_until_quiet({&orders, &dead, &parking, &scratch_calls});
-    dump({&orders, &dead, &parking}, 1);
-    kick_parked(parking);
-    kick_parked(dead);
-    drain(orders);
-    drain(dead);
-    drain(parking);
+    std::vector<RecordedCalls*> durable{&parking};
+    for (OrderCalls& one : queues) durable.insert(durable.end(), {&one.orders, &one.dead});
+    wait_until_quiet(durable);
+    wait_until_quiet({&scratch_calls});
+    dump(durable, 1);
+    for (RecordedCalls* one : durable) {
+      kick_parked(*one);
+      drain(*one);
+    }
     RecordedCalls interval_calls = calls("interval", interval);
     drain(interval_calls);
     drain(scratch_calls);
     // What is left in the last dump is all there is.
-    orders.send({process_, 1}, 64);
-    dump({&orders, &dead, &parking}, 2);
+    queues.front().orders.send({process_, 1}, 64);
+    dump(durable, 2);
     if (auto closed = node_.close(); !closed) throw std::runtime_error("close: " + closed.error().text());
   }
 

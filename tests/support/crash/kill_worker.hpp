@@ -31,7 +31,7 @@ struct KillPaths {
         log(directory + "/log") {}
 
   std::string store;
-  /// orders, orders.dead, parking.
+  /// The queues of order_queues.hpp, and parking.
   std::string durable;
   std::string interval;
   std::string memory;

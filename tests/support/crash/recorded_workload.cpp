@@ -15,6 +15,8 @@
 #include "support/crash/journal.hpp"
 #include "support/crash/random.hpp"
 #include "support/history/recorder.hpp"
+#include "support/storage/disk_usage.hpp"
+#include "support/storage/store_driver.hpp"
 #include "support/storage/whole_file.hpp"
 
 namespace peerq::crash {
@@ -285,6 +287,13 @@ Result<Node> open_unlocked(const NodeOptions& options) {
   }
 }
 
+/// A node would wait longer for this than the workload takes.
+void shrink_between_sessions(const std::string& directory) {
+  test::StoreDriver driver(directory, recorded_disk_bytes_max);
+  driver.open().value();
+  (void)test::shrink(driver.store()).value();
+}
+
 }  // namespace
 
 std::uint64_t recorded_position() {
@@ -309,6 +318,7 @@ int run_record_task(const Task& task) {
     run_session(*node, journal, task, session, backlog);
     if (session % 3 == 2) continue;  // ends without a close
     if (auto closed = node->close(); !closed) throw std::runtime_error(closed.error().text());
+    shrink_between_sessions(task.at("store"));
   }
   journal.write(task.at("journal"));
   return 0;

@@ -11,7 +11,9 @@
 #include "support/crash/io_errors.hpp"
 #include "support/crash/kill.hpp"
 #include "support/crash/kill_peers.hpp"
+#include "support/crash/kill_shrink.hpp"
 #include "support/crash/process.hpp"
+#include "support/crash/recorded_shrink.hpp"
 #include "support/crash/recorded_take_over.hpp"
 #include "support/crash/recorded_upgrade.hpp"
 #include "support/crash/recorded_workload.hpp"
@@ -25,13 +27,21 @@ std::optional<int> run_task() {
   const auto task = task_of_this_process();
   if (!task) return std::nullopt;
   static const std::map<std::string, std::function<int(const Task&)>> tasks = {
-      {"record", run_record_task},       {"kill", run_kill_task},
-      {"heal", run_heal_task},           {"scenario", run_scenario_task},
-      {"crowd", test::run_crowd_task},   {"killed_peers", test::run_killed_peers_task},
-      {"backup", run_backup_task},       {"take_over", run_take_over_task},
-      {"kill_peer", run_kill_peer_task}, {"heal_peers", run_heal_peers_task},
-      {"giver", run_giver_task},         {"getter", run_getter_task},
-      {"upgrade", run_upgrade_task}};
+      {"record", run_record_task},
+      {"kill", run_kill_task},
+      {"heal", run_heal_task},
+      {"scenario", run_scenario_task},
+      {"crowd", test::run_crowd_task},
+      {"killed_peers", test::run_killed_peers_task},
+      {"backup", run_backup_task},
+      {"take_over", run_take_over_task},
+      {"kill_peer", run_kill_peer_task},
+      {"heal_peers", run_heal_peers_task},
+      {"giver", run_giver_task},
+      {"getter", run_getter_task},
+      {"upgrade", run_upgrade_task},
+      {"shrink", run_shrink_task},
+      {"kill_shrink", run_kill_shrink_task}};
   const auto found = tasks.find(task->name);
   if (found == tasks.end()) return 2;
   try {

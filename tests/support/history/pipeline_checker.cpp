@@ -61,8 +61,8 @@ History with_repeated_deletes_as(Outcome outcome, History history) {
 
 }  // namespace
 
-PipelineChecker::PipelineChecker(History history, std::string fifo_queue)
-    : history_(std::move(history)), fifo_queue_(std::move(fifo_queue)) {}
+PipelineChecker::PipelineChecker(History history, std::vector<std::string> fifo_queues)
+    : history_(std::move(history)), fifo_queues_(std::move(fifo_queues)) {}
 
 std::vector<PipelineChecker::Finding> PipelineChecker::check_safety() const {
   std::vector<Finding> findings;
@@ -76,7 +76,7 @@ std::vector<PipelineChecker::Finding> PipelineChecker::check_safety() const {
     findings.push_back({Problem::delivered_after_delete, violation.what});
   for (const Violation& violation : check_exclusive_leases(history_, {}).violations)
     findings.push_back({Problem::leased_twice, violation.what});
-  check_order(findings);
+  for (const std::string& queue : fifo_queues_) check_order(queue, findings);
   return findings;
 }
 
@@ -148,8 +148,8 @@ void PipelineChecker::check_origins(std::vector<Finding>& findings) const {
   }
 }
 
-void PipelineChecker::check_order(std::vector<Finding>& findings) const {
-  const std::map<BodyTag, Deliveries> deliveries = deliveries_from(history_, fifo_queue_);
+void PipelineChecker::check_order(const std::string& queue, std::vector<Finding>& findings) const {
+  const std::map<BodyTag, Deliveries> deliveries = deliveries_from(history_, queue);
   for (auto earlier = deliveries.begin(); earlier != deliveries.end(); ++earlier) {
     const auto later = std::next(earlier);
     if (later == deliveries.end() || later->first.producer != earlier->first.producer) continue;

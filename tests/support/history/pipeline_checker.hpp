@@ -17,8 +17,9 @@ struct ReachablePeriod {
   std::int64_t until_us = 0;
 };
 
-/// Expects that each producer numbers its bodies in call order and has its own group in the FIFO queue, that
-/// messages leave a queue only by being deleted, and that every queue was drained at the end.
+/// Expects that each producer numbers its bodies in call order and has its own group in a FIFO queue, that
+/// messages leave a queue only by being deleted or dead-lettered, and that every queue was drained at the
+/// end.
 ///
 /// A send with an unknown outcome, such as one that timed out, may be missing. If it was stored, it must be
 /// in its place in the call order. A send that failed must not be stored.
@@ -43,7 +44,7 @@ class PipelineChecker {
     std::string text;
   };
 
-  PipelineChecker(History history, std::string fifo_queue);
+  PipelineChecker(History history, std::vector<std::string> fifo_queues);
 
   /// Every problem but `stalled`.
   std::vector<Finding> check_safety() const;
@@ -56,10 +57,10 @@ class PipelineChecker {
  private:
   void check_completeness(std::vector<Finding>& findings) const;
   void check_origins(std::vector<Finding>& findings) const;
-  void check_order(std::vector<Finding>& findings) const;
+  void check_order(const std::string& queue, std::vector<Finding>& findings) const;
 
   History history_;
-  std::string fifo_queue_;
+  std::vector<std::string> fifo_queues_;
 };
 
 std::string_view name_of(PipelineChecker::Problem problem) noexcept;

@@ -54,6 +54,7 @@ struct FakeGroup final : port::Consensus {
   }
 
   void persisted(SteadyTime, port::ReplicatorUpdate&) override {}
+  void drop_cache(LogIndex) override {}
   void trim(SteadyTime, const port::SnapshotMeta&, port::ReplicatorUpdate&) override {}
   Result<void> receive(SteadyTime, port::PeerMessage&&, port::ReplicatorUpdate&) override { return {}; }
   void provide(SteadyTime, const port::RecordsWanted&, std::vector<port::LogRecord>&&,

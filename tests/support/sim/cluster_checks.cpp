@@ -10,7 +10,60 @@
 
 namespace peerq::test {
 
+using namespace std::chrono_literals;
 using history::Invariant;
+using history::Kind;
+using history::Operation;
+using history::Outcome;
+
+namespace {
+
+/// Deletes what the drain got.
+bool erase_drained(ClusterTown& town, const Queue& queue, const std::vector<Delivery>& deliveries,
+                   Operation asked) {
+  std::vector<Operation> erasures;
+  for (const auto& delivery : deliveries) {
+    asked.part = static_cast<std::uint32_t>(erasures.size());
+    Operation& given = erasures.emplace_back(granted(asked, delivery));
+    given.outcome = Outcome::ok;
+    given.end_us = town.now_us();
+    town.record(given);
+    given.kind = Kind::erase;
+    given.start_us = town.now_us();
+  }
+  const auto erased = queue.erase(deliveries);
+  if (!erased) return town.violation("drain: " + erased.error().text()), false;
+  for (std::size_t i = 0; i < erased->size(); ++i) {
+    const auto& one = (*erased)[i];
+    if (!one) return town.violation("drain: " + one.error().text()), false;
+    erasures[i].already_gone = one->already_gone;
+    erasures[i].end_us = town.now_us();
+    town.record(std::move(erasures[i]));
+  }
+  return true;
+}
+
+}  // namespace
+
+void drain_queue(ClusterTown& town, const std::string& name) {
+  std::uint64_t number = town.history().operations.size();
+  for (int empty = 0; empty < 3;) {
+    const auto leader = town.cluster().leader();
+    if (!leader) return town.violation("nobody leads in peace");
+    const auto queue = town.queue(*leader, name, 10s);
+    Operation asked{.process = drainer, .number = ++number, .kind = Kind::receive, .queue = name};
+    asked.start_us = town.now_us();
+    const auto got = queue->receive({.max_messages = name == "line" ? 1U : 100U});
+    if (!got) return town.violation("drain: " + got.error().text());
+    empty = got->empty() ? empty + 1 : 0;
+    if (!got->empty() && !erase_drained(town, *queue, *got, asked)) return;
+  }
+  Operation said{.process = drainer, .number = ++number, .kind = Kind::drained, .queue = name};
+  said.outcome = Outcome::ok;
+  said.start_us = town.now_us();
+  said.end_us = said.start_us;
+  town.record(said);
+}
 
 void check_messages(ClusterTown& town, std::int64_t drift_thousandths) {
   const history::Rules rules{

@@ -4,12 +4,18 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "support/sim/cluster_clients.hpp"
 
 namespace peerq::test {
 
+/// The process number of the final drain in the history.
+inline constexpr std::uint32_t drainer = 99;
+
+/// Receives and deletes until the queue stays empty, and records that in the history.
+void drain_queue(ClusterTown& town, const std::string& name);
 /// I1-I5, I9, and I10 by search. I3 holds whatever became of leaders and calendars (I14); a lease is as long
 /// as the monotonic clocks say, which are up to `drift_thousandths` too fast.
 void check_messages(ClusterTown& town, std::int64_t drift_thousandths);

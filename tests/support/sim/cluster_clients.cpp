@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "peerq/engine/commands/spread_ids.hpp"
 #include "support/history/checkers.hpp"
 
 namespace peerq::test {
@@ -27,6 +28,11 @@ detail::QueueHandle ClusterTown::handle_of(const Queue& queue) {
   detail::QueueHandle out = *detail::Access::handle(queue);
   out.node = nullptr;
   return out;
+}
+
+void ClusterTown::add(const Queue& queue) {
+  const auto added = queues_.emplace(queue.name(), handle_of(queue)).first;
+  has_spread_queues_ = has_spread_queues_ || engine::is_spread(added->second.id);
 }
 
 std::optional<Queue> ClusterTown::queue(std::size_t peer, const std::string& name, Milliseconds timeout) {
@@ -113,7 +119,7 @@ std::optional<Queue> ClusterClient::queue(const std::string& name) {
 }
 
 std::optional<std::uint64_t> ClusterClient::leadership() const {
-  if (remote_ != nullptr || !town_.cluster().serves(peer_)) return std::nullopt;
+  if (remote_ != nullptr || town_.has_spread_queues() || !town_.cluster().serves(peer_)) return std::nullopt;
   return town_.cluster().observer(peer_).times(NodeEvent::leading);
 }
 
@@ -177,6 +183,10 @@ void ClusterProducer::retry() {
 }
 
 void ClusterProducer::answered(Result<std::vector<Result<Sent>>> sent) {
+  // A batch for several parts can fail in some of them (S84). It is then repeated as a whole.
+  const auto has_failed = [](const Result<Sent>& one) { return !one && is_of_failover(one.error()); };
+  if (sent && town_.has_spread_queues() && std::ranges::any_of(*sent, has_failed))
+    sent = Error(errc::outcome_unknown);
   if (!sent) {
     const Error& error = sent.error();
     const bool unknown = error.happened() != Happened::no;
@@ -253,6 +263,7 @@ void ClusterConsumer::received(Result<std::vector<Delivery>> got) {
   if (outlasted_lease && may_have_been_repeated()) record(operation_, Outcome::info);
   if (may_have_been_repeated())
     town_.late_receives().note_answer(options_.max_bytes, operation_, town_.cluster());
+  town_.unseen_receives().note_answer(options_.max_bytes, operation_, !got->empty());
   std::uint32_t part = 0;
   for (const auto& delivery : *got) {
     Operation given = granted(operation_, delivery);

@@ -19,6 +19,7 @@
 #include "support/history/checkers.hpp"
 #include "support/sim/late_receives.hpp"
 #include "support/sim/sometimes.hpp"
+#include "support/sim/spread/unseen_receives.hpp"
 
 namespace peerq::test {
 
@@ -44,10 +45,12 @@ class ClusterTown {
 
   testkit::SimCluster& cluster() noexcept { return *cluster_; }
   testkit::SimScheduler& scheduler() noexcept { return cluster_->scheduler(); }
+  std::uint64_t steps() const { return cluster_->scheduler().steps(); }
   std::int64_t now_us() const { return cluster_->scheduler().now().ns / 1'000; }
 
   /// Makes the queue known under its name.
-  void add(const Queue& queue) { queues_.emplace(queue.name(), handle_of(queue)); }
+  void add(const Queue& queue);
+  bool has_spread_queues() const noexcept { return has_spread_queues_; }
   QueueId id_of(const std::string& name) const { return queues_.at(name).id; }
   /// The queue as this peer has it; none: the peer does not run.
   std::optional<Queue> queue(std::size_t peer, const std::string& name, Milliseconds timeout);
@@ -64,6 +67,7 @@ class ClusterTown {
   const history::History& history() const noexcept { return history_; }
   const std::vector<std::string>& violations() const noexcept { return violations_; }
   LateReceives& late_receives() noexcept { return late_receives_; }
+  UnseenReceives& unseen_receives() noexcept { return unseen_receives_; }
 
   void meet(Sometimes situation) noexcept { ++met_[static_cast<std::size_t>(situation)]; }
   const Met& met() const noexcept { return met_; }
@@ -80,9 +84,11 @@ class ClusterTown {
   history::History history_;
   std::vector<std::string> violations_;
   LateReceives late_receives_;
+  UnseenReceives unseen_receives_;
   Met met_{};
   Tallies tallies_{};
   bool ending_ = false;
+  bool has_spread_queues_ = false;
 };
 
 /// Part of a receive: what `asked` was given with this delivery.
@@ -124,7 +130,8 @@ class ClusterClient {
   const std::uint32_t number_;
 
  private:
-  /// Identifies the period for which its own peer serves; none if that does not.
+  /// Identifies the period for which its own peer serves; none if that does not, or if the shards have
+  /// leaders of their own.
   std::optional<std::uint64_t> leadership() const;
 
   const Client* remote_;

@@ -18,7 +18,7 @@ namespace {
 /// A full disk and a pause last so long at most.
 constexpr std::uint64_t trouble_ms = 5'000;
 constexpr Milliseconds calendar_jump = 1h;
-constexpr std::uint16_t older_version = engine::entry_version - 1;
+constexpr std::uint16_t older_version = engine::entry_version_shards - 1;
 /// In peace all that is under way is over by then.
 constexpr auto peace = 60s;
 

@@ -24,8 +24,6 @@ constexpr Milliseconds long_window = 24h;
 /// Of seven lives one is replayed: that takes longer than to live it. A prime, since the seed also says how
 /// many peers there are.
 constexpr std::uint64_t replayed_lives = 7;
-/// Whose operations are those of the last drain.
-constexpr std::uint32_t drainer = 99;
 /// Machines for peers that come later.
 constexpr std::size_t newcomers = 3;
 
@@ -40,6 +38,7 @@ void ClusterFacts::add(const ClusterFacts& other) {
   violations += other.violations;
   states += other.states;
   node_seconds += other.node_seconds;
+  steps += other.steps;
   for (std::size_t i = 0; i < met.size(); ++i) met[i] += other.met[i];
   for (std::size_t i = 0; i < tallies.size(); ++i) {
     tallies[i].checked += other.tallies[i].checked;
@@ -186,7 +185,7 @@ void ClusterLife::prove() {
   see_work_end();
   cluster_.scheduler().run_for(15s);  // leases and delays end
   for (const char* name : {"work", "line", "dead"}) {
-    if (town_.violations().empty()) drain(name);
+    if (town_.violations().empty()) drain_queue(town_, name);
   }
   if (town_.violations().empty()) see_equal_logs();
   check();
@@ -240,50 +239,6 @@ void ClusterLife::see_work_end() {
   for (const ClusterPipeliner& one : pipeliners_) {
     if (!one.is_idle()) town_.violation("a pipelined send is never answered");
   }
-}
-
-void ClusterLife::drain(const std::string& name) {
-  std::uint64_t number = town_.history().operations.size();
-  for (int empty = 0; empty < 3;) {
-    const auto leader = cluster_.leader();
-    if (!leader) return town_.violation("nobody leads in peace");
-    const auto queue = town_.queue(*leader, name, 10s);
-    Operation asked{.process = drainer, .number = ++number, .kind = Kind::receive, .queue = name};
-    asked.start_us = town_.now_us();
-    const auto got = queue->receive({.max_messages = name == "line" ? 1U : 100U});
-    if (!got) return town_.violation("drain: " + got.error().text());
-    empty = got->empty() ? empty + 1 : 0;
-    if (!got->empty() && !take(*queue, *got, asked)) return;
-  }
-  Operation said{.process = drainer, .number = ++number, .kind = Kind::drained, .queue = name};
-  said.outcome = Outcome::ok;
-  said.start_us = town_.now_us();
-  said.end_us = said.start_us;
-  town_.record(said);
-}
-
-/// Deletes what the drain got.
-bool ClusterLife::take(const Queue& queue, const std::vector<Delivery>& deliveries, Operation asked) {
-  std::vector<Operation> erasures;
-  for (const auto& delivery : deliveries) {
-    asked.part = static_cast<std::uint32_t>(erasures.size());
-    Operation& given = erasures.emplace_back(granted(asked, delivery));
-    given.outcome = Outcome::ok;
-    given.end_us = town_.now_us();
-    town_.record(given);
-    given.kind = Kind::erase;
-    given.start_us = town_.now_us();
-  }
-  const auto erased = queue.erase(deliveries);
-  if (!erased) return town_.violation("drain: " + erased.error().text()), false;
-  for (std::size_t i = 0; i < erased->size(); ++i) {
-    const auto& one = (*erased)[i];
-    if (!one) return town_.violation("drain: " + one.error().text()), false;
-    erasures[i].already_gone = one->already_gone;
-    erasures[i].end_us = town_.now_us();
-    town_.record(std::move(erasures[i]));
-  }
-  return true;
 }
 
 bool ClusterLife::has_caught_up() {
@@ -341,6 +296,7 @@ ClusterFacts ClusterLife::facts() const {
   }
   out.crashes = faults_.crashes();
   out.node_seconds = static_cast<std::uint64_t>(town_.now_us() / 1'000'000) * founders_;
+  out.steps = town_.steps();
   out.tallies = town_.tallies();
   out.met = town_.met();
   out.met[static_cast<std::size_t>(Sometimes::state_received)] = out.states;

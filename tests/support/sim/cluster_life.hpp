@@ -38,6 +38,8 @@ struct ClusterFacts {
   std::uint64_t states = 0;
   /// Virtual, of all peers together.
   std::uint64_t node_seconds = 0;
+  /// The tasks and events that the scheduler has run.
+  std::uint64_t steps = 0;
   Met met{};
   Tallies tallies{};
 
@@ -74,8 +76,6 @@ class ClusterLife {
   void see_majority_serve();
   void see_first_commit();
   void see_work_end();
-  void drain(const std::string& name);
-  bool take(const Queue& queue, const std::vector<Delivery>& deliveries, history::Operation asked);
   bool has_caught_up();
   void see_equal_logs();
   void check();

@@ -25,7 +25,11 @@ namespace peerq::test {
   X(redrive_stopped) X(message_taken_at_once) X(group_parked) X(window_closed) X(deliveries_limited) \
   X(sender_waited) X(bound_lease_ended) X(home_asked) X(peer_drained) \
   X(unanswered_send_stored) X(unanswered_send_dropped) X(slow_catch_up_by_snapshot) X(slow_catch_up_by_log) \
-  X(clients_left_frozen_leader) X(clients_left_isolated_leader) X(follower_frozen) X(leader_cut_briefly)
+  X(clients_left_frozen_leader) X(clients_left_isolated_leader) X(follower_frozen) X(leader_cut_briefly) \
+  X(replica_moved) X(replica_replaced) X(replica_rebuilt) X(shard_leader_with_stale_root) \
+  X(shard_holder_added) X(shard_holder_removed) X(shard_holder_replaced) X(shard_holder_drained) \
+  X(spread_refused_before_upgrade) X(batch_failed_in_part) X(dead_letter_crossed_shards) \
+  X(retry_after_session_refused) X(send_to_deleted_queue_refused)
 // clang-format on
 
 enum class Sometimes : std::uint8_t {
@@ -34,6 +38,9 @@ enum class Sometimes : std::uint8_t {
 #undef PEERQ_X
       count
 };
+
+/// This situation and the later ones occur only with spread queues.
+inline constexpr Sometimes first_spread_situation = Sometimes::replica_moved;
 
 /// How often each was met; plain, so that it passes from one process to another.
 using Met = std::array<std::uint64_t, static_cast<std::size_t>(Sometimes::count)>;

@@ -30,6 +30,12 @@ class LmdbWorkload {
   std::string path() const { return folder_ + "/data.mdb"; }
   std::size_t below(std::size_t bound) { return random_() % bound; }
 
+  void close() {
+    readers_.clear();
+    writer_ = storage::LmdbTransaction();
+    if (environment_ != nullptr) mdb_env_close(std::exchange(environment_, nullptr));
+  }
+
   void reopen() {
     close();
     require(mdb_env_create(&environment_));
@@ -89,12 +95,6 @@ class LmdbWorkload {
   /// Only a failure goes through Catch2, which is slow.
   static void require(int code) {
     if (code != 0) FAIL("LMDB: " << mdb_strerror(code));
-  }
-
-  void close() {
-    readers_.clear();
-    writer_ = storage::LmdbTransaction();
-    if (environment_ != nullptr) mdb_env_close(std::exchange(environment_, nullptr));
   }
 
   /// Long keys make deep trees out of few rows.

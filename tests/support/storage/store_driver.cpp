@@ -32,15 +32,16 @@ void StoreDriver::close() { store_.reset(); }
 Result<void> StoreDriver::open() {
   close();
   const auto entropy = security::make_system_entropy();
-  auto opened = storage::open_store(
-      {.directory = directory_,
-       .max_disk_bytes = max_disk_bytes_,
-       .memory_budget = memory_budget_,
-       .initial_configuration = replication::encode_configuration({{PeerId(1), "local"}})},
-      *file_system_, *entropy, silent);
+  auto opened =
+      storage::open_store({.directory = directory_,
+                           .max_disk_bytes = max_disk_bytes_,
+                           .memory_budget = memory_budget_,
+                           .initial_configuration = replication::encode_configuration({{PeerId(1), "local"}}),
+                           .has_only_data = has_only_data_},
+                          *file_system_, *entropy, silent, share_);
   if (!opened) return std::move(opened).error();
   store_ = std::move(*opened);
-  auto replayed = replay(catalog_shard);
+  auto replayed = has_only_data_ ? Result<void>() : replay(catalog_shard);
   return replayed ? replay(data_shard) : replayed;
 }
 

@@ -11,6 +11,7 @@
 
 #include "peerq/port/codec.hpp"
 #include "peerq/port/store.hpp"
+#include "storage/disk/disk_share.hpp"
 #include "testkit/machine_of.hpp"
 
 namespace peerq::test {
@@ -31,6 +32,9 @@ class StoreDriver {
   port::StateMachine& machine(ShardId shard) { return testkit::machine_of(*store_, shard); }
   /// Another seam than the system's; before `open`.
   void use(port::FileSystem& file_system) { file_system_ = &file_system; }
+  void use(std::shared_ptr<storage::DiskShare> share) { share_ = std::move(share); }
+  /// See port::StoreOptions::has_only_data; before `open`.
+  void use_only_data() { has_only_data_ = true; }
 
   /// Makes a queue in the catalog alone.
   Result<void> add_to_catalog(std::string_view name);
@@ -61,6 +65,8 @@ class StoreDriver {
   std::uint64_t max_disk_bytes_;
   std::size_t memory_budget_;
   port::FileSystem* file_system_;
+  std::shared_ptr<storage::DiskShare> share_;
+  bool has_only_data_ = false;
   std::unique_ptr<port::Codec> codec_;
   std::unique_ptr<port::EntryDecoder> decoder_;
   std::unique_ptr<port::Store> store_;

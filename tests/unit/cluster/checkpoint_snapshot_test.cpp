@@ -225,7 +225,7 @@ TEST_CASE("removing obsolete tables is retried after 500 ms on a full disk, and 
 }
 
 TEST_CASE("snapshots are sent at 64 MiB a second, and an idle time earns only 10 ms") {
-  SnapshotLimits shared;
+  SnapshotRate shared;
   const SteadyTime start = SteadyTime() + 10s;
   constexpr std::size_t mebibyte = std::size_t{1} << 20;  // takes 15'625 us
   CHECK_FALSE(shared.pace(start, mebibyte).has_value());

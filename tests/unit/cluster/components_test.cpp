@@ -437,6 +437,30 @@ TEST_CASE("a leaving peer is removed from the data shard first, and the reconcil
   CHECK(of_data == std::vector<ServerList>{two, two});
 }
 
+TEST_CASE("a leaving peer stays while it can hand over its replicas, or while a shard needs its vote") {
+  HealthyLeader test;
+  const auto stays_with = [&test](std::vector<engine::ReplicaPlace> replicas) {
+    engine::ShardMap map;
+    map.shards.push_back({.id = ShardId(4), .replicas = std::move(replicas)});
+    const auto next = std::make_shared<CatalogView>(test.catalog.view.catalog());
+    next->shards = std::make_shared<const engine::ShardMap>(map);
+    test.catalog.view.edit().catalog = next;
+    test.desire({member_of(1), member_of(2)});
+    test.reconcile();
+    return test.data.group().pursued.back().size() == 3;
+  };
+  const auto on = [](std::uint64_t peer, engine::ReplicaStage stage = {}, bool is_lost = false) {
+    return engine::ReplicaPlace{ReplicaId(peer), PeerId(peer), stage, is_lost};
+  };
+  CHECK(stays_with({on(1), on(2), on(3)}));
+  CHECK_FALSE(stays_with({on(1), on(2)}));
+  test.hear_only({2});
+  CHECK_FALSE(stays_with({on(1), on(2), on(3)}));
+  CHECK(stays_with({on(1), on(2, {}, true), on(3)}));
+  CHECK(stays_with({on(1), on(2, engine::ReplicaStage::joining), on(3)}));
+  CHECK_FALSE(stays_with({on(1), on(2, {}, true)}));
+}
+
 TEST_CASE("a leader that is to leave transfers both shards instead of changing their members") {
   HealthyLeader test;
   test.desire({member_of(2), member_of(3)});

@@ -5,6 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <variant>
@@ -121,6 +122,23 @@ TEST_CASE("after a pause of half an election timeout, a leader's reads wait for 
   test.advance(1ns);
   test.host.note_step(previous);
   CHECK(test.catalog.replica.raft.read_barrier == LogIndex(11));
+}
+
+TEST_CASE("the question for its status wakes an idle shard only if that has no leader") {
+  test::BareShards shards;
+  shards.data.context.spread = std::make_shared<SpreadReplica>();
+  PeerOutbox outbox(shards.shared.scheduler, shards.network.get());
+  RaftHost host(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, outbox, nullptr);
+  const auto wakes = [&](port::Question question, std::uint64_t leader) {
+    shards.data.group().leader_id = PeerId(leader);
+    host.idle.set_idle(true);
+    host.note_request(*make_query({.question = question}));
+    return !shards.data.replica.raft.is_idle;
+  };
+  CHECK_FALSE(wakes(port::Question::shard, 1));
+  CHECK_FALSE(wakes(port::Question::shard, 2));
+  CHECK(wakes(port::Question::shard, 0));
+  CHECK(wakes(port::Question::facts, 1));
 }
 
 TEST_CASE("a leader's status report tells each follower what it has acknowledged") {

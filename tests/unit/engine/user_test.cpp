@@ -55,6 +55,86 @@ struct UserCatalog {
   Effects effects;
 };
 
+TEST_CASE("access keys: an id has one user and one secret, and is free again with its key or user") {
+  UserCatalog catalog;
+  catalog.add("ann");
+  catalog.add("bob");
+  CHECK(catalog.code(AddAccessKey{"eve", "one", "hush"}) == errc::user_not_found);
+  CHECK(catalog.code(AddAccessKey{"bob", "one", "hush"}) == errc::ok);
+  CHECK(catalog.effects.users == std::vector<std::string>{"bob"});
+  CHECK(catalog.code(AddAccessKey{"bob", "one", "hush"}) == errc::ok);
+  CHECK(catalog.code(AddAccessKey{"bob", "one", "other"}) == errc::in_use);
+  CHECK(catalog.apply(AddAccessKey{"ann", "one", "hush"}).detail ==
+        R"(access key "one" belongs to user "bob")");
+  CHECK(catalog.code(RemoveAccessKey{"ann", "one"}) == errc::invalid_argument);
+  CHECK(catalog.code(PutUser{.name = "bob", .password = "", .keys = std::span<const PublicKey>()}) ==
+        errc::ok);
+  CHECK(catalog.engine.user("bob")->row.access_keys == std::vector<StoredAccessKey>{{"one", "hush"}});
+
+  CHECK(catalog.code(RemoveAccessKey{"bob", "one"}) == errc::ok);
+  CHECK(catalog.code(AddAccessKey{"ann", "one", "hush"}) == errc::ok);
+  CHECK(catalog.code(RemoveUser{"ann"}) == errc::ok);
+  catalog.add("ann");
+  CHECK(catalog.engine.user("ann")->row.access_keys.empty());
+  CHECK(catalog.code(AddAccessKey{"bob", "one", "new"}) == errc::ok);
+}
+
+TEST_CASE("access keys: their number, lengths and characters are limited") {
+  UserCatalog catalog;
+  catalog.add("ann");
+  const std::string id(limits::access_key_id_size_max, 'i');
+  const std::string secret(limits::access_key_secret_size_max, '/');
+  for (const std::string& wrong : std::vector<std::string>{"", id + "i", "a/b", "a b", "a,b", "a=b"})
+    CHECK(catalog.code(AddAccessKey{"ann", wrong, "hush"}) == errc::invalid_argument);
+  for (const std::string& wrong :
+       std::vector<std::string>{"", secret + "/", "hush ", "hush\r", "hush\xc3\xa9"}) {
+    const Reply reply = catalog.apply(AddAccessKey{"ann", "one", wrong});
+    CHECK(reply.code == errc::invalid_argument);
+    CHECK(reply.detail.find("hush") == std::string::npos);
+  }
+  for (std::size_t i = 0; i < limits::user_access_keys_max; ++i)
+    CHECK(catalog.code(AddAccessKey{"ann", id.substr(i), secret}) == errc::ok);
+  CHECK(catalog.code(AddAccessKey{"ann", "beyond", secret}) == errc::limit_exceeded);
+  CHECK(catalog.code(AddAccessKey{"ann", id, secret}) == errc::ok);
+}
+
+TEST_CASE("access keys: they are appended to the bytes of a user's row") {
+  UserRow row;
+  std::string without;
+  encode_row(row, without);
+  row.access_keys = {{"id", "hush"}};
+  std::string with;
+  encode_row(row, with);
+  CHECK(with == without + std::string("\1\2\0\0\0id\4\0\0\0hush", 15));
+  UserRow read;
+  CHECK_FALSE(decode_row(as_bytes(without + '\0'), read));
+  CHECK_FALSE(decode_row(as_bytes(with.substr(0, with.size() - 1)), read));
+  REQUIRE(decode_row(as_bytes(with), read));
+  CHECK(read == row);
+}
+
+TEST_CASE("access keys: permissions find a key by its id, whatever the order in which users are updated") {
+  UserCatalog catalog;
+  catalog.add("ann");
+  catalog.add("bob");
+  catalog.apply(AddAccessKey{"ann", "z", "hush-z"});
+  catalog.apply(AddAccessKey{"ann", "a", "hush-a"});
+  catalog.apply(AddAccessKey{"bob", "m", "hush-m"});
+  const port::Permissions before(catalog.engine.users());
+  for (const std::string id : {"a", "m", "z"})
+    CHECK(before.find_access_key(id).value().secret == "hush-" + id);
+  for (const char* id : {"", "A", "b", "zz"}) CHECK_FALSE(before.find_access_key(id));
+
+  catalog.apply(RemoveAccessKey{"ann", "z"});
+  catalog.apply(AddAccessKey{"bob", "z", "moved"});
+  const auto after = before.with("bob", catalog.engine.user("bob")).with("ann", catalog.engine.user("ann"));
+  CHECK(after.find_access_key("z").value().user->name() == "bob");
+  CHECK(after.find_access_key("z").value().secret == "moved");
+  CHECK(before.find_access_key("z").value().user->name() == "ann");
+  CHECK_FALSE(after.with("bob", std::nullopt).find_access_key("z"));
+  CHECK_FALSE(after.with("bob", std::nullopt).with("ann", std::nullopt).has_access_keys());
+}
+
 TEST_CASE("users: a new one has a number that nobody had, also after others were removed") {
   UserCatalog catalog;
   CHECK(catalog.add("ann") == errc::ok);

@@ -39,7 +39,7 @@ using ProblemNames = std::vector<std::string>;
 PipelineChecker doctored(const std::vector<std::string>& lines) {
   std::string text(good_pipeline);
   for (const std::string& line : lines) text += line + "\n";
-  return {read_history(text), "fifo"};
+  return {read_history(text), {"fifo"}};
 }
 
 ProblemNames problems_with(const std::vector<std::string>& lines) {
@@ -107,7 +107,7 @@ TEST_CASE("pipeline checker: rejects a history that proves nothing") {
   CHECK(problems_with({"4.6.0 9000-? drained info q=fifo"}) == ProblemNames{"incomplete"});
   CHECK(problems_with({"1.7.0 9500-? send info q=fifo body=1:7"}) == ProblemNames{"incomplete"});
   CHECK(problems_with({"not an operation"}) == ProblemNames{"incomplete"});
-  CHECK(PipelineChecker({}, "fifo").check_safety().size() == 1);
+  CHECK(PipelineChecker({}, {"fifo"}).check_safety().size() == 1);
 }
 
 TEST_CASE("pipeline checker: rejects a long gap, but only while the producer could reach a majority") {

@@ -4,12 +4,15 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <random>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "peerq/testkit/clock.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "remote/client/call_dispatcher.hpp"
+#include "remote/client/connection_manager.hpp"
 
 namespace peerq::remote {
 namespace {
@@ -26,7 +29,7 @@ struct DispatcherFixture {
   }
   CallNumbers send() {
     CallNumbers numbers;
-    const CallBatch batch = dispatcher.take_batch(0, false, done);
+    const CallBatch batch = dispatcher.take_batch({}, false, done);
     for (const auto& [number, request] : batch.calls) numbers.push_back(number);
     return numbers;
   }
@@ -52,6 +55,27 @@ struct DispatcherFixture {
   CallDispatcher dispatcher{config, clock, timer};
   node::Done done;
 };
+
+TEST_CASE("call dispatcher: an access key goes neither to an old server nor unencrypted beyond loopback") {
+  DispatcherFixture test;
+  const auto add_at = [&](const char* address, std::uint64_t features = port::features_supported) {
+    const auto request = node::make_command(engine::AddAccessKey{"ann", "id", "secret"});
+    test.dispatcher.add(request);
+    const CallBatch batch =
+        test.dispatcher.take_batch({.address = address, .features = features}, false, test.done);
+    CHECK(batch.calls.size() == (request->error == errc::ok ? 1U : 0U));
+    return request->error.code;
+  };
+  test.config.uses_session = false;
+  for (const char* address :
+       {"tcp://127.0.0.1:1", "tcp://localhost:1", "tcp://[::1]:1", "tls://far:1", "shm://a"})
+    CHECK(add_at(address) == errc::ok);
+  for (const char* address : {"tcp://192.0.2.1:1", "tcp://127.example:1", "tcp://localhost.example:1"})
+    CHECK(add_at(address) == errc::config_insecure);
+  test.config.allows_plain_secrets = true;
+  CHECK(add_at("tcp://192.0.2.1:1") == errc::ok);
+  CHECK(add_at("tls://far:1", port::feature_guarded_calls | port::feature_shards) == errc::not_supported);
+}
 
 TEST_CASE("call table: asynchronous sends are limited in bytes until they are erased") {
   CallTable calls(1);
@@ -221,6 +245,25 @@ TEST_CASE("call dispatcher: a forwarded call that finds no leader is resent afte
   CHECK(fixture.dispatcher.resume_deferred(fixture.clock.steady()));
   CHECK(fixture.send() == CallNumbers{1});
   CHECK(fixture.done.empty());
+}
+
+TEST_CASE("connection manager: past a silent replica, a peer tries the others in their order") {
+  std::minstd_rand random;
+  for (int round = 0; round < 16; ++round) {
+    DispatcherFixture fixture;
+    fixture.config.forwards = true;
+    std::vector<std::string> dialled;
+    ConnectionManager connections(fixture.config, fixture.clock, fixture.timer, random, fixture.dispatcher,
+                                  [&dialled](const ClientLink& link, Milliseconds) {
+                                    dialled.push_back(link.address);
+                                    return nullptr;
+                                  });
+    fixture.add<node::SendRequest>();
+    connections.redirect({"silent", "untried", "refused"}, fixture.done);
+    fixture.clock.advance_to(connections.next_deadline());
+    connections.poll(fixture.clock.steady());
+    REQUIRE(dialled == std::vector<std::string>{"silent", "untried"});
+  }
 }
 
 TEST_CASE("forward backoff: a rejected send asks for a new connection, and other errors are final") {

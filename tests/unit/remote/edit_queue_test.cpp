@@ -3,15 +3,12 @@
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
 #include <memory>
-#include <span>
 #include <string>
-#include <variant>
 
 #include "api/node_state.hpp"
 #include "node/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "served_node.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {
@@ -22,23 +19,6 @@ void raise_max_receives(QueueOptions& options) { ++options.max_receives; }
 
 QueueOptions options_of_jobs(ServedNode& served) {
   return served.node.open_queue("jobs").value().options().value();
-}
-
-/// From the next connection on, the server greets without features, as one of the first release does.
-void use_server_without_features(ServedNode& served) {
-  served.wire->before_send = [&served](std::span<const SharedBytes> parts) {
-    const std::shared_ptr<port::ProtocolCodec> codec = wire::make_protocol_codec();
-    const auto decoder = codec->make_decoder();
-    const auto decoded = decoder->decode(parts.front());
-    if (!decoded || !std::holds_alternative<port::Hello>(*decoded->message)) return;
-    served.wire->silent.insert(first_address);
-    served.simulation.scheduler().after(10ms, [&served, codec] {
-      served.wire->silent.clear();
-      served.wire->say(codec->encode(port::Greeting()).front());
-    });
-  };
-  served.wire->cut();
-  served.run_for(1s);
 }
 
 TEST_CASE("edit_queue starts again when the queue has changed since it was read") {

@@ -156,6 +156,22 @@ TEST_CASE("passed on: calls wait for somebody to lead, and follow to the next on
   CHECK(received->call_number == 77);
 }
 
+TEST_CASE("forwarding: a peer that learns that its server is the leader repeats no call") {
+  PassingScene scene;
+  const Queue jobs = scene.node.create_queue("jobs").value();
+  scene.client->redirect({"inproc://1", "inproc://3"});
+  const auto received = scene.receive({}, scene.queue_named("jobs"));
+  scene.client->submit(received);
+  scene.simulation.run_for(100ms);
+  const std::size_t dials = scene.wire->dials();
+  scene.client->redirect({"inproc://1"});
+  CHECK(scene.wire->dials() == dials);
+  REQUIRE(jobs.send("late"));
+  scene.simulation.run_for(100ms);
+  REQUIRE(received->finished());
+  CHECK(received->reply.grants.size() == 1);
+}
+
 TEST_CASE("passed on: who leads himself by now gets the open requests back") {
   PassingScene scene;
   REQUIRE(scene.node.create_queue("jobs"));
@@ -224,6 +240,12 @@ TEST_CASE("passed on: a second try that is not looked at says nothing of the fir
   CHECK(send->error.code == errc::outcome_unknown);
   INFO(send->error.detail);
   CHECK(send->error.detail.find(reason) != std::string::npos);
+}
+
+TEST_CASE("a repeated send that meets a full disk may still be stored by its first attempt") {
+  const Error error = node::result_of_both_attempts(node::SendRequest(), errc::storage_full);
+  CHECK(error == errc::outcome_unknown);
+  CHECK(error.detail == "the first attempt may have taken effect; its retry failed with storage_full");
 }
 
 TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unless it is about a session") {

@@ -93,6 +93,21 @@ TEST_CASE("a repeated catalog change does not undo a later one") {
   CHECK_FALSE(change.is_in_effect(served.node));
 }
 
+TEST_CASE("a repeated addition of an access key succeeds, but does not bring back a removed key") {
+  const Revertible change{"add access key", node::make_command(engine::AddAccessKey{"ann", "id", "secret"}),
+                          [](Node& node) { return node.remove_access_key("ann", "id"); },
+                          [](Node& node) { return !node.list_users().value().at(0).access_keys.empty(); }};
+  const bool is_removed = GENERATE(false, true);
+  ServedNode served;
+  apply_unanswered(served, change);
+  if (is_removed) REQUIRE(change.revert(served.node));
+  served.wire->cut();
+  served.run_for(2s);
+  REQUIRE(change.request->finished());
+  CHECK(change.request->error.code == (is_removed ? errc::outcome_unknown : errc::ok));
+  CHECK(change.is_in_effect(served.node) == !is_removed);
+}
+
 TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
   // Adding a user and revoking fail when they are repeated, so their outcome is unknown.
   const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 4U, 5U, 6U));

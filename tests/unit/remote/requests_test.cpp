@@ -26,5 +26,27 @@ TEST_CASE("a catalog command becomes a request for the catalog shard even if its
   CHECK((*request)->shard == catalog_shard);
 }
 
+TEST_CASE("a call that names a spread queue is refused for the interval and the memory shard") {
+  testkit::Simulation simulation;
+  const Node opened = testkit::open_node(simulation).value();
+  const auto& state = detail::Access::state(opened);
+  const node::Service& service = *state->service();
+  const CallContext context{service.codec(), service.calendar(), state->sealer(), PrincipalId()};
+  const auto error_of = [&](ShardId shard, QueueId queue) {
+    port::Call call;
+    call.shard = shard;
+    call.body = port::Ask{.question = port::Question::facts, .queue = queue};
+    return request_of(call, SharedBytes(), service.clock().steady(), context).error().code;
+  };
+  QueueId next(std::uint64_t{7} << 32);
+  const QueueId shared = engine::take_queue_id(next, false);
+  const QueueId spread = engine::take_queue_id(next, true);
+  CHECK(error_of(data_shard, spread) == errc::ok);
+  for (const ShardId shard : {interval_shard, memory_shard}) {
+    CHECK(error_of(shard, shared) == errc::ok);
+    CHECK(error_of(shard, spread) == errc::invalid_argument);
+  }
+}
+
 }  // namespace
 }  // namespace peerq::remote

@@ -1,5 +1,9 @@
 #include "served_node.hpp"
 
+#include <chrono>
+#include <span>
+#include <variant>
+
 #include "api/node_state.hpp"
 #include "api/open/identification.hpp"
 #include "calendar/system_calendar.hpp"
@@ -47,5 +51,22 @@ ServedNode::ServedNode(const std::vector<std::string>& at, const ServedNodeOptio
       client(connect_client(simulation, wire, addresses, options.max_waiting_bytes)) {}
 
 void ServedNode::serve() { server = Server::start(node, addresses, {.transports = {wire}}).value(); }
+
+void use_server_without_features(ServedNode& served) {
+  using namespace std::chrono_literals;
+  served.wire->before_send = [&served](std::span<const SharedBytes> parts) {
+    const std::shared_ptr<port::ProtocolCodec> codec = wire::make_protocol_codec();
+    const auto decoder = codec->make_decoder();
+    const auto decoded = decoder->decode(parts.front());
+    if (!decoded || !std::holds_alternative<port::Hello>(*decoded->message)) return;
+    served.wire->silent.insert(first_address);
+    served.simulation.scheduler().after(10ms, [&served, codec] {
+      served.wire->silent.clear();
+      served.wire->say(codec->encode(port::Greeting()).front());
+    });
+  };
+  served.wire->cut();
+  served.run_for(1s);
+}
 
 }  // namespace peerq::test

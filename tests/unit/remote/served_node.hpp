@@ -48,4 +48,7 @@ struct ServedNode {
   Client client;
 };
 
+/// From the next connection on, the server greets without features, as one of the first release does.
+void use_server_without_features(ServedNode& served);
+
 }  // namespace peerq::test

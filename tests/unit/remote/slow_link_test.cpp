@@ -138,4 +138,28 @@ TEST_CASE("slow link: messages behind two entries of the largest size are not dr
   CHECK(peers.two.heard->numbers(peers.one.id) == std::vector<std::uint64_t>{0, 1, 2});
 }
 
+TEST_CASE("slow link: a long backlog drops entries and chunks, but no heartbeats or votes") {
+  ThrottledPeers peers;
+  for (std::uint64_t i = 0; i < 40; ++i) peers.one.say(peers.two.id, i, ThrottledPeers::mib);
+  const port::LogRecord record{LogIndex(8), Term(1), port::EntryType::command,
+                               SharedBytes::copy(as_bytes("entry"))};
+  const auto word = [&peers](decltype(port::PeerMessage::body) body) {
+    return port::PeerWord{data_shard, port::PeerMessage{peers.two.id, Term(1), std::move(body)}};
+  };
+  peers.one.links->send(peers.two.id, {word(port::AppendEntries{LogIndex(7), Term(1), LogIndex(7), {record}}),
+                                       word(port::VoteResult{.granted = true})});
+  CHECK(peers.one.links->unsent_bytes(peers.two.id).value() < 18 * ThrottledPeers::mib);
+  peers.run_for(1s, 100 * ThrottledPeers::mib);
+  std::vector<port::PeerMessage> heard;
+  for (const auto& frame : peers.two.heard->frames()) {
+    for (const port::PeerWord& one : frame.words) {
+      if (const auto* raft = std::get_if<port::PeerMessage>(&one.what)) heard.push_back(*raft);
+    }
+  }
+  REQUIRE(heard.size() == 2);
+  CHECK(std::get<port::AppendEntries>(heard[0].body).previous == LogIndex(7));
+  CHECK(std::get<port::AppendEntries>(heard[0].body).records.empty());
+  CHECK(std::get<port::VoteResult>(heard[1].body).granted);
+}
+
 }  // namespace peerq::test

@@ -27,7 +27,8 @@ class SlowTrio {
   static constexpr std::size_t leader = 0;
   static constexpr std::size_t slow = 2;
 
-  explicit SlowTrio(port::ServerRole slow_role = port::ServerRole::voter) {
+  explicit SlowTrio(port::ServerRole slow_role = port::ServerRole::voter,
+                    const std::function<std::size_t()>& cache_share = nullptr) {
     port::LogWrite first;
     first.shard = shard;
     first.hard = port::HardState{Term(1), PeerId(0)};
@@ -38,7 +39,9 @@ class SlowTrio {
       REQUIRE(replicas_[i].log.commit({first}));
       step(i, [&](auto& update) {
         replicas_[i].raft =
-            replication::open_raft(replicas_[i].log, {.shard = shard, .self = PeerId(i + 1)}, now_, update)
+            replication::open_raft(replicas_[i].log,
+                                   {.shard = shard, .self = PeerId(i + 1), .cache_share = cache_share}, now_,
+                                   update)
                 .replica;
       });
     }
@@ -89,6 +92,8 @@ class SlowTrio {
   /// Of the entries that the leader has given to the link while it was not cut.
   std::size_t bytes_sent = 0;
   bool needs_snapshot = false;
+  /// How often the leader has asked for entries that it had not cached.
+  std::size_t log_reads = 0;
 
  private:
   static constexpr ShardId shard{1};
@@ -109,6 +114,7 @@ class SlowTrio {
     event(update);
     if (update.trim) REQUIRE(replica.log.commit({*update.trim}));
     for (auto& message : update.messages) send(index, std::move(message));
+    log_reads += update.wanted.size();
     reads_.insert(reads_.end(), update.wanted.begin(), update.wanted.end());
     needs_snapshot = needs_snapshot || !update.behind.empty();
     for (const auto& write : update.writes) {
@@ -220,6 +226,21 @@ TEST_CASE("flow control: a follower that needs a snapshot gets no entries until 
   trio.propose(1, 100);
   CHECK(trio.run_until([&] { return trio.has_caught_up(); }, 100ms));
   CHECK(trio.bytes_sent == 100);
+}
+
+TEST_CASE(
+    "flow control: entries beyond a group's share of the cache stay in its log until they are dropped") {
+  SlowTrio trio(port::ServerRole::voter, [] { return SlowTrio::mib; });
+  const bool is_dropped = GENERATE(false, true);
+  trio.is_broken = true;
+  trio.propose(64, SlowTrio::mib / 16);
+  trio.run_for(1s);
+  if (is_dropped) trio.raft(SlowTrio::leader).drop_cache(LogIndex(10));
+  trio.trim();
+  trio.is_broken = false;
+  trio.run_for(1s);
+  CHECK(trio.needs_snapshot == is_dropped);
+  CHECK((is_dropped || (trio.has_caught_up() && trio.log_reads > 0)));
 }
 
 TEST_CASE("flow control: no more than 8 MiB are in flight to a follower that does not answer") {

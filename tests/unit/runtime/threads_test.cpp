@@ -4,39 +4,19 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <csignal>
-#include <filesystem>
-#include <fstream>
 #include <functional>
-#include <set>
 #include <string>
 #include <thread>
 
 #include "runtime/system_clock.hpp"
 #include "runtime/thread_executor.hpp"
+#include "support/library_threads.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;
 using port::Lane;
 
 namespace {
-
-/// Names of this process's threads that are ours.
-std::multiset<std::string> threads_of_ours() {
-  std::multiset<std::string> names;
-  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
-    std::string name;
-    std::getline(std::ifstream(task.path() / "comm"), name);
-    if (name.starts_with("peerq-")) names.insert(name);
-  }
-  return names;
-}
-
-/// A thread that was joined may still be listed for a moment.
-bool come_to(const std::multiset<std::string>& expected) {
-  const auto give_up = runtime::steady_now() + 10s;
-  while (threads_of_ours() != expected && runtime::steady_now() < give_up) std::this_thread::yield();
-  return threads_of_ours() == expected;
-}
 
 void run_on(port::Executor& executor, Lane lane, const std::function<void()>& work) {
   std::atomic<std::uint32_t> done{0};
@@ -53,14 +33,15 @@ void run_on(port::Executor& executor, Lane lane, const std::function<void()>& wo
 TEST_CASE("an idle executor has three threads, and helpers and callbacks come with their first task") {
   const auto executor = runtime::make_thread_executor().value();
   for (const auto lane : {Lane::core, Lane::writer, Lane::checkpoint}) run_on(*executor, lane, [] {});
-  CHECK(come_to({"peerq-checkpt", "peerq-core", "peerq-writer"}));
+  CHECK(test::threads_become({"peerq-checkpt", "peerq-core", "peerq-writer"}));
   run_on(*executor, Lane::helper, [] {});
   run_on(*executor, Lane::helper, [] {});
-  CHECK(come_to({"peerq-checkpt", "peerq-core", "peerq-helper", "peerq-writer"}));
+  CHECK(test::threads_become({"peerq-checkpt", "peerq-core", "peerq-helper", "peerq-writer"}));
   run_on(*executor, Lane::callback, [] {});
-  CHECK(come_to({"peerq-callback", "peerq-checkpt", "peerq-core", "peerq-helper", "peerq-writer"}));
+  CHECK(test::threads_become(
+      {"peerq-callback", "peerq-checkpt", "peerq-core", "peerq-helper", "peerq-writer"}));
   executor->stop();
-  CHECK(come_to({}));
+  CHECK(test::threads_become({}));
 }
 
 TEST_CASE("the library's threads take no signal that is meant for the process") {

@@ -4,6 +4,7 @@
 #include <future>
 #include <memory>
 #include <semaphore>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "security/authenticator.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
+#include "support/library_threads.hpp"
 
 using namespace peerq;
 using port::Login;
@@ -125,6 +127,24 @@ TEST_CASE("login: two passwords are checked at once, 64 wait, more are busy; key
   begin();
   answered.acquire();
   CHECK(good == taken + 1);
+}
+
+TEST_CASE("login: a thread exists only while a password is checked") {
+  const auto credentials = std::make_shared<SlowCredentials>();
+  const auto authenticator = security::make_authenticator(credentials);
+  for (int round = 0; round < 3; ++round) {
+    std::promise<bool> accepted;
+    auto result = accepted.get_future();
+    authenticator->identify(user_with("hash", {}), {LoginMethod::password, "ann", "right"}, {},
+                            [accepted = std::move(accepted)](const Result<PrincipalId>& user) mutable {
+                              accepted.set_value(user.has_value());
+                            });
+    credentials->begun.acquire();
+    CHECK(test::library_threads() == std::multiset<std::string>{"peerq-login"});
+    credentials->gate.release();
+    CHECK(result.get());
+    REQUIRE(test::threads_become({}));
+  }
 }
 
 TEST_CASE("login: whoever still waits when the server ends is told") {

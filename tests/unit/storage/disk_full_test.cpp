@@ -17,6 +17,7 @@
 #include "storage/inspect/inspected_store.hpp"
 #include "support/paths.hpp"
 #include "support/sanitized.hpp"
+#include "support/storage/disk_usage.hpp"
 #include "support/storage/made_state.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
@@ -56,10 +57,17 @@ class SmallDisk {
   ScratchDirectory scratch_;
 };
 
+/// A move of the journal in the background can take the last room at any moment. A node then writes a
+/// checkpoint, whose trim frees it again.
+bool accepts_sends_after_checkpoint(StoreDriver& driver) {
+  return driver.store().usage().accepts_sends ||
+         (driver.checkpoint() && driver.store().usage().accepts_sends);
+}
+
 /// Sends until the store says that it takes no more; how many were acknowledged.
 std::size_t fill_up(StoreDriver& driver, std::string_view body, std::size_t batch) {
   std::size_t sent = 0;
-  while (driver.store().usage().accepts_sends) {
+  while (accepts_sends_after_checkpoint(driver)) {
     const auto done = driver.send(batch, body);
     if (!done) {
       INFO(done.error().text());
@@ -120,6 +128,25 @@ TEST_CASE("on a disk that others filled to the last byte, what was accepted is r
   CHECK(*drained == sent);
   fs::remove(disk / "others");
   CHECK(driver.store().usage().accepts_sends);
+}
+
+TEST_CASE("a store shrinks on a disk that others filled to the last byte, and keeps its reserve") {
+  SmallDisk disk("size=24m");
+  StoreDriver driver(disk / "data");
+  REQUIRE(driver.open().has_value());
+  REQUIRE(driver.create_queue(0).has_value());
+  REQUIRE(driver.create_queue(1).has_value());
+  for (int batch = 0; batch < 25; ++batch) REQUIRE(driver.send(100, std::string(3'000, 'b')).has_value());
+  REQUIRE(driver.send(300, std::string(3'000, 'k'), 1).has_value());
+  REQUIRE(driver.checkpoint().has_value());
+  REQUIRE(driver.drain().value() == 2'500);
+  REQUIRE(driver.checkpoint().has_value());
+  disk.fill("others");
+  REQUIRE(test::shrink(driver.store()).value() == port::ShrinkProgress::done);
+  CHECK(disk.free_bytes() > 8 << 20);
+  disk.fill("more");
+  CHECK(driver.drain(1).value() == 300);
+  CHECK(driver.checkpoint().has_value());
 }
 
 TEST_CASE("the limit of the options holds for all files together") {

@@ -388,6 +388,12 @@ TEST_CASE("journal: the first block, a frame, the mark and a backup's manifest h
                                          .journal = storage::CopiedFile{4096, 3}};
   compare("journal_5/BACKUP", manifest.text());
   CHECK(storage::BackupManifest::read(golden_path("journal_5")).value().journal == manifest.journal);
+
+  storage::BackupManifest spread = manifest;
+  spread.replicas = {{{ShardId(4), ReplicaId(7)}, {8192, 4}, {12288, 5}, {4096, 6}},
+                     {{ShardId(6), ReplicaId(10)}, {8192, 7}, {20480, 8}, {8192, 0xa9}}};
+  compare("spread_5/BACKUP", spread.text());
+  CHECK(storage::BackupManifest::read(golden_path("spread_5")).value().text() == spread.text());
 }
 
 }  // namespace

@@ -61,7 +61,8 @@ void require_accepted(const LmdbWorkload& lmdb) {
   compare_rows(std::move(free_lists), reader, 0, meta.free, nullptr);
 
   const FrozenFile frozen{.file = std::move(file), .meta = meta, .meta_pages = {}, .hold = {}};
-  REQUIRE(refusal_text(read_blocks(frozen, [](auto) { return Result<void>(); })).empty());
+  std::vector<std::byte> whole(meta.bytes());
+  REQUIRE(refusal_text(read_block(frozen, free_pages(frozen).value(), 0, whole)).empty());
 }
 
 TEST_CASE("random LMDB workloads pass every page check after every commit") {

@@ -28,7 +28,6 @@ PEERQ_FIELDS(port::Refusal, a)
 PEERQ_FIELDS(port::Ping, a)
 PEERQ_FIELDS(port::CancelCall, a, b)
 PEERQ_FIELDS(port::LeaseProof, a, b)
-PEERQ_FIELDS(port::Ask, a, b, c, d, e, f, g, h, i)
 PEERQ_FIELDS(port::StoreUsage, a, b, c, d)
 PEERQ_FIELDS(Error, a, b)
 PEERQ_FIELDS(MessageId, a, b)
@@ -36,7 +35,6 @@ PEERQ_FIELDS(ClusterId, a)
 PEERQ_FIELDS(engine::LeaseRef, a, b)
 PEERQ_FIELDS(engine::PageRequest, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::Grant, a, b, c, d, e, f, g, h, i, j, k)
-PEERQ_FIELDS(engine::QueueConfig, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::QueueFacts, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::MessageInfo, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p)
 PEERQ_FIELDS(engine::MessagePage, a, b, c)
@@ -45,7 +43,7 @@ PEERQ_FIELDS(engine::Explanation, a, b, c)
 PEERQ_FIELDS(engine::GroupInfo, a, b, c, d, e, f, g, h)
 PEERQ_FIELDS(engine::GroupPage, a, b)
 PEERQ_FIELDS(engine::ScheduleInfo, a, b)
-PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f)
+PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f, g)
 PEERQ_FIELDS(port::PeerWords, a)
 PEERQ_FIELDS(port::Founding, a, b, c)
 PEERQ_FIELDS(port::Server, a, b, c)
@@ -60,7 +58,7 @@ PEERQ_FIELDS(port::StateOffer, a, b, c, d)
 PEERQ_FIELDS(port::StateWanted, a, b)
 PEERQ_FIELDS(port::StateChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g, h, i, j, k, l)
+PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
 PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
@@ -80,10 +78,23 @@ auto fields_of(auto& pong, port::Pong*) {
   return std::tie(number, now);
 }
 
-/// What is said of the cluster goes alone.
+/// Without the step of a backup, which only one question has.
+auto fields_of(auto& ask, port::Ask*) {
+  auto& [a, b, c, d, e, f, g, h, i, backup] = ask;
+  return std::tie(a, b, c, d, e, f, g, h, i);
+}
+
+/// The status of the cluster and the result of a backup step are sent alone. Times of creation are tested
+/// through the API.
 auto fields_of(auto& answer, port::Answer*) {
-  auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster] = answer;
+  auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster, shards, backup, created] = answer;
   return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
+}
+
+/// Without the placement of a spread queue's parts, which is not transmitted.
+auto fields_of(auto& config, engine::QueueConfig*) {
+  auto& [a, b, c, d, e, f, g, h] = config;
+  return std::tie(a, b, c, d, e, f);
 }
 
 /// Whose directory it is stands elsewhere.
@@ -153,6 +164,17 @@ class Filler {
     value.previous = LogIndex(number() / 2);
     LogIndex index = value.previous;
     for (auto& record : value.records) record.index = index = next(index);
+  }
+  /// The golden frames have neither `is_idle` nor `is_replicated`.
+  void fill(port::Standing& value) {
+    std::apply([&](auto&... field) { (fill(field), ...); }, fields(value));
+    if (full_) value.is_idle = value.is_replicated = false;
+  }
+  /// The golden frames have no access keys.
+  void fill(engine::UserSummary& user) {
+    const auto fill_all = [&](auto&... field) { (fill(field), ...); };
+    fill_all(user.name, user.principal, user.administrator, user.has_password, user.keys, user.rights);
+    if (!full_ && has()) fill(user.access_keys);
   }
   void fill(QueueOptions& value) {
     if (has()) value = unusual_options();
@@ -263,7 +285,7 @@ bool same_value(const port::PeerMessage& a, const port::PeerMessage& b) {
 }
 
 bool same_value(const port::PeerWord& a, const port::PeerWord& b) {
-  return a.shard == b.shard && same_value(a.what, b.what);
+  return a.shard == b.shard && a.sender == b.sender && a.receiver == b.receiver && same_value(a.what, b.what);
 }
 
 template <class T>
@@ -281,7 +303,8 @@ bool same_value(const T& a, const T& b) {
 
 bool same_call(const port::Call& a, const port::Call& b) {
   const auto& [number, shard, timeout_ms, wait_ms, proofs, body, principal, expected_version, repeated,
-               deadline, first_sent_at, in_order] = a;
+               deadline, first_sent_at, in_order, is_first_try] = a;
+  if (is_first_try != b.is_first_try) return false;
   if (deadline != b.deadline || first_sent_at != b.first_sent_at || in_order != b.in_order) return false;
   if (principal != b.principal || expected_version != b.expected_version || repeated != b.repeated)
     return false;

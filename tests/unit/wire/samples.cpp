@@ -541,8 +541,11 @@ struct SameBody {
       return one.peer == other.peer && one.address == other.address && one.votes == other.votes;
     };
     return a.verb == b.verb && a.peer == b.peer && a.address == b.address && a.votes == b.votes &&
-           std::ranges::equal(a.present, b.present, is_same);
+           a.holds_shards == b.holds_shards && std::ranges::equal(a.present, b.present, is_same);
   }
+  bool operator()(const engine::ChangeShards& a, const engine::ChangeShards& b) const { return a == b; }
+  bool operator()(const engine::AddAccessKey& a, const engine::AddAccessKey& b) const { return a == b; }
+  bool operator()(const engine::RemoveAccessKey& a, const engine::RemoveAccessKey& b) const { return a == b; }
   template <class A, class B>
   bool operator()(const A&, const B&) const {
     return false;

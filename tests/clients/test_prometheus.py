@@ -1,0 +1,119 @@
+"""promtool and a real Prometheus against /metrics, and the health checks of a cluster."""
+
+import base64
+import json
+import os
+import pathlib
+import re
+import shutil
+import urllib.parse
+
+import harness
+
+RULES = harness.SOURCE / "docs/prometheus_alerts.yml"
+PASSWORD = "a password: with a colon"
+
+
+def program(name):
+    """Looks where ./run unpacks Prometheus, beside the build tree, and then on the path."""
+    tree = pathlib.Path(os.environ["PEERQ_TEST_BUILD_DIR"]).parents[1]
+    found = shutil.which(name, path=tree.parent / "prometheus/usr/bin") or shutil.which(name)
+    assert found, f"{name} is missing; ./run test --all unpacks it"
+    return found
+
+
+def basic(name, password):
+    return {"Authorization": "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()}
+
+
+class SingleNode(harness.ServerTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.server.add_user("scraper", {"*": "look"}, password=PASSWORD)
+        cls.url = cls.sqs.create_queue(QueueName="orders")["QueueUrl"]
+        for body in "abc":
+            cls.sqs.send_message(QueueUrl=cls.url, MessageBody=body)
+
+    def scrape(self):
+        response = self.server.request("GET", "/metrics", headers=basic(*self.server.key))
+        self.assertEqual(response.status, 200)
+        return response.text
+
+    def test_promtool_accepts_the_metrics(self):
+        text = self.scrape()
+        self.assertIn('peerq_user_sent_bytes_total{user="admin"}', text)
+        done = harness.run([program("promtool"), "check", "metrics"], input=text)
+        self.assertEqual(done.stdout + done.stderr, "")
+
+    def test_promtool_accepts_the_rules_and_their_series_exist(self):
+        harness.run([program("promtool"), "check", "rules", RULES])
+        served = set(re.findall(r"^peerq_\w+", self.scrape(), re.MULTILINE))
+        self.assertEqual(set(re.findall(r"peerq_\w+", RULES.read_text())) - served, set())
+
+    def test_the_manual_lists_every_series(self):
+        manual = (harness.SOURCE / "docs/monitoring.md").read_text()
+        names = re.findall(r"^# TYPE peerq_(\w+)", self.scrape(), re.MULTILINE)
+        self.assertGreater(len(names), 30)
+        self.assertEqual([name for name in names if f"`{name}`" not in manual], [])
+
+    def test_prometheus_scrapes_and_evaluates_the_rules(self):
+        configuration = self.server.directory / "prometheus.yml"
+        configuration.write_text(json.dumps({
+            "global": {"scrape_interval": "2s", "evaluation_interval": "1s"},
+            "rule_files": [str(RULES)],
+            "scrape_configs": [{
+                "job_name": "peerq",
+                "basic_auth": {"username": "scraper", "password": PASSWORD},
+                "static_configs": [{"targets": [urllib.parse.urlsplit(self.server.endpoint).netloc]}],
+            }],
+        }))
+        prometheus = self.server.spawn("prometheus", [
+            program("prometheus"), f"--config.file={configuration}", "--web.listen-address=127.0.0.1:0",
+            f"--storage.tsdb.path={self.server.directory}/series"])
+        self.addCleanup(prometheus.kill)
+        prometheus.wait_for_output("ready to receive web requests")
+        listening = re.compile(r'"Listening on".* address=(127\.0\.0\.1:\d+)')
+        address = harness.wait_until(lambda: listening.search(prometheus.output()), "its port")[1]
+
+        def ask(path):
+            return self.server.request("GET", "/api/v1/" + path, endpoint=f"http://{address}").json()["data"]
+
+        def values(query):
+            return [one["value"][1] for one in ask("query?query=" + urllib.parse.quote(query))["result"]]
+
+        def rule_healths():
+            return {rule["health"] for group in ask("rules")["groups"] for rule in group["rules"]}
+
+        depth = 'sum by (queue) (max by (queue, partition) (peerq_queue_messages{state="ready"}))'
+        harness.wait_until(lambda: values(depth) == ["3"], "the depth")
+        self.sqs.send_message(QueueUrl=self.url, MessageBody="d")
+        harness.wait_until(lambda: values(depth) == ["4"], "the new depth")
+        harness.wait_until(lambda: values("peerq_send_duration_seconds_count") == ["4"], "the sends")
+        harness.wait_until(lambda: rule_healths() == {"ok"}, "the evaluation of all rules")
+
+
+class Cluster(harness.ServerTest):
+    peers = 3
+
+    def test_a_peer_without_a_quorum_is_alive_and_has_metrics_but_is_not_ready(self):
+        def get(path):
+            return self.server.request("GET", path, headers=basic(*self.server.key))
+
+        url = self.sqs.create_queue(QueueName="orders")["QueueUrl"]
+        self.sqs.send_message(QueueUrl=url, MessageBody="one")
+        sent = 'peerq_queue_sent_total{queue="orders",partition="0"} 1\n'
+        harness.wait_until(lambda: get("/readyz").status == 200 and sent in get("/metrics").text, "readiness")
+        for peer in self.server.peers[1:]:
+            peer.kill()
+        harness.wait_until(lambda: "no quorum" in get("/readyz").text, "the loss of the quorum")
+        harness.wait_until(lambda: 'shard_has_leader{shard="data"} 0' in get("/metrics").text, "no leader")
+        self.assertEqual((get("/readyz").status, get("/healthz").status), (503, 200))
+        self.assertIn(sent, get("/metrics").text)
+        self.assertIn("peerq_ready 0\n", get("/metrics").text)
+        self.server.peers[1].start()
+        harness.wait_until(lambda: get("/readyz").status == 200, "the return of the quorum")
+
+
+if __name__ == "__main__":
+    harness.main()

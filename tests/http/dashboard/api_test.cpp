@@ -1,0 +1,263 @@
+// The dashboard's files and JSON API, through a real server.
+
+#include <catch2/catch_test_macros.hpp>
+#include <map>
+#include <nlohmann/json.hpp>
+
+#include "http/dashboard/sessions.hpp"
+#include "http/support/served_node.hpp"
+
+namespace peerq::test::dashboard_api {
+namespace {
+
+using Json = nlohmann::json;
+using Arguments = std::map<std::string, std::string>;
+using http::dashboard::LoginThrottle;
+using http::dashboard::Sessions;
+
+/// Makes calls as the dashboard's script does, and keeps the cookie.
+struct Browser {
+  HttpReply post(const std::string& name, const Arguments& arguments = {}, HttpHeaders headers = {}) const {
+    headers.emplace_back("X-Peerq-Dashboard", "1");
+    if (!cookie.empty()) headers.emplace_back("Cookie", "other=1; " + cookie);
+    return served.post("/ui/api/" + name, Json(arguments).dump(), std::move(headers));
+  }
+
+  Json call(const std::string& name, const Arguments& arguments = {}) const {
+    const HttpReply reply = post(name, arguments);
+    INFO(name << ": " << reply.body);
+    REQUIRE(reply.status == 200);
+    return Json::parse(reply.body);
+  }
+
+  HttpReply log_in(const std::string& password = "secret", HttpHeaders headers = {}) {
+    HttpReply reply = post("login", {{"user", "ann"}, {"password", password}}, std::move(headers));
+    const std::string set = reply.header("set-cookie");
+    if (!set.empty()) cookie = set.substr(0, set.find(';'));
+    return reply;
+  }
+
+  const ServedNode& served;
+  std::string cookie = {};
+};
+
+bool mentions(const std::string& text, std::string_view part) { return text.find(part) != std::string::npos; }
+
+TEST_CASE("dashboard: its files are served with security headers") {
+  const ServedNode served;
+  CHECK(served.get("/ui").header("location") == "/ui/");
+  CHECK(served.get("/ui/").body.starts_with("<!doctype html>"));
+  CHECK(served.get("/ui/app.js").header("content-type").starts_with("text/javascript"));
+  CHECK(served.get("/ui/missing.js").status == 404);
+  CHECK(served.get("/ui/api/purge").status == 405);
+  for (const char* path : {"/ui/", "/ui/missing.js", "/ui/api/queues"}) {
+    const HttpReply reply = served.get(path);
+    CHECK(mentions(reply.header("content-security-policy"), "default-src 'none'; script-src 'self';"));
+    CHECK(mentions(reply.header("content-security-policy"), "frame-ancestors 'none'"));
+    CHECK(reply.header("x-content-type-options") == "nosniff");
+    CHECK(reply.header("cache-control") == "no-store");
+  }
+}
+
+TEST_CASE("dashboard: a session lasts from login until logout or the removal of its user") {
+  ServedNode served;
+  served.node.add_user("ann", {.password = "secret"}).value();
+  Browser browser{served};
+  CHECK(browser.call("session")["user"].is_null());
+  CHECK(browser.post("queues").status == 401);
+  CHECK(browser.log_in("wrong").status == 401);
+  CHECK(browser.cookie.empty());
+
+  const std::string set = browser.log_in().header("set-cookie");
+  CHECK(set.starts_with("peerq_session_" + std::to_string(served.port()) + "="));
+  CHECK(set.ends_with("; HttpOnly; SameSite=Strict"));
+  CHECK(browser.call("session")["user"] == "ann");
+  CHECK(browser.post("queues").status == 200);
+  browser.call("logout");
+  CHECK(browser.post("queues").status == 401);
+
+  const HttpReply proxied = browser.log_in("secret", {{"Origin", "https://" + served.host()}});
+  CHECK(proxied.header("set-cookie").ends_with("; Secure"));
+  CHECK(browser.post("queues").status == 200);
+  served.node.remove_user("ann").value();
+  served.node.add_user("ann", {.password = "secret"}).value();
+  CHECK(browser.post("queues").status == 401);
+}
+
+TEST_CASE("dashboard: repeated wrong passwords are throttled") {
+  ServedNode served;
+  served.node.add_user("ann", {.password = "secret"}).value();
+  Browser browser{served};
+  // On a slow machine the window may end in between, so the exact limit is tested with a given time below.
+  unsigned status = 401;
+  for (int attempt = 0; attempt < 100 && status == 401; ++attempt) status = browser.log_in("wrong").status;
+  CHECK(status == 429);
+}
+
+TEST_CASE("dashboard: the throttle counts the failures of each address in a window") {
+  LoginThrottle throttle;
+  const http::dashboard::Instant start;
+  for (std::size_t i = 0; i < LoginThrottle::attempts_max; ++i) CHECK(throttle.admit("a", start));
+  CHECK_FALSE(throttle.admit("a", start));
+  CHECK(throttle.admit("b", start));
+  throttle.refund("a");
+  CHECK(throttle.admit("a", start));
+  CHECK_FALSE(throttle.admit("a", start + LoginThrottle::window - std::chrono::seconds(1)));
+  CHECK(throttle.admit("a", start + LoginThrottle::window));
+}
+
+TEST_CASE("dashboard: sessions expire and are bounded") {
+  Sessions sessions;
+  const http::dashboard::Instant start;
+  const std::string other = sessions.open(2, start).value();
+  const std::string first = sessions.open(1, start).value();
+  const auto later = start + std::chrono::seconds(1);
+
+  SECTION("when idle") { CHECK_FALSE(sessions.use(first, start + Sessions::idle_limit)); }
+  SECTION("however busy") {
+    for (auto now = start; now < start + Sessions::lifetime; now += std::chrono::minutes(30))
+      CHECK(sessions.use(first, now) == 1U);
+    CHECK_FALSE(sessions.use(first, start + Sessions::lifetime));
+  }
+  SECTION("for each user") {
+    for (std::size_t i = 1; i < Sessions::per_user_max; ++i) sessions.open(1, later).value();
+    CHECK(sessions.use(first, start));
+    sessions.open(1, later).value();
+    CHECK_FALSE(sessions.use(first, later));
+    CHECK(sessions.use(other, later));
+  }
+  SECTION("in total") {
+    for (std::size_t i = 2; i < Sessions::total_max; ++i) sessions.open(10 + i, later).value();
+    CHECK(sessions.use(first, start));
+    CHECK(sessions.use(other, later));
+    sessions.open(3, later).value();
+    CHECK_FALSE(sessions.use(first, later));
+    CHECK(sessions.use(other, later));
+  }
+}
+
+TEST_CASE("dashboard: a user's rights apply to every call") {
+  ServedNode served;
+  for (const char* name : {"hidden", "orders", "outbox"})
+    served.node.create_queue(name).value().send("one").value();
+  served.node.add_user("ann", {.password = "secret"}).value();
+  served.node.grant("ann", "orders", Right::look).value();
+  served.node.grant("ann", "outbox", Right::send).value();
+  Browser browser{served};
+  browser.log_in();
+
+  Json rows = browser.call("queues")["queues"];
+  REQUIRE(rows.size() == 2);
+  CHECK(rows[0]["statistics"]["ready"] == "1");
+  CHECK(rows[0]["may_manage"] == false);
+  CHECK_FALSE(rows[1].contains("statistics"));
+  CHECK_FALSE(browser.call("statistics", {{"names", "hidden"}})["queues"][0].contains("statistics"));
+  CHECK(browser.post("queue", {{"queue", "hidden"}}).status == 403);
+  CHECK(browser.post("messages", {{"queue", "outbox"}}).status == 403);
+  CHECK(browser.post("cluster").status == 403);
+  const Arguments orders{{"queue", "orders"}, {"confirm", "orders"}};
+  for (const char* change : {"pause", "resume", "purge", "redrive", "stop_redrive"})
+    CHECK(browser.post(change, orders).status == 403);
+
+  served.node.grant("ann", "orders", Right::manage).value();
+  CHECK(browser.post("purge", {{"queue", "orders"}}).status == 400);
+  CHECK(browser.call("purge", orders)["purged"] == "1");
+}
+
+TEST_CASE("dashboard: requests from other sites are refused, also without a login") {
+  ServedNode served({.insecure = true, .public_url = "https://queues.example"});
+  const Queue queue = served.node.create_queue("orders").value();
+  const Browser browser{served};
+  const Arguments orders{{"queue", "orders"}};
+  const HttpHeaders foreign{
+      {"Origin", "http://other.example"}, {"Origin", "http://127.0.0.1:1"}, {"Origin", "null"},
+      {"Sec-Fetch-Site", "cross-site"},   {"Sec-Fetch-Site", "same-site"},  {"Host", "rebound.example"}};
+  for (const std::string name : {"pause", "login", "logout", "queues"}) {
+    CHECK(served.post("/ui/api/" + name, Json(orders).dump()).status == 403);
+    for (const auto& header : foreign) CHECK(browser.post(name, orders, {header}).status == 403);
+  }
+  CHECK_FALSE(queue.statistics().value().paused);
+
+  CHECK(browser.post("queues", {}, {{"Origin", "https://queues.example"}}).status == 200);
+  CHECK(browser.post("pause", orders, {{"Origin", served.url()}, {"Sec-Fetch-Site", "same-origin"}}).status ==
+        200);
+  CHECK(queue.statistics().value().paused);
+}
+
+TEST_CASE("dashboard: malformed calls are refused") {
+  ServedNode served({.insecure = true});
+  served.node.create_queue("orders").value();
+  const Browser browser{served};
+  for (const char* body : {"", "[]", "{", R"({"queue":1})", R"({"queue":["orders"]})"})
+    CHECK(served.post("/ui/api/queue", body, {{"X-Peerq-Dashboard", "1"}}).status == 400);
+  CHECK(browser.post("unknown").status == 400);
+  CHECK(browser.post("queues", {{"prefix", std::string(9'000, 'a')}}).status == 400);
+  CHECK(browser.post("queue", {{"queue", "missing"}}).status == 404);
+  CHECK(browser.post("messages", {{"queue", "orders"}, {"after", "-1"}}).status == 400);
+  CHECK(browser.post("messages", {{"queue", "orders"}, {"state", "lost"}}).status == 400);
+  CHECK(browser.post("message", {{"queue", "orders"}, {"id", "7"}}).status == 400);
+  CHECK(browser.post("redrive", {{"queue", "orders"}, {"rate", "4294967296"}}).status == 400);
+}
+
+TEST_CASE("dashboard: queues and messages come in pages") {
+  ServedNode served({.insecure = true});
+  for (int i = 100; i <= 150; ++i) served.node.create_queue("q" + std::to_string(i)).value();
+  const Browser browser{served};
+  Json first = browser.call("queues");
+  CHECK(first["queues"].size() == 50);
+  Json second = browser.call("queues", {{"after", first["next"].get<std::string>()}});
+  CHECK(second["queues"][0]["name"] == "q150");
+  CHECK(second["next"].is_null());
+  CHECK(browser.call("queues", {{"prefix", "q12"}})["queues"].size() == 10);
+
+  served.node.open_queue("q100").value().send(std::vector<Message>(26, {.body = "one"})).value();
+  first = browser.call("messages", {{"queue", "q100"}});
+  CHECK(first["messages"].size() == 25);
+  second = browser.call("messages", {{"queue", "q100"}, {"after", first["next"].get<std::string>()}});
+  CHECK(second["messages"].size() == 1);
+}
+
+TEST_CASE("dashboard: bodies are truncated or shown as hex, and receipts are withheld") {
+  ServedNode served({.insecure = true});
+  const Queue queue =
+      served.node.create_queue("orders", {.visibility_timeout = std::chrono::hours(1)}).value();
+  const Browser browser{served};
+  const auto shown = [&](const std::string& body) {
+    return browser.call("message", {{"queue", "orders"}, {"id", to_string(queue.send(body).value().id)}});
+  };
+  const std::string id = shown("leased")["id"].get<std::string>();
+  const auto leased = queue.receive().value();
+  REQUIRE(leased.size() == 1);
+  Json message = browser.call("message", {{"queue", "orders"}, {"id", id}});
+  CHECK(message["holds"][0]["kind"] == "in_flight");
+  CHECK_FALSE(mentions(message.dump(), leased[0].receipt()));
+
+  CHECK(shown("\xff\x01")["body"]["hex"] == "ff01");
+  CHECK(shown("\xed\xa0\x80")["body"]["hex"] == "eda080");
+  CHECK(shown("a\xc3")["body"]["hex"] == "61c3");
+  const std::string head(65'535, 'a');
+  CHECK(shown(head + "a")["body"]["truncated"] == false);
+  Json cut = shown(head + "\xe2\x82\xac")["body"];
+  CHECK(cut["truncated"] == true);
+  CHECK(cut["text"].get<std::string>().size() == head.size());
+}
+
+TEST_CASE("dashboard: dead letters show their reasons and can be redriven") {
+  ServedNode served({.insecure = true});
+  const Queue queue = served.node.create_queue("orders", {.dead_letter_queue = "failed"}).value();
+  queue.send("one").value();
+  queue.reject(queue.receive().value(), "no stock").value();
+  const Browser browser{served};
+  const Arguments failed{{"queue", "failed"}};
+  CHECK(browser.call("dead_letter_queues")["sources"].dump() == R"({"failed":["orders"]})");
+  Json letter = browser.call("messages", failed)["messages"][0];
+  CHECK(letter["cause"] == "rejected");
+  CHECK(letter["reason"]["text"] == "no stock");
+
+  browser.call("redrive", failed);
+  REQUIRE(queue.receive({.wait = std::chrono::minutes(2)}).value().size() == 1);
+  CHECK(browser.call("queue", failed)["redrive"]["moved"] == "1");
+}
+
+}  // namespace
+}  // namespace peerq::test::dashboard_api

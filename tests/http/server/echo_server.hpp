@@ -1,0 +1,120 @@
+#pragma once
+// A web server on a loopback port with a handler that the tests control.
+
+#include <atomic>
+#include <chrono>
+#include <memory>
+#include <mutex>
+#include <stdexcept>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "http/server/web_server.hpp"
+#include "http/support/served_node.hpp"
+
+namespace peerq::test {
+
+/// Waits up to two minutes for the condition.
+template <class Condition>
+bool comes_true(Condition condition) {
+  const auto give_up = std::chrono::steady_clock::now() + std::chrono::minutes(2);
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > give_up) return false;
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  }
+  return true;
+}
+
+class RecordedLog final : public Observer {
+ public:
+  void log(LogLevel, std::string_view line) noexcept override {
+    const std::lock_guard lock(mutex_);
+    text_.append(line).append("\n");
+  }
+  bool has(std::string_view part) {
+    const std::lock_guard lock(mutex_);
+    return text_.find(part) != std::string::npos;
+  }
+
+ private:
+  std::mutex mutex_;
+  std::string text_;
+};
+
+/// Answers with "METHOD PATH QUERY BODY", and with the request's headers behind "x-". It throws for /throw,
+/// and leaves /hold to the test.
+class EchoServer final : http::Handler {
+ public:
+  struct Held {
+    std::stop_token stop;
+    http::Respond respond;
+  };
+
+  /// No timeout ends a test's connection unless the test sets one.
+  static HttpOptions patient(HttpOptions options = {}) {
+    options.client_timeout = options.idle_timeout = std::chrono::hours(1);
+    return options;
+  }
+
+  explicit EchoServer(const HttpOptions& options = patient(), const http::server::SizeLimits& limits = {}) {
+    const char* const address = options.tls.key_file.empty() ? "http://127.0.0.1:0" : "https://127.0.0.1:0";
+    server = http::WebServer::start({address}, options, *this, log, limits).value();
+  }
+  ~EchoServer() override {
+    {
+      const std::lock_guard lock(mutex_);
+      held_.clear();
+    }
+    server->close();
+  }
+
+  HttpClient connect(const HttpClientTls& tls = {}) const {
+    return HttpClient(http_port(server->addresses().front()), tls);
+  }
+
+  HttpReply exchange(std::string_view bytes) const {
+    HttpClient client = connect();
+    return client.send_bytes(bytes) ? client.receive() : HttpReply();
+  }
+
+  /// Waits for a request to /hold.
+  Held take_held() {
+    Held taken;
+    const bool has_arrived = comes_true([&] {
+      const std::lock_guard lock(mutex_);
+      if (held_.empty()) return false;
+      taken = std::move(held_.back());
+      held_.pop_back();
+      return true;
+    });
+    if (!has_arrived) throw std::runtime_error("no request to /hold arrived");
+    return taken;
+  }
+
+  const std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
+  std::unique_ptr<http::WebServer> server;
+
+ private:
+  void handle(http::Request request, http::Respond respond) override {
+    if (request.path == "/throw") throw std::runtime_error("thrown by the test");
+    if (request.path == "/hold") {
+      const std::lock_guard lock(mutex_);
+      held_.push_back({request.stop, std::move(respond)});
+      return;
+    }
+    http::Response response{.body = request.method + " " + request.path + " " + request.query + " " +
+                                    request.body};
+    for (const auto& [name, value] : request.headers) response.headers.emplace_back("x-" + name, value);
+    response.headers.emplace_back("client", request.client_address +
+                                                (request.from_loopback ? " loopback" : "") +
+                                                (request.encrypted ? " encrypted" : ""));
+    respond(std::move(response));
+  }
+
+  std::mutex mutex_;
+  std::vector<Held> held_;
+};
+
+}  // namespace peerq::test

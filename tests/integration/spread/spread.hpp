@@ -1,0 +1,77 @@
+#pragma once
+// What the tests of spread queues share.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "integration/support/eventually.hpp"
+#include "peerq/queue_service.hpp"
+
+namespace peerq::test {
+
+inline QueueOptions spread_over(std::uint32_t partitions, QueueOptions options = {}) {
+  options.placement = QueuePlacement::spread;
+  options.partitions = partitions;
+  return options;
+}
+
+inline QueueOptions spread_fifo(std::uint32_t partitions, QueueOptions options = {}) {
+  options.type = QueueType::fifo;
+  options.deduplication_scope = DeduplicationScope::group;
+  return spread_over(partitions, options);
+}
+
+/// Receives and deletes until a receive is empty. Returns the bodies in the order of their delivery.
+inline std::vector<std::string> drain_bodies(const Queue& queue) {
+  std::vector<std::string> bodies;
+  for (auto got = queue.receive({.max_messages = 100}).value(); !got.empty();
+       got = queue.receive({.max_messages = 100}).value()) {
+    for (const Delivery& delivery : got) bodies.emplace_back(delivery.body());
+    const auto erased = queue.erase(got).value();
+    REQUIRE(std::ranges::all_of(erased, [](const auto& one) { return one.has_value(); }));
+  }
+  return bodies;
+}
+
+/// "0" to `count - 1`, each in the group of that name.
+inline std::vector<Message> one_per_group(int count) {
+  std::vector<Message> messages;
+  for (int i = 0; i < count; ++i) messages.push_back({std::to_string(i), {.group_id = std::to_string(i)}});
+  return messages;
+}
+
+/// Sends the batch, all of which must be stored.
+inline std::vector<MessageId> send_all(const Queue& queue, const std::vector<Message>& messages) {
+  std::vector<MessageId> ids;
+  const auto results = queue.send(messages).value();
+  for (const auto& sent : results) ids.push_back(sent.value().id);
+  return ids;
+}
+
+/// The incarnation in a message's id is that of its part.
+inline std::size_t parts_among(const std::vector<MessageId>& ids) {
+  std::set<QueueId> parts;
+  for (const MessageId& id : ids) parts.insert(id.incarnation);
+  return parts.size();
+}
+
+inline std::ptrdiff_t replicas_on(const ClusterStatus& status, std::uint64_t peer) {
+  return std::ranges::count_if(status.shards, [peer](const ShardSummary& shard) {
+    return std::ranges::count(shard.replicas, peer, &ReplicaSummary::peer) != 0;
+  });
+}
+
+/// As `eventually`, for what takes several rounds of the planner.
+template <class Condition>
+bool in_the_end(Condition condition) {
+  for (int i = 0; i < 9; ++i) {
+    if (eventually(condition)) return true;
+  }
+  return false;
+}
+
+}  // namespace peerq::test

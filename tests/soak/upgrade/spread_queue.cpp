@@ -1,0 +1,67 @@
+#include "spread_queue.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+#include "stage.hpp"
+
+namespace peerq::upgrade {
+
+namespace {
+
+constexpr const char* spread_queue = "spread";
+constexpr std::size_t spread_groups = 16;
+constexpr std::size_t numbers_per_group = 20;
+
+Result<Queue> create_spread_queue(Client& client) {
+  return client.create_queue(spread_queue, {.type = QueueType::fifo,
+                                            .partitions = 4,
+                                            .deduplication_scope = DeduplicationScope::group,
+                                            .placement = QueuePlacement::spread});
+}
+
+void expect(const char* call, const Error& error, errc expected) {
+  if (error == expected) return;
+  throw std::runtime_error(
+      fmt::format("with an old peer, {} got {} instead of {}", call, error.text(), name_of(expected)));
+}
+
+}  // namespace
+
+void check_that_spread_is_refused(Client client) {
+  expect("create_queue", create_spread_queue(client).error(), errc::not_supported);
+  expect("configure_shards", client.configure_shards({.spread_by_default = true}).error(),
+         errc::not_supported);
+  expect("open_queue", client.open_queue(spread_queue).error(), errc::queue_not_found);
+}
+
+void fill_spread_queue(Client client) {
+  wait_until("a spread queue can be created", [&] { return create_spread_queue(client).has_value(); });
+  if (client.cluster_status().value().shards.size() < 2)
+    throw std::runtime_error("the spread queue is not on several shards");
+  const Queue queue = client.open_queue(spread_queue).value();
+  for (std::size_t number = 0; number < spread_groups * numbers_per_group; ++number)
+    queue.send(std::to_string(number), {.group_id = std::to_string(number % spread_groups)}).value();
+}
+
+void check_spread_queue(Client client) {
+  const Queue queue = client.open_queue(spread_queue).value();
+  std::array<std::size_t, spread_groups> delivered{};
+  for (std::vector<Delivery> batch;
+       !(batch = queue.receive_and_delete({.max_messages = 100}).value()).empty();) {
+    for (const Delivery& delivery : batch) {
+      const std::size_t number = std::stoul(std::string(delivery.body()));
+      if (number / spread_groups != delivered.at(number % spread_groups)++)
+        throw std::runtime_error(fmt::format("the spread queue delivered {} out of order", number));
+    }
+  }
+  if (std::ranges::count(delivered, numbers_per_group) != std::ssize(delivered))
+    throw std::runtime_error("the spread queue has lost messages");
+}
+
+}  // namespace peerq::upgrade

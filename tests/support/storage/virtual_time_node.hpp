@@ -1,0 +1,30 @@
+#pragma once
+// A node on a real directory that runs in a simulation's virtual time, so that a test can let minutes pass.
+
+#include <memory>
+#include <utility>
+
+#include "api/open/node_dependencies.hpp"
+#include "peerq/testkit/simulation.hpp"
+#include "storage/disk/system_file_system.hpp"
+#include "storage/open_store.hpp"
+
+namespace peerq::test {
+
+/// The simulation has only this node.
+inline Result<Node> open_in_virtual_time(testkit::Simulation& simulation, port::StoreOptions options,
+                                         std::shared_ptr<storage::DiskShare> share = nullptr) {
+  const auto files = std::make_shared<storage::SystemFileSystem>();
+  options.initial_configuration = detail::initial_configuration();
+  auto store =
+      storage::open_store(options, *files, *simulation.entropy(), *simulation.observer(), std::move(share));
+  if (!store) return std::move(store).error();
+  return detail::assemble({.clock = simulation.clock(),
+                           .executor = simulation.executor(),
+                           .observer = simulation.observer(),
+                           .entropy = simulation.entropy(),
+                           .store = std::move(*store),
+                           .keep_alive = files});
+}
+
+}  // namespace peerq::test

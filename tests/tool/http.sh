@@ -1,0 +1,58 @@
+#!/bin/sh
+# Tests peerq serve --http. Usage: http.sh PEERQ STEP
+# steps: alone configuration refusals
+. "$(dirname "$0")/common.sh"
+
+# start PATTERN ARGUMENT...: runs peerq serve until it has printed the pattern.
+start() {
+  pattern=$1
+  shift
+  : >served
+  "$tool" serve "$@" >served 2>log &
+  server=$!
+  soon 0 "$pattern" cat served
+}
+
+# get PATH: prints the response of the server's http:// address.
+get() {
+  python3 -c 'import http.client, sys
+connection = http.client.HTTPConnection("127.0.0.1", int(sys.argv[1]))
+connection.request("GET", sys.argv[2])
+print(connection.getresponse().read().decode())' "$(sed -n 's|^listening on http://.*:||p' served)" "$1"
+}
+
+alone() {
+  ulimit -S -n 256
+  start '^listening on http://127.0.0.1:[1-9]' data --http http://127.0.0.1:0 --insecure
+  expect 0 "^Max open files  *$(ulimit -H -n) " cat "/proc/$server/limits"
+  expect 0 '/orders</QueueUrl>' get '/?Action=CreateQueue&QueueName=orders'
+  stop TERM
+  expect 0 ' stopped$' cat log
+  expect 0 orders "$tool" --dir data queue list
+}
+
+configuration() {
+  certify
+  printf '%s\n' 'dir = data' 'http = http://127.0.0.1:0' 'http = https://127.0.0.1:0' 'insecure = yes' \
+    'cert-file = certificate' 'cert-key-file = key' 'http-public-url = https://queues.invalid/' >conf
+  start '^listening on https://127.0.0.1:[1-9]' --config conf
+  expect 0 '>https://queues.invalid/[0-9]*/orders<' get '/?Action=CreateQueue&QueueName=orders'
+  stop TERM
+  ! grep 'certificate options' log || fail "https:// uses the certificate"
+}
+
+refusals() {
+  refused() {
+    text=$1
+    shift
+    expect 2 "$text" "$tool" serve data --log-level error "$@"
+  }
+  expect 4 'config_insecure.*--plain-http' "$tool" serve data --log-level error --http http://0.0.0.0:0
+  refused 'set --cert-file and --cert-key-file' --http https://127.0.0.1:0
+  refused 'write http://host:port' --http 127.0.0.1:0
+  refused '--http-public-url must be' --http http://127.0.0.1:0 --http-public-url queues
+  refused 'add --http' --listen "shm://$work/a" --plain-http
+  refused '--listen is required' --http http://127.0.0.1:0 --peer "shm://$work/a"
+}
+
+"$step"

@@ -1,0 +1,212 @@
+#!/bin/sh
+# Tests the commands for spread queues and their shards. Usage: shards.sh PEERQ STEP
+# steps: placement settings single_node inspection moves leaderless shard_backup shard_export fifo_export
+. "$(dirname "$0")/common.sh"
+
+placement() {
+  serve "shm://$work/socket"
+  for _ in 1 2; do
+    expect 0 'created wide' "$tool" queue create wide --placement spread --partitions 2
+    expect 0 'created plain' "$tool" queue create plain --placement shared
+    expect 0 'created near_plain' "$tool" queue create near_plain --beside plain
+  done
+  expect 0 'created near' "$tool" queue create near --beside wide --partitions 2
+  expect 0 'created cache' "$tool" queue create cache --durability memory
+  expect 0 '^placement  *spread$' "$tool" queue show wide
+  expect 0 '"placement":"spread"' "$tool" --json queue show near
+  expect 0 '"placement":"shared"' "$tool" --json queue show near_plain
+  expect 0 '"placement":null' "$tool" --json queue show cache
+
+  expect 2 '--placement.*shared.*spread' "$tool" queue create other --placement unset
+  expect 2 '--beside needs the name of a queue' "$tool" queue create other --beside ''
+  expect 2 'does not exist' "$tool" queue create other --beside nothing
+  expect 2 '--placement is fixed when a queue is created' "$tool" queue update plain --placement spread
+  expect 2 '--beside is fixed when a queue is created' "$tool" queue update plain --beside wide
+  expect 1 'plain exists with --placement shared' "$tool" queue create plain --placement spread
+  expect 1 'wide exists with --placement spread' "$tool" queue create wide --placement shared --partitions 2
+  expect 1 'plain exists, and --beside' "$tool" queue create plain --beside wide
+  expect 1 'wide exists, and --beside' "$tool" queue create wide --beside plain --partitions 2
+  expect 0 'updated wide' "$tool" queue update wide --max-receives 3
+  expect 0 '"placement":"spread"' "$tool" --json queue show wide
+}
+
+settings() {
+  serve "shm://$work/socket"
+  expect 0 '^{"spread_by_default":false,"replicas":3,"replicas_per_peer":6}$' "$tool" --json cluster shards
+  expect 0 '^replicas  *5$' "$tool" cluster shards --replicas 5
+  expect 0 '^replicas_per_peer  *64$' "$tool" cluster shards --replicas-per-peer 64
+  expect 0 '^spread_by_default  *true$' "$tool" cluster shards --spread-by-default true
+  expect 2 '--replicas.*3.*5' "$tool" cluster shards --replicas 4
+  for count in 0 65; do
+    expect 2 '--replicas-per-peer.*64' "$tool" cluster shards --replicas-per-peer $count
+  done
+  expect 2 '--spread-by-default.*true' "$tool" cluster shards --spread-by-default maybe
+  expect 0 '^{"spread_by_default":true,"replicas":5,"replicas_per_peer":64}$' "$tool" --json cluster shards
+  expect 0 'created jobs' "$tool" queue create jobs
+  expect 0 '"placement":"spread"' "$tool" --json queue show jobs
+  expect 0 '"spread_by_default":false,"replicas":5' "$tool" --json cluster shards --spread-by-default false
+}
+
+single_node() {
+  serve "shm://$work/socket"
+  [ "$("$tool" cluster status)" = 'this node is not part of a cluster' ] || fail "more output without shards"
+  expect 0 '^{"peers":0,"shard_options":{.*},"shards":\[\]}$' "$tool" --json cluster status
+  expect 0 'created jobs' "$tool" queue create jobs --placement spread --partitions 2
+  id=$("$tool" cluster id data)
+  expect 0 "^5  *$id  *\(active\|idle\)  *1  *[0-9]* [KM]iB  *[0-9]*  *$id\$" "$tool" cluster status
+  expect 0 '^replicas_per_peer  *6$' "$tool" cluster status
+  stop TERM
+  unset PEERQ_SERVER
+  expect 0 "\"shards\":\[{\"shard\":4,\"leader\":$id,\"queues\":1,.*\"move\":null" \
+    "$tool" --dir data --json cluster status
+}
+
+inspection() {
+  serve "shm://$work/socket"
+  expect 0 'created jobs' "$tool" queue create jobs --placement spread --partitions 2
+  for group in a b c d e f; do expect 0 'sent 1' "$tool" send jobs x --group $group; done
+  stop TERM
+  expect 0 '^data-5 ' "$tool" inspect data --check
+  expect 0 '^jobs  *false  *6 .* 2 of 2$' "$tool" inspect data
+  expect 0 '"ready":6,.*"parts":2,"parts_counted":2}' "$tool" --json inspect data
+  rm data/shards/4-1/state/data.mdb
+  expect 1 '^file  *shards/4-1/state/data.mdb$' "$tool" inspect data
+  rm -r data/shards/4-1
+  expect 1 '"file":"shards/4-1","offset":0,"what":"the replica is missing"' "$tool" --json inspect data
+}
+
+# join NAME: starts a peer that joins the cluster of a. `stop_peer` ends it.
+join() {
+  "$tool" serve "$1.data" --listen "shm://$work/$1" --peer "shm://$work/a" >/dev/null 2>>"$1.log" &
+  eval "pid_$1=$!"
+  other="$other $!"
+}
+
+# Three peers with the spread queue `jobs` on four shards.
+three_peers_with_shards() {
+  three_peers
+  expect 0 'replicas_per_peer  *4' at a cluster shards --replicas-per-peer 4
+  expect 0 'created jobs' at a queue create jobs --placement spread --partitions 4
+  soon 0 '/c  *voter .* ok  *4  *[0-4]$' at b cluster status
+}
+
+moves() {
+  three_peers_with_shards
+  expect 2 '--holds-shards requires --learner' at a cluster add "shm://$work/d" --holds-shards
+  expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards
+  join d
+  soon 0 'shard [4-7] is moving from peer [0-9]* to peer [0-9]' at a cluster status
+  soon 0 '/d  *learner .* ok  *[1-4]  *[0-4]$' at a cluster status
+  expect 0 'drain' at a cluster drain "shm://$work/b"
+  soon 0 '"move":"moving from peer [0-9]* to peer [0-9][^]]*"state":"joining"' at a --json cluster status
+  expect 0 'drain' at a cluster drain "shm://$work/b" --wait 60s
+  expect 0 '/b","role":"voter","state":"drained",.*"leaders":0,' at a --json cluster status
+  for name in a b c d; do stop_peer KILL $name; done
+}
+
+# The shard is on a and on two learners, so that it can lose its majority while the cluster keeps its own.
+leaderless() {
+  options="--peer shm://$work/a"
+  serve "shm://$work/a"
+  for name in b c; do
+    soon 0 'add' at a cluster add "shm://$work/$name" --learner --holds-shards
+    join $name
+    expect 0 'add' at a cluster add "shm://$work/$name" --learner --holds-shards --wait 60s
+  done
+  expect 0 'created jobs' at a queue create jobs --placement spread
+  soon 0 '"move":null,"replicas":\[\({[^}]*"health":"ok"},*\)\{3\}\]' at a --json cluster status
+  stop_peer KILL c
+  soon 0 '^4 .*(unreachable' at a cluster status
+  stop_peer KILL b
+  soon 3 'no quorum: shard 4 has no leader' at a cluster status
+  expect 3 '"has_quorum":true,.*"shard":4,"leader":null' at a --json cluster status
+  expect 3 'shard 4 has no leader' at a health
+  expect 3 'not done yet: shard 4 has no leader' at a cluster promote "shm://$work/a" --wait 300ms
+  join b
+  soon 0 '/a  *true' at a health
+  stop_peer KILL b
+  stop KILL
+}
+
+shard_backup() {
+  three_peers_with_shards
+  for group in a b c d e f; do expect 0 'sent 1' at a send jobs $group --group $group; done
+  expect 1 'has spread shards and is in use; .*--output' "$tool" backup a.disk/data copy
+  expect 2 '--output needs a server' "$tool" backup --output copy
+  expect 2 'takes no data directory' at b backup a.disk/data --output copy
+  expect 2 '--dir cannot be used with --output' "$tool" --dir a.disk/data backup --output copy
+  [ ! -e copy ] || fail "a refused backup was made"
+  expect 0 '^backup  *copy$' at b backup --output copy
+  [ ! -s errors ] || fail "a complete backup has a warning: $(cat errors)"
+  for name in a b; do expect 0 'created' at $name queue create cache_$name --durability interval; done
+  expect 0 '^backup  *second$' at b backup --output second
+  grep -q 'warning: the backup lacks .*: cache_[ab] (peer [0-9]*).*; save' errors || fail "no warning"
+  for name in a b c; do stop_peer KILL $name; done
+  expect 0 '^data-7 ' "$tool" inspect copy --check
+
+  expect 0 '^directory  *data$' "$tool" restore copy data
+  expect 0 '"missing_shards":\[\]' "$tool" --json cluster recover data --address "shm://$work/new"
+  options="--peer shm://$work/new"
+  serve "shm://$work/new"
+  soon 0 '"ready":6,' "$tool" --json stats jobs
+  stop TERM
+
+  expect 0 'warning: if data belongs to a cluster, .* dead letter' "$tool" backup data closed
+  rm -r data/shards/6-*
+  expect 1 'no complete replica of shard 6 (queue jobs)' "$tool" backup data partial
+  expect 1 'shard 6 (queue jobs).*--allow-missing-shards' "$tool" cluster recover data
+  expect 0 '"missing_shards":\[{"shard":6,"queues":\["jobs"\]}\]' \
+    "$tool" --json cluster recover data --allow-missing-shards
+}
+
+shard_export() {
+  serve "shm://$work/socket"
+  expect 0 'created plain' "$tool" queue create plain
+  "$tool" export | grep -v placement >unplaced
+  expect 0 'complete: 1 queue' "$tool" import --check unplaced
+  expect 0 'created z.dead' "$tool" queue create z.dead --placement spread --partitions 3
+  expect 0 'created jobs' "$tool" queue create jobs --beside z.dead --partitions 3 --dead-letter-queue z.dead
+  expect 0 'created other' "$tool" queue create other --placement spread --partitions 3
+  for group in a b c d e f; do expect 0 'sent 1' "$tool" send jobs $group --group $group; done
+  expect 0 'exported 4 queues and 6 messages' "$tool" export --output all
+  expect 0 '"queue":"jobs",.*"beside":"z.dead"}' "$tool" export jobs z.dead
+  expect 0 '"queue":"other",.*"placement":"spread"}' cat all
+  expect 0 '"queue":"plain",.*"placement":"shared"}' cat all
+
+  expect 0 'imported 1 queue' "$tool" --dir new import unplaced
+  expect 0 'deleted' "$tool" --dir new queue delete plain
+  expect 0 'true' "$tool" --dir new cluster shards --spread-by-default true
+  expect 0 'imported 4 queues and 6 messages' "$tool" --dir new import all
+  "$tool" --dir new export | sed 's/,"info":.*//' | sort >again
+  sed 's/,"info":.*//' all | sort | diff - again || fail "the copy differs"
+
+  sed 's/"placement":"shared"/"placement":"spread"/' all | grep -v '"jobs"\|"end"' >changed
+  echo '{"type":"end"}' >>changed
+  expect 1 'plain exists with placement "shared"' "$tool" import changed
+}
+
+# A FIFO queue with deduplication scope queue is on one shard, and so are the queues beside it.
+fifo_export() {
+  serve "shm://$work/socket"
+  expect 0 'true' "$tool" cluster shards --spread-by-default true
+  for name in m.fifo n.fifo; do expect 0 'created' "$tool" queue create $name --type fifo --partitions 3; done
+  for name in a z; do expect 0 'created' "$tool" queue create $name --beside m.fifo --partitions 3; done
+  expect 0 'created' "$tool" queue create n.dead --beside n.fifo --partitions 3 \
+    --type fifo --deduplication-scope group
+  expect 0 'updated' "$tool" queue update n.fifo --dead-letter-queue n.dead
+  expect 0 'exported 5 queues' "$tool" export --output all
+  for name in a z; do expect 0 "\"queue\":\"$name\",.*\"beside\":\"m.fifo\"}" cat all; done
+  expect 0 '"queue":"n.fifo",.*"beside":"n.dead"}' cat all
+
+  expect 0 'imported 5 queues' "$tool" --dir plain import all
+  expect 0 '"placement":"shared"' "$tool" --dir plain --json queue show z
+  stop TERM
+  rm -r data
+  serve "shm://$work/socket"
+  expect 0 'true' "$tool" cluster shards --spread-by-default true
+  expect 0 'imported 5 queues' "$tool" import all
+  for name in a m.fifo z; do expect 0 '"placement":"spread"' "$tool" --json queue show $name; done
+  expect 0 '"placement":"shared"' "$tool" --json queue show n.fifo
+}
+
+"$step"

@@ -1,0 +1,67 @@
+// Access keys in a simulated cluster: replication, and peers of an older version.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <string>
+
+#include "api/node_state.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+namespace peerq::test {
+namespace {
+
+struct AccessKeyCluster : testkit::SimCluster {
+  AccessKeyCluster() : SimCluster({.peers = 3, .full_stack = true}) {}
+
+  void start_all() {
+    for (std::size_t peer = 0; peer < size(); ++peer) REQUIRE(start(peer));
+    REQUIRE(node(leader().value()).add_user("ann"));
+  }
+  /// Returns the secret that the peer's own copy of the users has for this id, or an empty text.
+  std::string secret_at(std::size_t peer, std::string_view id) {
+    scheduler().run_for(std::chrono::seconds(2));
+    const auto key = detail::Access::state(node(peer))->core().permissions()->find_access_key(id);
+    return key ? std::string(key->secret) : "";
+  }
+};
+
+TEST_CASE("an access key reaches every peer, and can be removed after the leader has failed") {
+  AccessKeyCluster cluster;
+  cluster.start_all();
+  const std::size_t first = cluster.leader().value();
+  const std::size_t other = (first + 1) % 3;
+  const AccessKey key = cluster.node(other).add_access_key("ann").value();
+  for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.secret_at(peer, key.id) == key.secret);
+
+  cluster.kill(first);
+  CHECK(cluster.node(other).remove_access_key("ann", key.id).error() == errc::ok);
+  CHECK(cluster.node(other).add_access_key("ann", {.id = "next", .secret = "hush"}).error() == errc::ok);
+  REQUIRE(cluster.start(first));
+  for (std::size_t peer = 0; peer < 3; ++peer) {
+    CHECK(cluster.secret_at(peer, "next") == "hush");
+    CHECK(cluster.secret_at(peer, key.id).empty());
+  }
+}
+
+TEST_CASE("access keys are refused until every peer is upgraded (S53)") {
+  AccessKeyCluster cluster;
+  const std::size_t older = GENERATE(0U, 2U);
+  cluster.set_versions(older, {.newest = engine::entry_version_access_keys - 1});
+  cluster.start_all();
+  const Error error = cluster.node(1).add_access_key("ann").error();
+  CAPTURE(error.text());
+  CHECK(error == errc::not_supported);
+  CHECK(error.detail.starts_with("access keys need"));
+  CHECK(cluster.node(1).grant("ann", "orders", Right::send).error() == errc::ok);
+
+  cluster.kill(older);
+  cluster.set_versions(older, {});
+  REQUIRE(cluster.start(older));
+  cluster.scheduler().run_for(std::chrono::seconds(5));
+  const AccessKey key = cluster.node(1).add_access_key("ann").value();
+  CHECK(cluster.secret_at(older, key.id) == key.secret);
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,24 @@
+// What a client reports when a server of the first release cannot serve a call.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+
+#include "api/calls.hpp"
+#include "served_node.hpp"
+
+namespace peerq::test {
+
+TEST_CASE("a server that is too old for a backup or for spread queues is reported as such") {
+  ServedNode served;
+  use_server_without_features(served);
+  const Error backup = detail::query(*detail::Access::state(served.client),
+                                     {.question = port::Question::backup}, std::chrono::seconds(30))
+                           .error();
+  CHECK(backup == errc::not_supported);
+  CHECK(backup.detail ==
+        "the server is too old to send a backup; run peerq backup DIRECTORY TO on its machine instead");
+  CHECK(served.client.create_queue("jobs", {.placement = QueuePlacement::spread}).error().detail ==
+        "the server is too old for spread queues");
+}
+
+}  // namespace peerq::test

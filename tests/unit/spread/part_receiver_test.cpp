@@ -1,0 +1,70 @@
+// Receives from a queue with two parts, as a server submits them for its clients.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include "unit/spread/virtual_spread_node.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct TwoParts : VirtualSpreadNode {
+  std::shared_ptr<node::ReceiveRequest> make_receive() const {
+    auto receive = std::make_shared<node::ReceiveRequest>();
+    receive->queue = detail::Access::handle(queue)->id;
+    receive->shard = data_shard;
+    receive->deadline = service().clock().steady() + 60s;
+    receive->is_first_try = true;
+    return receive;
+  }
+
+  const Queue queue = create_spread("jobs", {.partitions = 2});
+};
+
+TEST_CASE("a revocation ends a receive that waits for several parts") {
+  TwoParts test;
+  REQUIRE(test.node.add_user("ann"));
+  REQUIRE(test.node.grant("ann", "jobs", Right::receive));
+  const auto receive = test.make_receive();
+  receive->origin.principal = test.service().permissions()->find("ann")->principal();
+  receive->wait_until = test.service().clock().steady() + 20s;
+  test.service().submit(receive);
+  test.simulation.run_for(1s);
+  REQUIRE_FALSE(receive->finished());
+  SECTION("of the right") { REQUIRE(test.node.revoke("ann", "jobs", Right::receive)); }
+  SECTION("of the user") { REQUIRE(test.node.remove_user("ann")); }
+  test.simulation.run_for(100ms);
+  REQUIRE(receive->finished());
+  CHECK(receive->error == errc::permission_denied);
+}
+
+TEST_CASE("a receive of a session stays with a slow part, while another one moves on (S18)") {
+  TwoParts test;
+  for (int group = 0; group < 16; ++group)
+    REQUIRE(test.queue.send("job", {.group_id = std::to_string(group)}));
+  const auto open = std::make_shared<node::SessionRequest>();
+  open->session = SessionId(77);
+  open->shard = data_shard;
+  test.service().call(open);
+  REQUIRE(open->error == errc::ok);
+  const bool has_session = GENERATE(false, true);
+  const auto receive = test.make_receive();
+  if (has_session) receive->origin = {open->session, 1, {}};
+  test.executors.at(1)->set_paused(true);
+  test.service().submit(receive);
+  test.simulation.run_for(4s);
+  test.executors.at(1)->set_paused(false);
+  test.simulation.run_for(1s);
+  REQUIRE(receive->finished());
+  REQUIRE(receive->error == errc::ok);
+  CHECK(receive->reply.grants.size() == 1);
+  CHECK(receive->spread_shard.load() == ShardId(has_session ? 4 : 5));
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,252 @@
+// The planner, on random clusters: its steps are valid, it ends, and the result is whole and balanced.
+
+#include "spread/planner.hpp"
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <random>
+#include <set>
+#include <vector>
+
+#include "peerq/engine/catalog/shard_changes.hpp"
+
+namespace peerq::test {
+namespace {
+
+using engine::ReplicaPlace;
+using engine::ReplicaStage;
+using engine::ShardPlace;
+using engine::ShardVerb;
+using spread::Presence;
+
+struct PlannedCluster {
+  PlannedCluster(std::size_t peer_count, std::size_t shards, ShardOptions options = {}) {
+    map.options = options;
+    std::vector<engine::ShardHolder> holders;
+    for (std::size_t i = 0; i < peer_count; ++i) holders.push_back({add_peer()});
+    for (const ShardId id : engine::choose_shards(map, holders, shards)) {
+      ++map.find(id)->queues;
+      reports[id] = {.weight = 1'000};
+    }
+  }
+
+  PeerId add_peer() { return peers.emplace_back(spread::PlannedPeer{PeerId(++last_peer)}).id; }
+
+  /// Applies steps until there is none. Moves stay in progress.
+  std::size_t plan_all() {
+    std::size_t steps = 0;
+    for (auto round = spread::plan(map, peers, reports); !round.empty();
+         round = spread::plan(map, peers, reports)) {
+      for (const engine::ChangeShards& step : round) {
+        REQUIRE(engine::apply_change(step, map) == errc::ok);
+        REQUIRE(++steps < 10'000);
+        moves += step.verb == ShardVerb::move ? 1U : 0U;
+        check_step(step);
+      }
+    }
+    return steps;
+  }
+
+  void check_step(const engine::ChangeShards& step) const {
+    if (step.verb != ShardVerb::move || step.peer == PeerId()) return;
+    const auto target = std::ranges::find(peers, step.peer, &spread::PlannedPeer::id);
+    REQUIRE((target != peers.end() && target->presence == Presence::reachable && !target->is_unfit));
+    const auto joins = [&](const ShardPlace& shard) {
+      return shard.on(step.peer) != nullptr && shard.on(step.peer)->stage == ReplicaStage::joining;
+    };
+    REQUIRE(std::ranges::count_if(map.shards, joins) <=
+            static_cast<std::ptrdiff_t>(spread::moves_per_peer_max));
+  }
+
+  /// Lets every move succeed, until the planner has nothing more to do.
+  void settle() {
+    for (int round = 0; round < 1'000; ++round) {
+      for (auto& [id, report] : reports)
+        report.reconciled_version = map.find(id) != nullptr ? map.find(id)->version : 0;
+      if (plan_all() == 0) return;
+    }
+    FAIL("the planner does not end");
+  }
+
+  std::ptrdiff_t stored(PeerId peer) const {
+    return std::ranges::count_if(map.shards,
+                                 [peer](const ShardPlace& shard) { return shard.on(peer) != nullptr; });
+  }
+
+  void check_whole() const {
+    for (const ShardPlace& shard : map.shards) {
+      std::set<PeerId> holders;
+      for (const ReplicaPlace& replica : shard.replicas) {
+        CHECK((replica.stage == ReplicaStage::member && !replica.is_lost));
+        CHECK(std::ranges::count(peers, replica.peer, &spread::PlannedPeer::id) == 1);
+        holders.insert(replica.peer);
+      }
+      CHECK(shard.replicas.size() == engine::replica_target(map.options, peers.size()));
+      CHECK(holders.size() == shard.replicas.size());
+      CHECK(holders.contains(shard.leader));
+    }
+  }
+
+  engine::ShardMap map;
+  std::vector<spread::PlannedPeer> peers;
+  std::map<ShardId, spread::PlannedShard> reports;
+  std::uint64_t last_peer = 0;
+  std::size_t moves = 0;
+};
+
+void change_at_random(PlannedCluster& cluster, std::mt19937_64& random) {
+  auto& peers = cluster.peers;
+  const ShardPlace& shard = cluster.map.shards[random() % cluster.map.shards.size()];
+  switch (random() % 4) {
+    case 0: cluster.add_peer(); break;
+    case 1:
+      if (peers.size() > 1) peers.erase(peers.begin() + static_cast<std::ptrdiff_t>(random() % peers.size()));
+      break;
+    case 2: cluster.map.options.replicas = random() % 2 == 0 ? 3 : 5; break;
+    default:
+      REQUIRE(engine::apply_change(
+                  {.verb = ShardVerb::lose, .shard = shard.id, .replica = shard.replicas.back().id},
+                  cluster.map) == errc::ok);
+  }
+}
+
+TEST_CASE("planner: after any changes every shard is whole and the peers store equal shares") {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    INFO("seed " << seed);
+    std::mt19937_64 random(seed);
+    PlannedCluster cluster(3 + random() % 8, 1 + random() % 20);
+    for (int change = 0; change < 8; ++change) {
+      change_at_random(cluster, random);
+      random() % 2 == 0 ? cluster.settle() : void(cluster.plan_all());
+    }
+    cluster.settle();
+    cluster.check_whole();
+    const auto [least, most] =
+        std::ranges::minmax(cluster.peers, {}, [&](const auto& peer) { return cluster.stored(peer.id); });
+    CHECK(cluster.stored(most.id) - cluster.stored(least.id) <= 1);
+  }
+}
+
+TEST_CASE("planner: balancing ends for any weights, and noise in them moves nothing more") {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    INFO("seed " << seed);
+    std::mt19937_64 random(seed);
+    PlannedCluster cluster(3 + random() % 8, 20);
+    for (auto& [id, report] : cluster.reports) report.weight = 1'000 + random() % 9'000;
+    cluster.add_peer();
+    cluster.settle();
+    cluster.check_whole();
+  }
+  PlannedCluster even(7, 14);
+  even.add_peer();
+  even.settle();
+  std::mt19937_64 random(1);  // NOLINT(cert-msc32-c,cert-msc51-cpp): the test must be repeatable
+  for (int round = 0; round < 100; ++round) {
+    for (auto& [id, report] : even.reports) report.weight = 970 + random() % 60;
+    CHECK(even.plan_all() == 0);
+  }
+}
+
+TEST_CASE("planner: doubling the peers moves half of the replicas, and each peer leads one shard") {
+  PlannedCluster cluster(3, 6);
+  for (int i = 0; i < 3; ++i) cluster.add_peer();
+  cluster.settle();
+  CHECK(cluster.moves == 9);
+  for (const spread::PlannedPeer& peer : cluster.peers) {
+    CHECK(cluster.stored(peer.id) == 3);
+    CHECK(std::ranges::count(cluster.map.shards, peer.id, &ShardPlace::leader) == 1);
+  }
+}
+
+TEST_CASE("planner: a silent peer keeps its replicas until it is gone, and a drained one gives them up") {
+  PlannedCluster cluster(5, 10);
+  cluster.settle();
+  const auto before = cluster.map;
+  cluster.peers[0].presence = Presence::absent;
+  cluster.settle();
+  CHECK(cluster.stored(PeerId(1)) == 6);
+  cluster.peers[0].presence = Presence::gone;
+  cluster.peers[1].is_drained = true;
+  cluster.settle();
+  CHECK(before.names(PeerId(2)));
+  CHECK(cluster.stored(PeerId(1)) == 0);
+  CHECK(cluster.stored(PeerId(2)) == 0);
+  cluster.check_whole();
+}
+
+TEST_CASE("planner: a move to a peer that has fallen silent is turned back") {
+  PlannedCluster cluster(3, 6);
+  const PeerId newcomer = cluster.add_peer();
+  cluster.plan_all();
+  REQUIRE(cluster.stored(newcomer) == 2);
+  cluster.peers.back().presence = Presence::absent;
+  cluster.plan_all();
+  cluster.settle();
+  CHECK(cluster.stored(newcomer) == 0);
+  cluster.check_whole();
+  for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.replicas == shard.founders);
+}
+
+TEST_CASE("planner: a cluster shrinks to one peer, also if a shard has no replica there") {
+  PlannedCluster cluster(6, 4);
+  REQUIRE(cluster.stored(PeerId(1)) < 4);
+  cluster.peers.resize(1);
+  cluster.settle();
+  cluster.check_whole();
+}
+
+TEST_CASE("planner: no step of a round is accepted for a shard that has changed since it was planned") {
+  PlannedCluster cluster(5, 1);
+  const ShardPlace shard = cluster.map.shards[0];
+  cluster.peers[0].presence = cluster.peers[1].presence = Presence::gone;
+  const auto round = spread::plan(cluster.map, cluster.peers, cluster.reports);
+  REQUIRE_FALSE(round.empty());
+  REQUIRE(engine::apply_change({.verb = ShardVerb::lose, .shard = shard.id, .replica = shard.replicas[2].id},
+                               cluster.map) == errc::ok);
+  for (const engine::ChangeShards& step : round)
+    CHECK(engine::apply_change(step, cluster.map) == errc::in_use);
+}
+
+TEST_CASE("planner: a shard without a leader is left alone, and only one without queues is retired") {
+  PlannedCluster cluster(3, 2);
+  const ShardId silent = cluster.map.shards[0].id;
+  const ShardId empty = cluster.map.shards[1].id;
+  cluster.reports.erase(silent);
+  cluster.reports[empty].is_disposable = true;
+  cluster.peers[0].presence = Presence::gone;
+  cluster.add_peer();
+  cluster.settle();
+  CHECK(cluster.map.find(silent)->version == 1);
+  cluster.map.find(empty)->queues = 0;
+  cluster.settle();
+  CHECK(cluster.map.find(empty) == nullptr);
+}
+
+TEST_CASE("shard map: a step that was planned for another version of its shard is refused") {
+  PlannedCluster cluster(4, 1);
+  const ShardPlace shard = cluster.map.shards[0];
+  const engine::ChangeShards lead{
+      .verb = ShardVerb::lead, .shard = shard.id, .version = 1, .peer = shard.replicas[1].peer};
+  CHECK(engine::apply_change(lead, cluster.map) == errc::ok);
+  CHECK(engine::apply_change(lead, cluster.map) == errc::in_use);
+  CHECK(engine::apply_change({.verb = ShardVerb::retire, .shard = shard.id, .version = 2}, cluster.map) ==
+        errc::in_use);
+  CHECK(engine::apply_change(
+            {.verb = ShardVerb::move, .shard = shard.id, .version = 2, .peer = shard.replicas[0].peer},
+            cluster.map) == errc::invalid_argument);
+}
+
+TEST_CASE("queue ids: a spread queue's id tells its parts, and the counter never takes the mark") {
+  QueueId next((std::uint64_t{7} << 32) + 1);
+  const QueueId queue = engine::take_queue_id(next, true);
+  CHECK(queue.value == (std::uint64_t{7} << 32) + engine::spread_bit + 64);
+  CHECK(engine::queue_of(engine::part_id(queue, 63)) == queue);
+  CHECK(engine::is_assigned(engine::part_id(queue, 63), next));
+  CHECK_FALSE(engine::is_assigned(QueueId(queue.value + 64), next));
+  next = QueueId((std::uint64_t{7} << 32) + engine::spread_bit - 1);
+  CHECK_FALSE(engine::is_spread(engine::take_queue_id(next, false)));
+  CHECK(engine::take_queue_id(next, false).value == std::uint64_t{8} << 32);
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,146 @@
+// Spread queues in a simulated cluster: their first use, schedules, and what the status shows.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <set>
+#include <string>
+
+#include "integration/spread/spread.hpp"
+#include "peerq/testkit/cluster.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Three initial members, and a fourth peer that may be added.
+struct SpreadSimCluster : testkit::SimCluster {
+  SpreadSimCluster() : SimCluster({.peers = 4, .founders = 3, .full_stack = true, .spread = true}) {}
+
+  Node& start_first(std::size_t peers) {
+    for (std::size_t peer = 0; peer < peers; ++peer) REQUIRE(start(peer));
+    return node(leader().value());
+  }
+};
+
+TEST_CASE("the first use of spread shards waits for a member that has not reported its version (S84)") {
+  SpreadSimCluster cluster;
+  constexpr std::size_t silent = 2;
+  bool is_silent = true;
+  cluster.drop_messages(
+      [&](std::size_t from, std::size_t, const auto&) { return is_silent && from == silent; });
+  cluster.start_first(3);
+  const std::size_t asked = GENERATE(0U, 1U);  // the leader, and a peer that forwards
+
+  SECTION("it reports in time") {
+    cluster.overhear([&, until = cluster.scheduler().now() + 3s](std::size_t, const auto&) {
+      is_silent = cluster.scheduler().now() < until;
+    });
+    Node& node = cluster.node(asked);
+    SECTION("a queue") { CHECK(node.create_queue("jobs", spread_over(1)).error() == errc::ok); }
+    SECTION("a setting") { CHECK(node.configure_shards({.replicas_per_peer = 2}).error() == errc::ok); }
+    SECTION("a peer") {
+      CHECK(node.add_peer(SpreadSimCluster::address(3), {.votes = false, .holds_shards = true}).error() ==
+            errc::ok);
+    }
+    CHECK_FALSE(is_silent);
+  }
+  SECTION("it stays silent") {
+    const Error error = cluster.node(asked).create_queue("jobs", spread_over(1)).error();
+    CAPTURE(error.text());
+    CHECK(error == errc::not_supported);
+    CHECK(error.detail.find("peer " + std::to_string(silent + 1) + " has not reported") != std::string::npos);
+    CHECK(cluster.node(asked).open_queue("jobs").error() == errc::queue_not_found);
+  }
+  cluster.overhear({});
+  cluster.drop_messages({});
+}
+
+TEST_CASE("a member of an older version is named, and the refusal does not wait for the timeout (S53, S84)") {
+  SpreadSimCluster cluster;
+  cluster.start_first(2);
+  cluster.set_versions(2, {.newest = engine::entry_version_shards - 1});
+  REQUIRE(cluster.start(2));
+  const auto before = cluster.scheduler().now();
+  const Error error = cluster.node(0).create_queue("jobs", spread_over(1)).error();
+  CAPTURE(error.text());
+  CHECK(error == errc::not_supported);
+  CHECK(error.detail.find("peer 3 has reported an older") != std::string::npos);
+  CHECK(cluster.scheduler().now() - before < limits::timeout_default / 2);
+}
+
+TEST_CASE("schedules fire once in each part of a queue, also after a peer has failed (S79, S84)") {
+  SpreadSimCluster cluster;
+  cluster.start_first(3);
+  const Queue queue = cluster.node(0).create_queue("jobs", spread_over(3)).value();
+  std::multiset<std::string> expected;
+  for (const Message& message : one_per_group(9)) {
+    expected.insert(message.body);
+    REQUIRE(
+        queue.put_schedule("report" + message.body,
+                           {.specification = "every 20s", .body = message.body, .message = message.options}));
+  }
+  CHECK(queue.receive().value().empty());
+  for (const bool has_failure : {false, true}) {
+    if (has_failure) cluster.kill(1);
+    cluster.scheduler().run_for(23s);
+    std::multiset<std::string> bodies;
+    std::vector<MessageId> ids;
+    for (auto got = queue.receive().value(); !got.empty(); got = queue.receive().value()) {
+      bodies.emplace(got[0].body());
+      ids.push_back(got[0].id());
+      REQUIRE(queue.erase(got[0].receipt()));
+    }
+    CHECK(bodies == expected);
+    CHECK(parts_among(ids) == 3);
+  }
+}
+
+TEST_CASE("the cluster's status shows the load of a shard while it lasts") {
+  SpreadSimCluster cluster;
+  Node& leader = cluster.start_first(3);
+  const Queue queue = leader.create_queue("jobs", spread_over(1)).value();
+  const auto load = [&] { return leader.cluster_status().value().shards.at(0).operations_per_second; };
+  for (int round = 0; round < 12; ++round) {
+    send_all(queue, one_per_group(50));
+    cluster.scheduler().run_for(500ms);
+  }
+  CHECK(load() >= 70);
+  CHECK(load() <= 130);
+  cluster.scheduler().run_for(10s);
+  CHECK(load() == 0);
+}
+
+TEST_CASE("the cluster's status shows a move from its start to its end (S84)") {
+  SpreadSimCluster cluster;
+  Node& leader = cluster.start_first(3);
+  REQUIRE(leader.create_queue("jobs", spread_over(2)));
+  REQUIRE(leader.add_peer(SpreadSimCluster::address(3), {.votes = false, .holds_shards = true}));
+  REQUIRE(cluster.admit(3));
+  REQUIRE(cluster.start(3));
+  ClusterStatus status;
+  const auto run_until = [&](const auto& condition) {
+    for (int i = 0; i < 600; ++i) {
+      status = leader.cluster_status().value();
+      if (condition()) return true;
+      cluster.scheduler().run_for(100ms);
+    }
+    return false;
+  };
+  REQUIRE(run_until([&] { return std::ranges::any_of(status.shards, &ShardSummary::is_moving); }));
+  CHECK_FALSE(status.is_settled());
+  const auto replicas = std::ranges::find_if(status.shards, &ShardSummary::is_moving)->replicas;
+  REQUIRE(replicas.size() == 4);
+  CHECK(std::ranges::count(replicas, ReplicaStage::leaving, &ReplicaSummary::stage) == 1);
+  CHECK(replicas.back().stage == ReplicaStage::joining);
+  CHECK(replicas.back().peer == 4);
+
+  REQUIRE(run_until([&] { return status.is_settled(); }));
+  CHECK(replicas_on(status, 4) > 0);
+  for (const ShardSummary& shard : status.shards) CHECK(shard.replicas.size() == 3);
+}
+
+}  // namespace
+}  // namespace peerq::test

@@ -1,0 +1,52 @@
+// Spread queues of a single node over time: the delivery rate, and the space of a drained replica.
+
+#include <catch2/catch_test_macros.hpp>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "integration/spread/spread.hpp"
+#include "support/storage/disk_usage.hpp"
+#include "unit/spread/virtual_spread_node.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("each part delivers at its share of the rate (S84)") {
+  VirtualSpreadNode test;
+  const Queue queue =
+      test.create_spread("jobs", {.partitions = 3, .rate = {.per_second_thousandths = 3'000, .burst = 6}});
+  const auto check_deliveries = [&](std::size_t parts) {
+    CHECK(drain_bodies(queue).size() == 2 * parts);
+    test.simulation.run_for(1'200ms);
+    CHECK(drain_bodies(queue).size() == parts);
+  };
+  SECTION("one group") {
+    send_all(queue, std::vector<Message>(20, {"x", {.group_id = "busy"}}));
+    check_deliveries(1);
+  }
+  SECTION("all parts") {
+    send_all(queue, one_per_group(60));
+    check_deliveries(3);
+  }
+}
+
+TEST_CASE("a spread replica returns its disk space after a drain, and keeps what is left", "[shrink]") {
+  VirtualSpreadNode test;
+  const Queue queue = test.create_spread("jobs", {});
+  const Queue other = test.node.create_queue("other", {.beside = "jobs"}).value();
+  const auto usage = [&] { return disk_usage(test.scratch / "data/shards"); };
+  for (int i = 0; i < 32; ++i) send_all(queue, std::vector<Message>(20, {std::string(100'000, 'b'), {}}));
+  REQUIRE(other.send("kept"));
+  REQUIRE(usage() > 64'000'000);
+  REQUIRE(drain_bodies(queue).size() == 640);
+  test.simulation.run_for(2min);
+  CHECK(usage() < 16'000'000);
+  CHECK(drain_bodies(other) == std::vector<std::string>{"kept"});
+}
+
+}  // namespace
+}  // namespace peerq::test

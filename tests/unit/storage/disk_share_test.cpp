@@ -1,0 +1,165 @@
+// The stores of one node share its max_disk_bytes (S54).
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+
+#include <deque>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "peerq/peerq.hpp"
+#include "storage/disk/map_plan.hpp"
+#include "support/storage/disk_usage.hpp"
+#include "support/storage/scratch_directory.hpp"
+#include "support/storage/store_driver.hpp"
+#include "support/storage/virtual_time_node.hpp"
+
+namespace peerq::test {
+namespace {
+
+constexpr std::uint64_t shared_limit = std::uint64_t{32} << 20;
+constexpr std::size_t shared_body_size = 3'900;
+
+struct SharingStores {
+  /// All but the first have only the data shard.
+  Result<void> add() {
+    StoreDriver& driver = drivers.emplace_back(scratch / std::to_string(drivers.size()), shared_limit);
+    driver.use(share);
+    if (drivers.size() > 1) driver.use_only_data();
+    auto opened = driver.open();
+    if (opened) return driver.create_queue();
+    drivers.pop_back();
+    return opened;
+  }
+
+  /// Sends a batch if the store has room for it.
+  static std::size_t send(StoreDriver& driver) {
+    if (driver.store().usage().send_room < 10 * 4'096) driver.checkpoint().value();
+    if (driver.store().usage().send_room < 10 * 4'096) return 0;
+    driver.send(10, std::string(shared_body_size, 'b')).value();
+    return 10;
+  }
+  static std::size_t fill(StoreDriver& driver) {
+    std::size_t sent = 0;
+    while (const std::size_t count = send(driver)) sent += count;
+    return sent;
+  }
+
+  ScratchDirectory scratch;
+  std::shared_ptr<storage::DiskShare> share = std::make_shared<storage::DiskShare>();
+  std::deque<StoreDriver> drivers;
+};
+
+TEST_CASE("the journals of several stores grow in smaller steps") {
+  SharingStores test;
+  const auto longest_step = [&test](std::size_t store) {
+    const std::string journal = test.scratch / (std::to_string(store) + "/log/journal");
+    std::uintmax_t longest = 0;
+    for (int i = 0; i < 150; ++i) {
+      const std::uintmax_t before = std::filesystem::file_size(journal);
+      test.drivers.at(store).send(1, "small").value();
+      longest = std::max(longest, std::filesystem::file_size(journal) - before);
+    }
+    return longest >> 10;
+  };
+  test.add().value();
+  CHECK(longest_step(0) == 256 + 4);
+  for (int i = 0; i < 3; ++i) test.add().value();
+  CHECK(longest_step(3) == 64 + 4);
+}
+
+TEST_CASE("stores that fill a shared limit stay within it, and each can still be drained") {
+  SharingStores test;
+  std::vector<std::size_t> sent(4);
+  for (std::size_t i = 0; i < sent.size(); ++i) test.add().value();
+  std::size_t total = 0;
+  for (std::size_t before = 1; before != total;) {
+    before = total;
+    for (std::size_t i = 0; i < sent.size(); ++i) {
+      const std::size_t count = SharingStores::send(test.drivers[i]);
+      sent[i] += count;
+      total += count;
+    }
+    REQUIRE(disk_usage(test.scratch.path()) <= shared_limit);
+  }
+  CHECK(total * shared_body_size > shared_limit / 4);
+  for (std::size_t i = 0; i < sent.size(); ++i) {
+    CHECK(test.drivers[i].drain().value() == sent[i]);
+    CHECK(disk_usage(test.scratch.path()) <= shared_limit);
+  }
+}
+
+TEST_CASE("one store may use what the others leave of a shared limit, and what they return") {
+  SharingStores test;
+  for (int i = 0; i < 3; ++i) test.add().value();
+  const std::size_t first = SharingStores::fill(test.drivers[1]);
+  CHECK(first * shared_body_size > shared_limit * 2 / 5);
+  const std::size_t beside = SharingStores::fill(test.drivers[2]);
+  CHECK(beside < first / 4);
+
+  REQUIRE(test.drivers[1].drain().value() == first);
+  test.drivers[1].checkpoint().value();
+  REQUIRE(shrink(test.drivers[1].store()).value() == port::ShrinkProgress::done);
+  CHECK(beside + SharingStores::fill(test.drivers[2]) > first * 3 / 4);
+  CHECK(disk_usage(test.scratch.path()) <= shared_limit);
+}
+
+TEST_CASE("a full shared limit refuses a new store, admits an existing one, and is freed by closing") {
+  SharingStores test;
+  for (int i = 0; i < 2; ++i) test.add().value();
+  const std::size_t sent = SharingStores::fill(test.drivers[1]);
+  SharingStores::fill(test.drivers[0]);
+  Result<void> added;
+  while (added) added = test.add();
+  CHECK(added.error() == errc::storage_full);
+  CHECK(test.drivers.size() <= 3);
+  CHECK_FALSE(std::filesystem::exists(test.scratch / std::to_string(test.drivers.size())));
+
+  REQUIRE(test.drivers[1].open().has_value());
+  CHECK(test.drivers[1].drain().value() == sent);
+  test.drivers[1].close();
+  CHECK(test.add().has_value());
+  test.drivers.clear();
+  CHECK(test.share->claimed_bytes() == 0);
+}
+
+TEST_CASE("a node that was idle while another filled the shared limit refuses sends, and still deletes") {
+  const ScratchDirectory scratch;
+  const auto share = std::make_shared<storage::DiskShare>();
+  const auto open = [&](testkit::Simulation& simulation, const std::string& name) {
+    const port::StoreOptions options{.directory = scratch / name,
+                                     .max_disk_bytes = shared_limit,
+                                     .memory_budget = limits::memory_budget_min};
+    return open_in_virtual_time(simulation, options, share).value();
+  };
+  testkit::Simulation idle_simulation;
+  testkit::Simulation busy_simulation;
+  Node idle = open(idle_simulation, "idle");
+  Node busy = open(busy_simulation, "busy");
+  const Queue idle_queue = idle.create_queue("orders").value();
+  const Queue busy_queue = busy.create_queue("orders").value();
+  idle_queue.send("early").value();
+  const std::string body(100'000, 'b');
+  for (int round = 0; round < 3; ++round) {
+    while (busy_queue.send(body)) {
+    }
+    busy_simulation.run_for(std::chrono::seconds(1));
+  }
+  const std::vector<Message> batch(60, Message{body, {}});
+  CHECK(idle_queue.send(batch).error() == errc::storage_full);
+  CHECK(idle_queue.receive_and_delete().value().size() == 1);
+  CHECK(disk_usage(scratch.path()) <= shared_limit);
+}
+
+TEST_CASE("the maps of 65 stores take at most a third of the address space, whatever the disk") {
+  for (const std::uint64_t disk_size : {std::uint64_t{0}, std::uint64_t{1} << 36, std::uint64_t{1} << 50}) {
+    const auto plan = storage::plan_maps({}, {.disk_size = disk_size, .is_one_of_many = true}).value();
+    CHECK(65 * (plan.log.map_size + plan.state.map_size) < (std::uint64_t{1} << 47) / 3);
+    CHECK(plan.state.max_bytes != 0);  // the reserve must be kept before the map is full
+    CHECK(plan.state.max_bytes < plan.state.map_size);
+  }
+}
+
+}  // namespace
+}  // namespace peerq::test
