@@ -8,6 +8,13 @@ foreach(program send_one idle_node)
   target_link_libraries(peerq_bench_${program} PRIVATE peerq::core)
 endforeach()
 
+# The library that the scale suite preloads into its peers. It must be in the folder of peerq_bench.
+add_library(peerq_bench_meter MODULE programs/meter.cpp)
+peerq_target(peerq_bench_meter)
+set_target_properties(peerq_bench_meter PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+target_include_directories(peerq_bench_meter PRIVATE "${PROJECT_SOURCE_DIR}")
+target_link_libraries(peerq_bench_meter PRIVATE ${CMAKE_DL_LIBS})
+
 file(GLOB sources CONFIGURE_DEPENDS main.cpp baselines/*.cpp suites/*.cpp support/*.cpp)
 if(sources)
   find_package(SQLite3 REQUIRED)
@@ -19,9 +26,13 @@ if(sources)
     "${PROJECT_SOURCE_DIR}/tests/support/net/drip.cpp"
     "${PROJECT_SOURCE_DIR}/tests/support/net/local_peers.cpp")
   file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp)
-  add_executable(peerq_bench ${sources} ${peers_sources})
+  file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp)
+  file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp)
+  add_executable(peerq_bench ${sources} ${peers_sources} ${scale_sources} ${http_sources})
   peerq_target(peerq_bench)
   peerq_unity(peerq_bench ${sources})
+  set_property(SOURCE ${scale_sources} PROPERTY UNITY_GROUP scale)
+  set_property(SOURCE ${http_sources} PROPERTY UNITY_GROUP http)
   # The peers suite is a unit of its own, the only one with the headers of the other systems' C clients.
   # Building it needs these clients, but none of their servers.
   set_property(SOURCE ${peers_sources} PROPERTY UNITY_GROUP peers)
@@ -39,9 +50,10 @@ if(sources)
     PEERQ_CXX_COMPILER="${CMAKE_CXX_COMPILER}"
     PEERQ_SEND_ONE="$<TARGET_FILE:peerq_bench_send_one>"
     PEERQ_IDLE_NODE="$<TARGET_FILE:peerq_bench_idle_node>")
-  add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node)
+  add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_meter)
   target_link_libraries(peerq_bench PRIVATE
-    peerq::peerq fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers CapnProto::capnp OpenSSL::SSL)
+    peerq::testkit peerq::peerq peerq::http fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers
+    CapnProto::capnp OpenSSL::SSL)
 endif()
 
 file(GLOB micro_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/micro/*.cpp")

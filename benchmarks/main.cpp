@@ -6,7 +6,9 @@
 #include <CLI/CLI.hpp>
 #include <cstdlib>
 
+#include "benchmarks/http/served_queue.hpp"
 #include "benchmarks/peers/peerq_contender.hpp"
+#include "benchmarks/scale/cases.hpp"
 #include "benchmarks/suites/backlog_child.hpp"
 #include "benchmarks/suites/transport_peer.hpp"
 #include "benchmarks/support/machine.hpp"
@@ -19,12 +21,19 @@ using namespace peerq::bench;
 struct Suite {
   const char* name;
   void (*run)(Session& session);
+  /// False for the suites that need other systems' servers or take very long.
+  bool is_in_all = true;
 };
 
-constexpr Suite suites[] = {{"engine", run_engine_suite},   {"local", run_local_suite},
-                            {"backlog", run_backlog_suite}, {"transport", run_transport_suite},
-                            {"cluster", run_cluster_suite}, {"embed", run_embed_suite},
-                            {"peers", run_peers_suite}};
+constexpr Suite suites[] = {{"engine", run_engine_suite},
+                            {"local", run_local_suite},
+                            {"backlog", run_backlog_suite},
+                            {"transport", run_transport_suite},
+                            {"cluster", run_cluster_suite},
+                            {"embed", run_embed_suite},
+                            {"http", run_http_suite},
+                            {"peers", run_peers_suite, false},
+                            {"scale", scale::run_scale_suite, false}};
 
 std::filesystem::path data_folder() {
   const char* chosen = std::getenv("PEERQ_BENCH_DIR");  // NOLINT(concurrency-mt-unsafe): one thread yet
@@ -38,8 +47,7 @@ int run_suites(const std::string& chosen, const Settings& settings) {
                settings.data.string());
   }
   for (const Suite& suite : suites) {
-    // The peers suite needs other systems' servers, so it runs only when it is named.
-    if (chosen == suite.name || (chosen == "all" && suite.run != run_peers_suite)) suite.run(session);
+    if (chosen == suite.name || (chosen == "all" && suite.is_in_all)) suite.run(session);
   }
   return 0;
 }
@@ -47,17 +55,24 @@ int run_suites(const std::string& chosen, const Settings& settings) {
 int run(int count, char** words) {
   if (count > 1 && std::string_view(words[1]) == "child") return run_child({words + 2, words + count});
   if (count > 1 && std::string_view(words[1]) == "peer") return run_peer({words + 2, words + count});
+  if (count > 1 && std::string_view(words[1]) == "http-server") return run_http_server();
   if (count > 1 && std::string_view(words[1]) == "serve") {
     return peers::run_peerq_server({words + 2, words + count});
+  }
+  if (count > 1 && std::string_view(words[1]) == "scale-peer") {
+    return scale::run_scale_peer({words + 2, words + count});
   }
   CLI::App app("Measures peerq against floors: what nobody could beat with the same parts.", "peerq_bench");
   std::string chosen;
   Settings settings;
   app.add_option("SUITE", chosen,
-                 "engine, local, backlog, transport, cluster, embed, peers or all (all but peers)")
+                 "engine, local, backlog, transport, cluster, embed, http, peers, scale "
+                 "or all (all but the last two)")
       ->required()
-      ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "peers", "all"}));
-  app.add_flag("--quick", settings.quick, "within 60 s a suite, backlog, cluster and peers 240 s");
+      ->check(CLI::IsMember(
+          {"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers", "scale", "all"}));
+  app.add_flag("--quick", settings.quick,
+               "within 60 s a suite, backlog, cluster, peers and scale some minutes");
   app.add_option("--json", settings.json_file, "write a JSON line per case to this file");
   app.add_option("--only", settings.only, "only the cases whose names contain this");
   app.add_flag("--markdown", settings.markdown, "print Markdown tables with the machine's facts");

@@ -31,6 +31,8 @@ class ProgramBeside {
   ProgramBeside& operator=(const ProgramBeside&) = delete;
   ~ProgramBeside();
 
+  pid_t process() const noexcept { return process_; }
+
  private:
   const pid_t process_;
 };

@@ -26,6 +26,7 @@ class OpenQueue {
         queue_(node_.create_queue("bench", {.durability = options.durability}).value()) {}
 
   const Node& node() const noexcept { return node_; }
+  Node& node() noexcept { return node_; }
   const Queue& queue() const noexcept { return queue_; }
   LogCounters& log() noexcept { return *log_; }
   std::filesystem::path path() const { return folder_ / "peerq"; }

@@ -105,6 +105,7 @@ void run_backlog_suite(Session& session);
 void run_transport_suite(Session& session);
 void run_cluster_suite(Session& session);
 void run_embed_suite(Session& session);
+void run_http_suite(Session& session);
 void run_peers_suite(Session& session);
 
 }  // namespace peerq::bench

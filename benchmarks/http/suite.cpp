@@ -1,0 +1,267 @@
+// The http suite: the SQS API against the native client, the memory of long polls, and the cost of metrics.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <deque>
+#include <functional>
+#include <future>
+#include <set>
+#include <thread>
+
+#include "benchmarks/http/served_queue.hpp"
+#include "benchmarks/http/sqs_client.hpp"
+#include "benchmarks/suites/crowd.hpp"
+#include "benchmarks/support/load.hpp"
+#include "benchmarks/support/open_queue.hpp"
+#include "benchmarks/support/session.hpp"
+#include "peerq/http.hpp"
+
+namespace peerq::bench {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::size_t sqs_batch = 10;
+constexpr std::size_t sqs_callers = 16;
+
+void require(bool holds, const char* otherwise) {
+  if (!holds) throw CannotMeasure(otherwise);
+}
+
+/// Measures both sides of each round, and lets them take turns at going first.
+Rounds alternate_rates(const Settings& settings, const std::function<double()>& measure_value,
+                       const std::function<double()>& measure_floor) {
+  Rounds rounds(Kind::rate);
+  for (std::size_t round = 0; round < settings.rounds(); ++round) {
+    const bool is_value_first = round % 2 == 0;
+    const double first = is_value_first ? measure_value() : measure_floor();
+    const double second = is_value_first ? measure_floor() : measure_value();
+    rounds.add(is_value_first ? first : second, is_value_first ? second : first);
+  }
+  return rounds;
+}
+
+/// A caller with a connection of its own, as each concurrent call of an SDK has.
+class SqsCaller {
+ public:
+  SqsCaller(const ServedQueue& served, std::size_t body_bytes)
+      : connection_(served.http_address()),
+        signer_(served.http_address(), served.key()),
+        url_(served.queue_url()),
+        body_(body_bytes, 'b') {}
+
+  void send_batch() { call_batch("SendMessageBatch", "MessageBody", {sqs_batch, body_}); }
+
+  /// Receives and deletes up to `wanted` messages, and returns their number.
+  std::size_t consume(std::size_t wanted) {
+    const std::string_view response = call(
+        "ReceiveMessage",
+        fmt::format(R"({{"QueueUrl":"{}","MaxNumberOfMessages":{},"WaitTimeSeconds":20}})", url_, wanted));
+    const auto bodies = json_strings(response, "Body");
+    require(!bodies.empty(), "a message was lost");
+    for (const std::string_view body : bodies) require(body == body_, "a message was altered");
+    call_batch("DeleteMessageBatch", "ReceiptHandle", json_strings(response, "ReceiptHandle"));
+    return bodies.size();
+  }
+
+ private:
+  std::string_view call(std::string_view action, std::string_view parameters) {
+    connection_.write(signer_.request(action, parameters));
+    return connection_.read();
+  }
+
+  void call_batch(std::string_view action, std::string_view member,
+                  const std::vector<std::string_view>& values) {
+    std::string parameters = fmt::format(R"({{"QueueUrl":"{}","Entries":[)", url_);
+    for (std::size_t i = 0; i < values.size(); ++i) {
+      parameters.append(i == 0 ? "" : ",").append(R"({"Id":")").append(std::to_string(i));
+      parameters.append(R"(",")").append(member).append(R"(":")").append(values[i]).append(R"("})");
+    }
+    const std::string_view response = call(action, parameters.append("]}"));
+    if (response.find("SenderFault") != std::string_view::npos) {
+      throw CannotMeasure(fmt::format("an entry of a batch failed: {}", response));
+    }
+  }
+
+  HttpConnection connection_;
+  SqsSigner signer_;
+  std::string url_;
+  std::string body_;
+};
+
+/// The same calls with the native client. All callers share its one connection.
+class NativeCaller {
+ public:
+  NativeCaller(const ServedQueue& served, std::size_t body_bytes)
+      : queue_(served.queue()), batch_(sqs_batch, Message{.body = std::string(body_bytes, 'b')}) {}
+
+  void send_batch() {
+    for (const auto& sent : queue_.send(batch_).value()) require(sent.has_value(), "a send failed");
+  }
+
+  std::size_t consume(std::size_t wanted) {
+    const auto deliveries =
+        queue_.receive({.max_messages = static_cast<std::uint32_t>(wanted), .wait = 20s}).value();
+    require(!deliveries.empty(), "a message was lost");
+    for (const auto& delivery : deliveries)
+      require(delivery.body() == batch_[0].body, "a message was altered");
+    for (const auto& deleted : queue_.erase(deliveries).value())
+      require(deleted.has_value(), "a delete failed");
+    return deliveries.size();
+  }
+
+ private:
+  Queue queue_;
+  std::vector<Message> batch_;
+};
+
+/// Each caller sends a batch and then consumes as many messages, over and over. Returns messages per second.
+template <class Caller>
+double cycle_rate(const ServedQueue& served, std::size_t body_bytes, std::size_t messages) {
+  std::deque<Caller> callers;
+  for (std::size_t i = 0; i < sqs_callers; ++i) callers.emplace_back(served, body_bytes);
+  const std::uint64_t deleted_before = served.queue().statistics().value().deleted;
+  const auto begin = Clock::now();
+  std::vector<std::future<void>> running;
+  for (Caller& caller : callers) {
+    running.push_back(std::async(std::launch::async, [&caller, messages] {
+      for (std::size_t cycle = 0; cycle < messages / sqs_callers / sqs_batch; ++cycle) {
+        caller.send_batch();
+        for (std::size_t left = sqs_batch; left > 0;) left -= caller.consume(left);
+      }
+    }));
+  }
+  for (auto& one : running) one.get();
+  const double seconds = seconds_since(begin);
+  require(served.queue().statistics().value().deleted - deleted_before == messages,
+          "the queue counts another number of deletes than the callers");
+  return static_cast<double>(messages) / seconds;
+}
+
+void run_sqs_lifecycle(Session& session, const std::string& size, std::size_t body_bytes) {
+  const Case of{.suite = "http",
+                .name = fmt::format("sqs-lifecycle/{}/batch={}", size, sqs_batch),
+                .unit = "messages/s",
+                .floor = "the native client over tcp",
+                .target = 0.5};
+  if (!session.begins(of.name)) return;
+  const ServedQueue served(session.settings());
+  const auto sized = [&](double (*rate)(const ServedQueue&, std::size_t, std::size_t)) {
+    constexpr std::size_t step = sqs_callers * sqs_batch;
+    constexpr std::size_t trial = 20 * step;
+    const std::size_t messages = session.settings().count_for(rate(served, body_bytes, trial), step, trial);
+    return [=, &served] { return rate(served, body_bytes, messages); };
+  };
+  session.report(
+      of, alternate_rates(session.settings(), sized(cycle_rate<SqsCaller>), sized(cycle_rate<NativeCaller>)));
+}
+
+/// Sends a message for each waiting poll, and checks that each poll gets a different one.
+void answer_polls(const Queue& queue, std::deque<HttpConnection>& polls) {
+  constexpr std::size_t batch = 100;
+  for (std::size_t first = 0; first < polls.size(); first += batch) {
+    std::vector<Message> messages(std::min(batch, polls.size() - first));
+    for (std::size_t i = 0; i < messages.size(); ++i) messages[i].body = std::to_string(first + i);
+    for (const auto& sent : queue.send(messages).value()) require(sent.has_value(), "a send failed");
+  }
+  std::set<std::string> bodies;
+  for (HttpConnection& poll : polls) {
+    for (const std::string_view body : json_strings(poll.read(), "Body")) bodies.emplace(body);
+  }
+  require(bodies.size() == polls.size(), "a long poll did not get a message of its own");
+}
+
+void run_long_polls(Session& session) {
+  constexpr std::size_t count = 10'000;
+  constexpr double limit_mib = 200;
+  const Case of{
+      .suite = "http", .name = "long-polls/10k/memory", .unit = "MiB", .floor = "limit", .target = 1};
+  if (!session.begins(of.name)) return;
+  require(crowd_within_limits(count) == count, "10,000 long polls need a higher limit on open files");
+  const ServedQueue served(session.settings());
+  const double idle_mib = served.memory_mib("VmRSS");
+  SqsSigner signer(served.http_address(), served.key());
+  const std::string parameters =
+      fmt::format(R"({{"QueueUrl":"{}","WaitTimeSeconds":20}})", served.queue_url());
+  std::deque<HttpConnection> polls;
+  while (polls.size() < count) {
+    polls.emplace_back(served.http_address()).write(signer.request("ReceiveMessage", parameters));
+  }
+  // The server has caught up when a later poll has waited its full second.
+  HttpConnection last(served.http_address());
+  last.write(signer.request("ReceiveMessage",
+                            fmt::format(R"({{"QueueUrl":"{}","WaitTimeSeconds":1}})", served.queue_url())));
+  last.read();
+  Rounds rounds(Kind::latency);
+  rounds.add(served.memory_mib("VmRSS"), limit_mib);
+  require(std::ranges::none_of(polls, &HttpConnection::is_readable), "a long poll did not wait");
+  const auto begin = Clock::now();
+  answer_polls(served.queue(), polls);
+  const double answer_ms = seconds_since(begin) * 1'000;
+  session.report(
+      of, rounds,
+      {{"idle_mib", idle_mib}, {"peak_mib", served.memory_mib("VmHWM")}, {"answer_all_ms", answer_ms}});
+}
+
+/// Requests /metrics now and then once a second, until it is stopped.
+void scrape(const std::string& address, const std::stop_token& stop, Latencies& latencies) {
+  HttpConnection connection(address);
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any stopped;
+  for (auto next = Clock::now() + 1s; !stop.stop_requested(); next += 1s) {
+    const auto begin = Clock::now();
+    connection.write("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
+    require(connection.read().find(R"(queue="bench")") != std::string_view::npos,
+            "the metrics lack the queue");
+    latencies.add(Clock::now() - begin);
+    stopped.wait_until(lock, stop, next, [] { return false; });
+  }
+}
+
+void run_metrics_cost(Session& session) {
+  constexpr std::size_t queues = 100;
+  const Case of{.suite = "http",
+                .name = "lifecycle/100B/scraped-every-second",
+                .unit = "messages/s",
+                .floor = "the same, not scraped",
+                .target = 0.98};
+  if (!session.begins(of.name)) return;
+  OpenQueue open({.parent = session.settings().data, .name = "scraped"});
+  Node& node = open.node();
+  for (std::size_t i = 1; i < queues; ++i) node.create_queue(fmt::format("idle-{}", i)).value();
+  const HttpServer server = HttpServer::start(node, {"http://127.0.0.1:0"}, {.insecure = true}).value();
+  Load load{
+      .messages = 64'000, .body_bytes = 100, .batch = 64, .producers = 2, .consumers = 2, .outstanding = 8};
+  // Twice the usual length, so that a quick round lasts about as long as the interval of the scrapes.
+  load.messages = session.settings().count_for(2 * lifecycle_rate(open.queue(), load), load.batch, 6'400);
+  Latencies scrapes(0);
+  const auto plain = [&] { return lifecycle_rate(open.queue(), load); };
+  const auto scraped = [&] {
+    std::packaged_task<void(std::stop_token)> task(
+        [&](const std::stop_token& stop) { scrape(server.addresses().front(), stop, scrapes); });
+    std::future<void> outcome = task.get_future();
+    std::jthread scraper(std::move(task));
+    const double rate = plain();
+    scraper.request_stop();
+    outcome.get();
+    return rate;
+  };
+  const Rounds rounds = alternate_rates(session.settings(), scraped, plain);
+  session.report(of, rounds, {{"scrape_p50_us", scrapes.percentile_us(50)}});
+}
+
+}  // namespace
+
+void run_http_suite(Session& session) {
+  run_sqs_lifecycle(session, "100B", 100);
+  run_sqs_lifecycle(session, "1KiB", 1'024);
+  run_long_polls(session);
+  run_metrics_cost(session);
+  session.finish_suite();
+}
+
+}  // namespace peerq::bench
