@@ -67,7 +67,7 @@ struct Sent {
 
 /// Formats the id as 32 hex digits.
 PEERQ_API std::string to_string(const MessageId& id);
-/// Parses the output of `to_string`. **Errors** invalid_argument.
+/// Parses the output of `to_string`, or the UUID form that the SQS API shows. **Errors** invalid_argument.
 PEERQ_API Result<MessageId> parse_message_id(std::string_view text);
 
 }  // namespace peerq
