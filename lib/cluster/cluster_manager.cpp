@@ -12,7 +12,7 @@ ClusterManager::ClusterManager(ShardRunner& catalog, const PeerContacts& contact
       reconciler_(catalog, members_, leadership_),
       quarantine_(catalog),
       heartbeat_(context_.election_timeout),
-      spread_admission_(catalog, members_) {}
+      feature_admission_(catalog, members_) {}
 
 void ClusterManager::connect() {
   Replica& catalog = catalog_.replica;
@@ -28,7 +28,7 @@ void ClusterManager::admit(const std::shared_ptr<CommandRequest>& request) {
   if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
   if (results.refuse(request, catalog_.access.check_administrator(*request, "inspect or change the cluster")))
     return;
-  if (!spread_admission_.admit(request)) return;
+  if (!feature_admission_.admit(request)) return;
   if (holds<engine::ChangeShards>(*request)) return catalog_.intake.push(request);
   if (!context_.is_clustered()) {
     return results.finish(
@@ -47,7 +47,7 @@ bool ClusterManager::leads_any() const {
 void ClusterManager::poll() {
   leadership_.poll_transfers();
   quarantine_.poll();
-  spread_admission_.poll();
+  feature_admission_.poll();
   if (!heartbeat_.take_due(context_.now) || !leads_any()) return;
   catalog_.view.update_raft();
   if (!catalog_.view.can_lead()) return leadership_.leave_if_stopped();

@@ -4,10 +4,10 @@
 
 #include <memory>
 
+#include "cluster/feature_admission.hpp"
 #include "cluster/heartbeat_timer.hpp"
 #include "cluster/membership_reconciler.hpp"
 #include "cluster/quarantine.hpp"
-#include "cluster/spread_admission.hpp"
 
 namespace peerq::node {
 
@@ -24,7 +24,7 @@ class ClusterManager {
   SteadyTime next_deadline() const;
 
   LeaderPlacement& leadership() noexcept { return leadership_; }
-  SpreadAdmission& spread_admission() noexcept { return spread_admission_; }
+  FeatureAdmission& feature_admission() noexcept { return feature_admission_; }
 
  private:
   bool leads_any() const;
@@ -36,7 +36,7 @@ class ClusterManager {
   MembershipReconciler reconciler_;
   Quarantine quarantine_;
   HeartbeatTimer heartbeat_;
-  SpreadAdmission spread_admission_;
+  FeatureAdmission feature_admission_;
 };
 
 }  // namespace peerq::node

@@ -342,7 +342,7 @@ void ShardLoop::shut_down() {
   parts.router.drain();
   if (parts.catalog != nullptr) parts.catalog->configurator.end_all(errc::closed);
   if (parts.catalog != nullptr) parts.catalog->barrier.end_all();
-  if (parts.catalog != nullptr) parts.catalog->cluster.spread_admission().end_all();
+  if (parts.catalog != nullptr) parts.catalog->cluster.feature_admission().end_all();
   forwards_.publish(context_.forwards);
   timers_.clear();
   // These can own parts of the store.

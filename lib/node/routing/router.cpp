@@ -43,7 +43,7 @@ void Router::admit_to_queues(const RequestPointer& request) {
 
 void Router::admit_to_catalog(const RequestPointer& request) {
   if (request->kind == Kind::command &&
-      !to_.catalog->cluster.spread_admission().admit(pointer_as<CommandRequest>(request)))
+      !to_.catalog->cluster.feature_admission().admit(pointer_as<CommandRequest>(request)))
     return;
   if (request->scope == Scope::users) return to_.catalog->host.admit_users(request);
   to_.catalog->host.admit_queues(request);

@@ -12,9 +12,9 @@
 namespace peerq::node {
 
 /// **Thread** the catalog's strand.
-class SpreadAdmission {
+class FeatureAdmission {
  public:
-  SpreadAdmission(ShardRunner& catalog, const ClusterMembers& members) noexcept
+  FeatureAdmission(ShardRunner& catalog, const ClusterMembers& members) noexcept
       : catalog_(catalog), context_(catalog.services.context), members_(members) {}
 
   /// Decides whether a new queue is spread, and names the peers that can store it. Returns whether the

@@ -1,4 +1,4 @@
-#include "cluster/spread_admission.hpp"
+#include "cluster/feature_admission.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -44,7 +44,7 @@ bool is_about_access_keys(const Request& request) {
 
 }  // namespace
 
-bool SpreadAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
+bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   if (auto* create = std::get_if<engine::CreateQueue>(&request->body)) {
     create->holders = {};
     if (wants_own_shards(*create, catalog_.view.catalog().shards->options))
@@ -75,7 +75,7 @@ bool SpreadAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-std::optional<SpreadAdmission::Obstacle> SpreadAdmission::check_versions(const Request& request) {
+std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request) {
   const std::uint16_t needed =
       is_about_access_keys(request) ? engine::entry_version_access_keys : engine::entry_version_shards;
   Replica& catalog = catalog_.replica;
@@ -100,7 +100,7 @@ std::optional<SpreadAdmission::Obstacle> SpreadAdmission::check_versions(const R
   return silent;
 }
 
-void SpreadAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
+void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
   const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
                                                : " has not reported its version; start or remove it";
   const std::string feature = is_about_access_keys(*request) ? "access keys" : "spread queues";
@@ -109,7 +109,7 @@ void SpreadAdmission::refuse(const RequestPointer& request, const Obstacle& obst
                                               context_.name_of_member(obstacle.peer) + reason));
 }
 
-void SpreadAdmission::poll() {
+void FeatureAdmission::poll() {
   if (held_.empty()) return;
   const bool can_wait = catalog_.replica.serves && context_.life.is_running();
   std::erase_if(held_, [&](const Held& held) {
@@ -126,7 +126,7 @@ void SpreadAdmission::poll() {
   });
 }
 
-void SpreadAdmission::end_all() {
+void FeatureAdmission::end_all() {
   for (const Held& held : std::exchange(held_, {})) context_.results.finish(held.request, errc::closed);
 }
 
