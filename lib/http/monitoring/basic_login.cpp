@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 
 namespace peerq::http::monitoring {
 namespace {
@@ -31,7 +31,7 @@ std::string basic_credentials(std::string_view header) {
   if (header.size() <= scheme.size() || ::strncasecmp(header.data(), scheme.data(), scheme.size()) != 0)
     return {};
   header.remove_prefix(std::min(header.find_first_not_of(' ', scheme.size()), header.size()));
-  return sqs::base64_decode(header).value_or("");
+  return base64_decode(header).value_or("");
 }
 
 bool is_same_secret(std::string_view a, std::string_view b) {

@@ -8,13 +8,14 @@
 
 #include "fixture.hpp"
 #include "fuzz_targets.hpp"
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
 #include "support/paths.hpp"
 
 namespace peerq::test::sqs_protocol {
 namespace {
 
+using namespace http;
 using namespace http::sqs;
 
 bool body_has(const Fixture& fixture, std::string_view text) {

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "fixture.hpp"
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 #include "http/sqs/protocol/text.hpp"
 #include "support/fuzz/fuzz.hpp"
 

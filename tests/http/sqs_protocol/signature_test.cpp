@@ -7,12 +7,13 @@
 #include <string>
 
 #include "fixture.hpp"
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
 
 namespace peerq::test::sqs_protocol {
 namespace {
 
+using namespace http;
 using namespace http::sqs;
 
 http::Request signed_post() {

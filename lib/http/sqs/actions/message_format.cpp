@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
-#include "http/sqs/protocol/encoding.hpp"
 
 namespace peerq::http::sqs {
 

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "http/encoding.hpp"
 #include "http/sqs/actions/management.hpp"
 #include "http/sqs/actions/parameters.hpp"
-#include "http/sqs/protocol/encoding.hpp"
 
 namespace peerq::http::sqs {
 

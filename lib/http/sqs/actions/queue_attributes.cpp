@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 
+#include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
-#include "http/sqs/protocol/encoding.hpp"
 
 namespace peerq::http::sqs {
 

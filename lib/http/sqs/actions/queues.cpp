@@ -6,10 +6,10 @@
 #include <array>
 #include <set>
 
+#include "http/encoding.hpp"
 #include "http/sqs/actions/management.hpp"
 #include "http/sqs/actions/parameters.hpp"
 #include "http/sqs/actions/queue_attributes.hpp"
-#include "http/sqs/protocol/encoding.hpp"
 
 namespace peerq::http::sqs {
 

@@ -4,10 +4,10 @@
 
 #include <set>
 
+#include "http/encoding.hpp"
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
-#include "http/sqs/protocol/encoding.hpp"
 
 namespace peerq::http::sqs {
 

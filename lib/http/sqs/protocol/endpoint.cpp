@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 #include "http/sqs/protocol/json_input.hpp"
 #include "http/sqs/protocol/limits.hpp"
 #include "http/sqs/protocol/query_input.hpp"

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
 
 namespace peerq::http::sqs::protocol {

@@ -6,7 +6,7 @@
 #include <span>
 #include <utility>
 
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
 
 namespace peerq::http::sqs::protocol {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 
 namespace peerq::http::sqs::protocol {
 namespace {

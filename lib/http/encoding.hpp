@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace peerq::http::sqs {
+namespace peerq::http {
 
 /// Uses the standard alphabet, with padding.
 std::string base64_encode(std::string_view bytes);
@@ -44,4 +44,4 @@ std::size_t xml_character_length(std::string_view text) noexcept;
 /// Returns a version 4 UUID. It is unique, but not fit to be a secret.
 std::string random_uuid();
 
-}  // namespace peerq::http::sqs
+}  // namespace peerq::http

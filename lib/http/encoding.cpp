@@ -1,4 +1,4 @@
-#include "http/sqs/protocol/encoding.hpp"
+#include "http/encoding.hpp"
 
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
@@ -13,7 +13,7 @@
 
 #include "peerq/base/assert.hpp"
 
-namespace peerq::http::sqs {
+namespace peerq::http {
 namespace {
 
 constexpr std::string_view base64_alphabet =
@@ -252,4 +252,4 @@ std::string random_uuid() {
   return text;
 }
 
-}  // namespace peerq::http::sqs
+}  // namespace peerq::http
