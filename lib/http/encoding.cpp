@@ -85,6 +85,36 @@ MacContext make_hmac_sha256_context() {
   return context;
 }
 
+/// Returns the length of the well-formed UTF-8 sequence at the start of `text`, or 0 if there is none.
+std::size_t utf8_sequence_length(std::string_view text) noexcept {
+  if (text.empty()) return 0;
+  const unsigned lead = byte_of(text[0]);
+  if (lead < 0x80) return 1;
+  if (lead < 0xc2 || lead > 0xf4) return 0;
+  const std::size_t length = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
+  if (text.size() < length) return 0;
+  // The range of the second byte excludes overlong forms, surrogates and values above U+10FFFF.
+  const unsigned lowest = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
+  const unsigned highest = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
+  if (byte_of(text[1]) < lowest || byte_of(text[1]) > highest) return 0;
+  for (std::size_t i = 2; i < length; ++i) {
+    if ((byte_of(text[i]) & 0xc0) != 0x80) return 0;
+  }
+  return length;
+}
+
+/// Returns the length of a prefix that has only bytes from 0x20 to 0x7f. It is a multiple of 8.
+std::size_t plain_words_length(std::string_view text) noexcept {
+  constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
+  std::size_t length = 0;
+  for (std::uint64_t word = 0; text.size() - length >= sizeof word; length += sizeof word) {
+    std::memcpy(&word, text.data() + length, sizeof word);
+    // The subtraction sets the top bit of a byte below 0x20.
+    if (((word | (word - 0x20 * ones)) & 0x80 * ones) != 0) break;
+  }
+  return length;
+}
+
 std::mt19937_64 make_seeded_generator() {
   std::random_device device;
   std::seed_seq seed{device(), device(), device(), device(), device(), device()};
@@ -196,23 +226,6 @@ bool equal_in_constant_time(std::string_view a, std::string_view b) noexcept {
   return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
-std::size_t utf8_sequence_length(std::string_view text) noexcept {
-  if (text.empty()) return 0;
-  const unsigned lead = byte_of(text[0]);
-  if (lead < 0x80) return 1;
-  if (lead < 0xc2 || lead > 0xf4) return 0;
-  const std::size_t length = lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
-  if (text.size() < length) return 0;
-  // The range of the second byte excludes overlong forms, surrogates and values above U+10FFFF.
-  const unsigned lowest = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
-  const unsigned highest = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
-  if (byte_of(text[1]) < lowest || byte_of(text[1]) > highest) return 0;
-  for (std::size_t i = 2; i < length; ++i) {
-    if ((byte_of(text[i]) & 0xc0) != 0x80) return 0;
-  }
-  return length;
-}
-
 std::size_t xml_character_length(std::string_view text) noexcept {
   if (text.empty()) return 0;
   const char c = text[0];
@@ -221,23 +234,20 @@ std::size_t xml_character_length(std::string_view text) noexcept {
   return utf8_sequence_length(text);
 }
 
-bool is_utf8(std::string_view text) noexcept {
-  while (!text.empty()) {
-    const std::size_t length = byte_of(text[0]) < 0x80 ? 1 : utf8_sequence_length(text);
-    if (length == 0) return false;
-    text.remove_prefix(length);
-  }
-  return true;
+std::size_t utf8_prefix_length(std::string_view text) noexcept {
+  std::size_t valid = 0;
+  while (const std::size_t length = utf8_sequence_length(text.substr(valid))) valid += length;
+  return valid;
 }
 
 bool is_xml_text(std::string_view text) noexcept {
-  while (!text.empty()) {
-    const bool printable = byte_of(text[0]) >= 0x20 && byte_of(text[0]) < 0x80;
-    const std::size_t length = printable ? 1 : xml_character_length(text);
+  for (;;) {
+    text.remove_prefix(plain_words_length(text));
+    if (text.empty()) return true;
+    const std::size_t length = xml_character_length(text);
     if (length == 0) return false;
     text.remove_prefix(length);
   }
-  return true;
 }
 
 std::string random_uuid() {

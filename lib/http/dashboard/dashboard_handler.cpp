@@ -7,6 +7,7 @@
 #include "http/dashboard/assets.hpp"
 #include "http/dashboard/browser_policy.hpp"
 #include "http/dashboard/sessions.hpp"
+#include "http/login_throttle.hpp"
 #include "peerq/version.hpp"
 
 namespace peerq::http::dashboard {

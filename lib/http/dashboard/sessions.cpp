@@ -1,25 +1,13 @@
 #include "http/dashboard/sessions.hpp"
 
 #include <openssl/rand.h>
-#include <openssl/sha.h>
 
 #include <algorithm>
 #include <array>
 
-#include "http/dashboard/text.hpp"
+#include "http/encoding.hpp"
 
 namespace peerq::http::dashboard {
-namespace {
-
-std::string token_hash(std::string_view token) {
-  std::string hash(SHA256_DIGEST_LENGTH, '\0');
-  const unsigned char* const written = SHA256(reinterpret_cast<const unsigned char*>(token.data()),
-                                              token.size(), reinterpret_cast<unsigned char*>(hash.data()));
-  // Without a hash the token is its own key, so that different tokens never match.
-  return written != nullptr ? hash : std::string(token);
-}
-
-}  // namespace
 
 Result<std::string> Sessions::open(std::uint64_t user, Instant now) {
   std::array<char, 32> random{};
@@ -28,7 +16,7 @@ Result<std::string> Sessions::open(std::uint64_t user, Instant now) {
   std::string token = to_hex({random.data(), random.size()});
   const std::lock_guard lock(mutex_);
   make_room(user, now);
-  entries_[token_hash(token)] = {user, now, now};
+  entries_[sha256_hex(token)] = {user, now, now};
   return token;
 }
 
@@ -43,7 +31,7 @@ void Sessions::make_room(std::uint64_t user, Instant now) {
 }
 
 std::optional<std::uint64_t> Sessions::use(std::string_view token, Instant now) {
-  const std::string key = token_hash(token);
+  const std::string key = sha256_hex(token);
   const std::lock_guard lock(mutex_);
   const auto found = entries_.find(key);
   if (found == entries_.end() || found->second.has_expired(now)) return std::nullopt;
@@ -52,27 +40,9 @@ std::optional<std::uint64_t> Sessions::use(std::string_view token, Instant now) 
 }
 
 void Sessions::close(std::string_view token) {
-  const std::string key = token_hash(token);
+  const std::string key = sha256_hex(token);
   const std::lock_guard lock(mutex_);
   entries_.erase(key);
-}
-
-bool LoginThrottle::admit(const std::string& address, Instant now) {
-  const std::lock_guard lock(mutex_);
-  if (windows_.size() >= addresses_max && !windows_.contains(address))
-    windows_.erase(
-        std::ranges::min_element(windows_, {}, [](const auto& entry) { return entry.second.start; }));
-  Window& current = windows_[address];
-  if (current.attempts == 0 || now - current.start >= window) current = {now, 0};
-  if (current.attempts >= attempts_max) return false;
-  ++current.attempts;
-  return true;
-}
-
-void LoginThrottle::refund(const std::string& address) {
-  const std::lock_guard lock(mutex_);
-  const auto found = windows_.find(address);
-  if (found != windows_.end() && --found->second.attempts == 0) windows_.erase(found);
 }
 
 }  // namespace peerq::http::dashboard

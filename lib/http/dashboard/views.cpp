@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "http/dashboard/text.hpp"
+#include "http/encoding.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
@@ -84,6 +84,11 @@ Json view_of_shard(const ShardSummary& shard) {
     item["problem"] = explanation_of(replica.problem);
   }
   return view;
+}
+
+/// Returns the length of the longest prefix that is well-formed UTF-8 without a NUL.
+std::size_t text_prefix_size(std::string_view bytes) noexcept {
+  return utf8_prefix_length(bytes.substr(0, bytes.find('\0')));
 }
 
 }  // namespace

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "http/context.hpp"
-#include "http/dashboard/sessions.hpp"
 #include "http/handler.hpp"
+#include "http/login_throttle.hpp"
 
 namespace peerq::http::monitoring {
 
@@ -43,7 +43,7 @@ class BasicLogin {
   const Context& context_;
   /// Random; empty if the system provides no random numbers.
   std::string key_;
-  dashboard::LoginThrottle throttle_;
+  LoginThrottle throttle_;
   std::atomic<int> waiting_checks_{0};
   std::mutex mutex_;
   /// By the digest of name and password.

@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "http/dashboard/sessions.hpp"
+#include "http/login_throttle.hpp"
 #include "http/support/served_node.hpp"
 
 namespace peerq::test::dashboard_api {
@@ -12,7 +13,7 @@ namespace {
 
 using Json = nlohmann::json;
 using Arguments = std::map<std::string, std::string>;
-using http::dashboard::LoginThrottle;
+using http::LoginThrottle;
 using http::dashboard::Sessions;
 
 /// Makes calls as the dashboard's script does, and keeps the cookie.

@@ -48,6 +48,19 @@ TEST_CASE("SQS encodings match the vectors of their standards", "[sqs]") {
   CHECK(random_uuid() != random_uuid());
 }
 
+TEST_CASE("a character that SQS does not allow is found at every position", "[sqs]") {
+  for (std::size_t position = 0; position < 20; ++position) {
+    std::string accepted;
+    for (int byte = 0; byte < 256; ++byte) {
+      std::string text(20, ' ');
+      text[position] = static_cast<char>(byte);
+      if (is_xml_text(text)) accepted += text[position];
+    }
+    CHECK(accepted.starts_with("\t\n\r !"));
+    CHECK(accepted.size() == 3 + 0x80 - 0x20);
+  }
+}
+
 TEST_CASE("both SQS protocols are read into the same document", "[sqs]") {
   const std::string document =
       R"({"Entries":[{"DelaySeconds":5,"Id":"a","MessageAttributes":{"k":{"BinaryValue":"AP8=",)"

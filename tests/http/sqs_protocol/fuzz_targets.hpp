@@ -20,7 +20,7 @@ inline std::string_view fuzzed_text(Bytes input) {
 inline void check_fuzzed_response(const Fixture& fixture) {
   const http::Response& response = fixture.response;
   PEERQ_ASSERT(response.status < 500 && (response.status == 200) == fixture.call.has_value());
-  PEERQ_ASSERT(response.content_type == "text/xml" ? http::sqs::is_xml_text(response.body)
+  PEERQ_ASSERT(response.content_type == "text/xml" ? http::is_xml_text(response.body)
                                                    : nlohmann::json::accept(response.body));
 }
 
