@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "journal.hpp"
+#include "retry.hpp"
 #include "settings.hpp"
 
 namespace demo {
@@ -60,8 +61,12 @@ std::uint64_t messages_in(const peerq::QueueStatistics& queue) {
 
 /// Queue statistics also survive crashes.
 void read_queue_statistics(peerq::QueueService& queues, Audit& audit) {
-  const auto queue = queues.open_queue(queue_name).value().statistics().value();
-  const auto dead = queues.open_queue(dead_letter_queue_name).value().statistics().value();
+  const auto statistics_of = [&queues](const char* name) {
+    const auto opened = with_retries([&] { return queues.open_queue(name); }).value();
+    return with_retries([&] { return opened.statistics(); }).value();
+  };
+  const auto queue = statistics_of(queue_name);
+  const auto dead = statistics_of(dead_letter_queue_name);
   audit.redelivered = queue.redelivered;
   audit.left_in_queues = messages_in(queue) + messages_in(dead);
 }

@@ -18,6 +18,7 @@
 #include "monitor.hpp"
 #include "peers.hpp"
 #include "process.hpp"
+#include "retry.hpp"
 #include "roles.hpp"
 #include "settings.hpp"
 
@@ -115,7 +116,7 @@ class ClusterSteps {
   void add_peer(const Counts& counts) {
     const std::size_t number = initial_peers + 1;
     print_step(fmt::format("adding peer {}, which takes over a share of the replicas", number), counts);
-    client_.add_peer(processes_.address(number)).value();
+    with_retries([&] { return client_.add_peer(processes_.address(number)); }).value();
     processes_.start(number);
     print_placement(watch_moves("replicas on the new peer", [&](const peerq::ClusterStatus& status) {
       const auto added =
@@ -130,7 +131,9 @@ class ClusterSteps {
     print_step(fmt::format("removing peer {}, whose process is stopped when its replicas have moved", number),
                counts);
     const auto process = processes_.detach(number);
-    client_.remove_peer(follower.id).value();
+    const auto removed = with_retries([&] { return client_.remove_peer(follower.id); });
+    // A retry finds no such peer if an earlier attempt has removed it.
+    if (removed.error() != peerq::errc::invalid_argument) removed.value();
     watch_moves("the replicas of the removed peer to move",
                 [&](const peerq::ClusterStatus& status) { return !stores_replicas(status, follower.id); });
     process->kill();  // its status is now stale, and the client may be connected to it
@@ -178,8 +181,8 @@ class ClusterSteps {
     const auto is_wanted = [&](const peerq::PeerStatus& peer) {
       return peer.serves == leader && (leader || processes_.number_at(peer.address) <= initial_peers);
     };
-    const auto status = await_status(client_, "a leader", [](const peerq::ClusterStatus& now) {
-      return std::ranges::any_of(now.peers, &peerq::PeerStatus::serves);
+    const auto status = await_status(client_, "a leader", [&](const peerq::ClusterStatus& now) {
+      return now.has_leader && std::ranges::any_of(now.peers, is_wanted);
     });
     return *std::ranges::find_if(status.peers, is_wanted);
   }

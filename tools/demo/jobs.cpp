@@ -18,6 +18,7 @@
 #include "digest.hpp"
 #include "journal.hpp"
 #include "records.hpp"
+#include "retry.hpp"
 #include "settings.hpp"
 
 namespace demo {
@@ -150,7 +151,7 @@ class Handler {
 };
 
 bool is_empty(const peerq::Queue& queue) {
-  const auto now = queue.statistics().value();
+  const auto now = with_retries([&] { return queue.statistics(); }).value();
   return now.ready + now.delayed + now.in_flight + now.parked + now.moving == 0;
 }
 
@@ -158,12 +159,14 @@ bool is_empty(const peerq::Queue& queue) {
 void drain_dead_letters(const peerq::Queue& dead, const Workspace& workspace) {
   const Journal dead_lettered(workspace.dead_lettered(), number_line_size);
   while (!is_empty(dead)) {
-    const auto deliveries = dead.receive({.max_messages = 100, .wait = 1s}).value();
+    const auto deliveries =
+        with_retries([&] { return dead.receive({.max_messages = 100, .wait = 1s}); }).value();
     if (deliveries.empty()) continue;
     std::string lines;
     for (const auto& delivery : deliveries) lines += number_line(number_of(delivery));
     dead_lettered.append(lines);
-    for (const auto& deleted : dead.erase(deliveries).value()) deleted.value();
+    // A message that this fails to delete is received again.
+    with_retries([&] { return dead.erase(deliveries); }).value();
   }
 }
 

@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "jobs.hpp"
+#include "retry.hpp"
 #include "settings.hpp"
 
 namespace demo {
@@ -94,22 +95,22 @@ void work_as_peer(const Workspace& workspace, std::size_t number) {
                   {.data_dir = workspace.queues_of(number), .cluster = cluster_options(workspace, number)})
                   .value();
   const auto queue = create_spread_queue(node);
-  const auto added = node.add_user(
-      operator_name, {.keys = {peerq::public_key_of(workspace.key()).value()}, .administrator = true});
-  // Another peer may add the user first, or the leader may change during the call.
-  const bool exists_now = added || added.error() == peerq::errc::user_exists;
-  if (!exists_now && added.error() != peerq::errc::outcome_unknown) added.value();
+  const auto key = peerq::public_key_of(workspace.key()).value();
+  const auto added =
+      with_retries([&] { return node.add_user(operator_name, {.keys = {key}, .administrator = true}); });
+  if (added.error() != peerq::errc::user_exists) added.value();  // another peer may add the user first
   const auto consumer = start_processing(queue, workspace);
   for (;; std::this_thread::sleep_for(50ms)) consumer.status().value();
 }
 
 void produce_for_peers(const Workspace& workspace) {
   auto client = connect_to_peers(workspace);
-  const auto queue = client.open_queue(queue_name).value();
+  const auto queue = with_retries([&] { return client.open_queue(queue_name); }).value();
+  const auto dead = with_retries([&] { return client.open_queue(dead_letter_queue_name); }).value();
   const auto longest_gap = send_records(queue, workspace, sending_time);
-  await_processing(queue, client.open_queue(dead_letter_queue_name).value(), workspace);
+  await_processing(queue, dead, workspace);
   std::ofstream(workspace.longest_gap()) << longest_gap.count() << "\n";
-  client.close().value();
+  if (const auto closed = client.close(); !is_temporary(closed.error())) closed.value();
 }
 
 }  // namespace demo
