@@ -31,6 +31,9 @@ void ReserveFile::fill() {
     const std::size_t size = std::min<std::uint64_t>(missing(), block.size() * sizeof(block[0]));
     const ssize_t written = ::pwrite(file_.number(), block.data(), size, static_cast<off_t>(held_));
     if (written <= 0) return;
+    // btrfs frees an extent only as a whole. Writing each block out at once makes it an extent of its own, so
+    // that the file can be released in parts.
+    ::sync_file_range(file_.number(), static_cast<off_t>(held_), written, SYNC_FILE_RANGE_WRITE);
     held_ += static_cast<std::uint64_t>(written);
   }
 }

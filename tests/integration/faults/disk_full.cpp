@@ -22,6 +22,7 @@
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/node.hpp"
+#include "storage/disk/reserve_file.hpp"
 #include "support/history/body.hpp"
 #include "support/storage/page_size.hpp"
 
@@ -310,6 +311,22 @@ TEST_CASE("api node: a full disk is drained where overwriting a page needs a new
   CHECK(accepts_soon(queue, 1));
   close(node);
   CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("each part of the reserve that is released becomes free on btrfs (S54)", "[disk][loop_device]") {
+  constexpr std::uint64_t part = 1 << 20;
+  const SmallDisk disk("300M", "mkfs.btrfs -q");
+  const auto free_after_sync = [&] {
+    run_command(fmt::format("sync -f '{}'", disk.data()));
+    return disk.free_bytes();
+  };
+  storage::ReserveFile reserve;
+  reserve.open(disk.data(), 4 * part);
+  reserve.fill();
+  const std::uint64_t before = free_after_sync();
+  for (std::uint64_t released = part; reserve.release(part); released += part)
+    CHECK(free_after_sync() - before == released);
+  CHECK(reserve.held() == 0);
 }
 
 TEST_CASE("api node: a directory on a full disk is refused, and opens when there is room", "[disk]") {
