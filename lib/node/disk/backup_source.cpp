@@ -92,8 +92,9 @@ void BackupSource::pin(const RequestPointer& request, Backup& backup) {
 
 void BackupSource::offload(const RequestPointer& request, const Backup& backup) {
   request->stage = Stage::fetching;
-  auto step = [executor = context_.executor.get(), alive = shard_.services.strand.keep_alive(), request,
-               copier = context_.store->copier(), pinned = backup.pinned](bool is_stopped) {
+  auto step = [executor = context_.executor.get(), alive = shard_.services.strand.keep_alive(),
+               request = request, copier = context_.store->copier(),
+               pinned = backup.pinned](bool is_stopped) {
     auto& query = request->get<QueryRequest>();
     query.error = is_stopped ? Error(errc::closed)
                              : run_backup_step(query.ask.backup, *copier, *pinned, *query.answer.backup);
