@@ -341,6 +341,28 @@ void add_user_rows(RowLines& lines) {
             LaneRow{5, 4, 3, 2, 1, 6});
 }
 
+/// The rows that spread shards and access keys have extended.
+void add_shard_and_key_rows(RowLines& lines) {
+  QueueConfig config = full_config(test::Age::now);
+  config.options.placement = QueuePlacement::spread;
+  config.family = QueueId(3);
+  config.shards = {ShardId(4), ShardId(6)};
+  lines.add("CatalogQueueRow, spread", {"orders"}, CatalogQueueRow{config, 2, {1'700'000'000'004}});
+  const ReplicaPlace founder{ReplicaId(1), PeerId(2)};
+  const ReplicaPlace lost{ReplicaId(3), PeerId(4), ReplicaStage::leaving, true};
+  const ShardMap map{.options = {.spread_by_default = true, .replicas = 5, .replicas_per_peer = 9},
+                     .last_shard = ShardId(6),
+                     .last_replica = ReplicaId(7),
+                     .shards = {{ShardId(4), 8, {founder, lost}, {founder}, PeerId(2), 10}}};
+  lines.add("CatalogCountersRow, shards", {}, CatalogCountersRow{QueueId(6), 7, {}, 0, 0, map});
+  lines.add("MemberRow, a learner with shards", {"tls://a.test:7400"},
+            MemberRow{PeerId(7), false, false, {}, true});
+  UserRow user;
+  user.principal = PrincipalId(7);
+  user.access_keys = {{"shop-1", "a/long+secret"}, {"shop-2", "another"}};
+  lines.add("UserRow, access keys", {"ann"}, user);
+}
+
 void add_third_rows(RowLines& lines) {
   NoteRow note;
   note.cause = Cause::attempts;
@@ -389,6 +411,25 @@ TEST_CASE("entries that were always written can be read") {
   CHECK(test::same(decoder->decode(from_hex("entry_1.hex")).value(), first));
 }
 
+TEST_CASE("entries about shards and access keys keep their bytes") {
+  const std::vector<ShardHolder> holders{{PeerId(1), true}, {PeerId(9), false}};
+  CreateQueue create{.name = "orders", .options = {}, .holders = holders};
+  create.options.placement = QueuePlacement::spread;
+  const ChangeShards change{ShardVerb::retire, ShardId(7), 11, ReplicaId(13), PeerId(17)};
+  const AddAccessKey add{"ann", "shop-1", "a/long+secret"};
+  const RemoveAccessKey remove{"bob", "12345678"};
+  const std::vector<Command> commands{{{}, create}, {{}, change}, {{}, add}, {{}, remove}};
+  compare("entry_6.hex", hex(test::codec().encode_entry({}, commands).bytes(), 8));
+
+  const auto decoder = test::codec().make_decoder();
+  const auto entry = decoder->decode(from_hex("entry_6.hex")).value();
+  REQUIRE(entry.commands.size() == commands.size());
+  CHECK(std::get<CreateQueue>(entry.commands[0].body).options == create.options);
+  CHECK(std::get<ChangeShards>(entry.commands[1].body) == change);
+  CHECK(std::get<AddAccessKey>(entry.commands[2].body) == add);
+  CHECK(std::get<RemoveAccessKey>(entry.commands[3].body) == remove);
+}
+
 TEST_CASE("configurations are written as they were always written") {
   compare(
       "configuration.hex",
@@ -416,4 +457,7 @@ TEST_CASE("keys and rows are written as they were always written and can be read
   add_third_rows(third);
   add_member_rows(third);
   compare("rows_3.txt", third.text());
+  RowLines sixth;
+  add_shard_and_key_rows(sixth);
+  compare("rows_6.txt", sixth.text());
 }
