@@ -3,20 +3,16 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <condition_variable>
 #include <deque>
-#include <functional>
 #include <future>
 #include <set>
-#include <thread>
 
+#include "benchmarks/http/measure.hpp"
+#include "benchmarks/http/metrics_cases.hpp"
 #include "benchmarks/http/served_queue.hpp"
 #include "benchmarks/http/sqs_client.hpp"
 #include "benchmarks/suites/crowd.hpp"
-#include "benchmarks/support/load.hpp"
-#include "benchmarks/support/open_queue.hpp"
 #include "benchmarks/support/session.hpp"
-#include "peerq/http.hpp"
 
 namespace peerq::bench {
 
@@ -26,23 +22,6 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t sqs_batch = 10;
 constexpr std::size_t sqs_callers = 16;
-
-void require(bool holds, const char* otherwise) {
-  if (!holds) throw CannotMeasure(otherwise);
-}
-
-/// Measures both sides of each round, and lets them take turns at going first.
-Rounds alternate_rates(const Settings& settings, const std::function<double()>& measure_value,
-                       const std::function<double()>& measure_floor) {
-  Rounds rounds(Kind::rate);
-  for (std::size_t round = 0; round < settings.rounds(); ++round) {
-    const bool is_value_first = round % 2 == 0;
-    const double first = is_value_first ? measure_value() : measure_floor();
-    const double second = is_value_first ? measure_floor() : measure_value();
-    rounds.add(is_value_first ? first : second, is_value_first ? second : first);
-  }
-  return rounds;
-}
 
 /// A caller with a connection of its own, as each concurrent call of an SDK has.
 class SqsCaller {
@@ -155,8 +134,8 @@ void run_sqs_lifecycle(Session& session, const std::string& size, std::size_t bo
     const std::size_t messages = session.settings().count_for(rate(served, body_bytes, trial), step, trial);
     return [=, &served] { return rate(served, body_bytes, messages); };
   };
-  session.report(
-      of, alternate_rates(session.settings(), sized(cycle_rate<SqsCaller>), sized(cycle_rate<NativeCaller>)));
+  session.report(of, alternate_rates(session.settings().rounds(), sized(cycle_rate<SqsCaller>),
+                                     sized(cycle_rate<NativeCaller>)));
 }
 
 /// Sends a message for each waiting poll, and checks that each poll gets a different one.
@@ -206,61 +185,13 @@ void run_long_polls(Session& session) {
       {{"idle_mib", idle_mib}, {"peak_mib", served.memory_mib("VmHWM")}, {"answer_all_ms", answer_ms}});
 }
 
-/// Requests /metrics now and then once a second, until it is stopped.
-void scrape(const std::string& address, const std::stop_token& stop, Latencies& latencies) {
-  HttpConnection connection(address);
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any stopped;
-  for (auto next = Clock::now() + 1s; !stop.stop_requested(); next += 1s) {
-    const auto begin = Clock::now();
-    connection.write("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n");
-    require(connection.read().find(R"(queue="bench")") != std::string_view::npos,
-            "the metrics lack the queue");
-    latencies.add(Clock::now() - begin);
-    stopped.wait_until(lock, stop, next, [] { return false; });
-  }
-}
-
-void run_metrics_cost(Session& session) {
-  constexpr std::size_t queues = 100;
-  const Case of{.suite = "http",
-                .name = "lifecycle/100B/scraped-every-second",
-                .unit = "messages/s",
-                .floor = "the same, not scraped",
-                .target = 0.98};
-  if (!session.begins(of.name)) return;
-  OpenQueue open({.parent = session.settings().data, .name = "scraped"});
-  Node& node = open.node();
-  for (std::size_t i = 1; i < queues; ++i) node.create_queue(fmt::format("idle-{}", i)).value();
-  const HttpServer server = HttpServer::start(node, {"http://127.0.0.1:0"}, {.insecure = true}).value();
-  Load load{
-      .messages = 64'000, .body_bytes = 100, .batch = 64, .producers = 2, .consumers = 2, .outstanding = 8};
-  // Twice the usual length, so that a quick round lasts about as long as the interval of the scrapes.
-  load.messages = session.settings().count_for(2 * lifecycle_rate(open.queue(), load), load.batch, 6'400);
-  Latencies scrapes(0);
-  const auto plain = [&] { return lifecycle_rate(open.queue(), load); };
-  const auto scraped = [&] {
-    std::packaged_task<void(std::stop_token)> task(
-        [&](const std::stop_token& stop) { scrape(server.addresses().front(), stop, scrapes); });
-    std::future<void> outcome = task.get_future();
-    std::jthread scraper(std::move(task));
-    const double rate = plain();
-    scraper.request_stop();
-    outcome.get();
-    return rate;
-  };
-  const Rounds rounds = alternate_rates(session.settings(), scraped, plain);
-  session.report(of, rounds, {{"scrape_p50_us", scrapes.percentile_us(50)}});
-}
-
 }  // namespace
 
 void run_http_suite(Session& session) {
   run_sqs_lifecycle(session, "100B", 100);
   run_sqs_lifecycle(session, "1KiB", 1'024);
   run_long_polls(session);
-  run_metrics_cost(session);
+  run_metrics_cases(session);
   session.finish_suite();
 }
 
