@@ -40,7 +40,7 @@ struct HttpOptions {
   /// `/metrics` has series for at most this many queues.
   std::size_t max_metrics_queues = 200;
   /// Threads for network I/O, 1 to 64.
-  std::size_t threads = 1;
+  std::size_t threads = 2;
 };
 
 /// Serves HTTP until it is closed or destroyed. The node keeps running, and must be closed after the server.

@@ -236,8 +236,12 @@ std::size_t xml_character_length(std::string_view text) noexcept {
 
 std::size_t utf8_prefix_length(std::string_view text) noexcept {
   std::size_t valid = 0;
-  while (const std::size_t length = utf8_sequence_length(text.substr(valid))) valid += length;
-  return valid;
+  for (;;) {
+    valid += plain_words_length(text.substr(valid));
+    const std::size_t length = utf8_sequence_length(text.substr(valid));
+    if (length == 0) return valid;
+    valid += length;
+  }
 }
 
 bool is_xml_text(std::string_view text) noexcept {

@@ -2,6 +2,7 @@
 // The interface between the HTTP server and the parts that answer its requests.
 
 #include <cstddef>
+#include <functional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -13,6 +14,10 @@
 namespace peerq::http {
 
 using Headers = std::vector<std::pair<std::string, std::string>>;
+
+/// Runs a task that does not block on a request's I/O thread. It may be called on any thread until the
+/// request has been answered, by a caller who holds a copy of it.
+using PostTask = std::function<void(UniqueFunction<void()>)>;
 
 struct Request {
   std::string method = {};
@@ -29,6 +34,7 @@ struct Request {
   bool from_loopback = false;
   /// Stopped when the client disconnects or the server closes.
   std::stop_token stop = {};
+  PostTask post = {};
 
   /// Returns the first header of this lower-case name, or an empty view.
   std::string_view header(std::string_view name) const noexcept {

@@ -6,8 +6,10 @@ debian_version=$(. /etc/os-release 2>/dev/null && echo "${ID:-}-${VERSION_ID:-}"
 packages_of() {
   case $1-$debian_version in
     build-debian-12) echo "g++ cmake ninja-build ccache pkg-config" \
-      "$(backported libboost1.83-dev) $(backported libboost-url1.83-dev) $(backported libraft-dev)" ;;
-    build-*) echo "g++ cmake ninja-build ccache pkg-config libboost-dev libboost-url-dev libraft-dev" ;;
+      "$(backported libboost1.83-dev) $(backported libboost-url1.83-dev)" \
+      "$(backported libboost-json1.83-dev) $(backported libraft-dev)" ;;
+    build-*) echo "g++ cmake ninja-build ccache pkg-config libboost-dev libboost-url-dev" \
+      "libboost-json-dev libraft-dev" ;;
     test-debian-12) echo "git python3 librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
     test-*) echo "git python3 librapidcheck-dev groff-base libcatch2-dev" ;;
     file_systems-*) echo "btrfs-progs xfsprogs mount" ;;

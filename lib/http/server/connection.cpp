@@ -127,6 +127,7 @@ void Connection::dispatch() {
   request.client_address = admission_.client_address;
   request.from_loopback = admission_.from_loopback;
   request.stop = stop_.get_token();
+  request.post = [loop = loop_](Task task) { loop->post(std::move(task)); };
   state_ = State::handling;
   deadline_ = SteadyClock::time_point::max();
   Responder responder(shared_from_this());

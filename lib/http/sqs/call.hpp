@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "http/handler.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/node_access.hpp"
 
@@ -28,6 +29,7 @@ struct Call {
   std::string region = {};
   /// Stopped when the client disconnects or the server closes.
   std::stop_token stop = {};
+  PostTask post = {};
   std::chrono::steady_clock::time_point arrived_at = std::chrono::steady_clock::now();
 
   /// Whether the call must no longer start: its client has given up, and may have gone on elsewhere. A client

@@ -10,6 +10,7 @@
 #include "fuzz_targets.hpp"
 #include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
+#include "http/sqs/protocol/responses.hpp"
 #include "support/paths.hpp"
 
 namespace peerq::test::sqs_protocol {
@@ -149,6 +150,28 @@ TEST_CASE("a malformed JSON request is refused", "[sqs]") {
   CHECK(fixture.json("ListQueues", "null") == "InvalidParameterValue");
   CHECK(fixture.json("UntagQueue", R"({"TagKeys":)" + std::string(100'000, '[')) == "InvalidParameterValue");
   CHECK(fixture.json("Fly", "{}") == "InvalidAction");
+  CHECK(fixture.json("ListQueues", R"({"MaxResults":18446744073709551615})") == "InvalidParameterValue");
+  for (const char* body : {"{", "{}{}", "{} x", "{/**/}", "\xef\xbb\xbf", " "})
+    CHECK(fixture.json("ListQueues", body) == "MalformedInput");
+  for (const char* body : {"", " {}\r\n", "\xef\xbb\xbf{}"}) CHECK(fixture.json("ListQueues", body) == "ok");
+}
+
+TEST_CASE("JSON strings keep their characters in a request and in a response", "[sqs]") {
+  std::string text;
+  while (text.size() < 20'000)
+    text += "plain text of more than one block \"\\/\t\r\n\x01\x7f\xc3\xa9\xf0\x9f\x98\x80";
+  const nlohmann::json input{{"QueueUrl", "u"}, {"Tags", {{text, text}}}};
+  Fixture fixture;
+  for (const bool only_ascii : {false, true}) {
+    REQUIRE(fixture.json("TagQueue", input.dump(-1, ' ', only_ascii)) == "ok");
+    CHECK(fixture.call->input == input);
+  }
+
+  const nlohmann::json output{{text, {text, 1, true, nlohmann::json::array(), nlohmann::json::object()}},
+                              {"bad\xff", "bad\xc3"}};
+  const auto response =
+      protocol::result_response(protocol::Protocol::json, *protocol::find_action("TagQueue"), output);
+  CHECK(response.body == output.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 TEST_CASE("the SQS protocols' limits hold at the bound and one past it", "[sqs]") {

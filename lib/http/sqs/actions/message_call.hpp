@@ -4,6 +4,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "http/context.hpp"
@@ -40,6 +41,15 @@ struct MessageCall {
 
   std::span<const nlohmann::json> entries() const;
 };
+
+/// Returns a completion handler that passes its result to `answer` on the call's I/O thread. The node
+/// completes calls on the thread that writes its log, where building a response would delay the next commit.
+template <class Answer>
+auto on_io_thread(const MessageCall& call, Answer answer) {
+  return [post = call.request.post, answer = std::move(answer)](auto result) mutable {
+    post([answer = std::move(answer), result = std::move(result)]() mutable { answer(std::move(result)); });
+  };
+}
 
 /// Finds the queue and runs the call's action.
 void start_message_call(const MessageCallPointer& call);

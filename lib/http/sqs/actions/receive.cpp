@@ -15,7 +15,7 @@ namespace {
 
 using Deliveries = std::vector<Delivery>;
 
-/// A response with more bytes of bodies is built on a worker, so that it does not hold up the node's thread.
+/// A response with more bytes of bodies is built on a worker, so that it does not hold up the I/O thread.
 constexpr std::size_t inline_response_bytes_max = 32'768;
 
 /// A pattern is a name, `All`, or a prefix followed by `.*`.
@@ -132,7 +132,7 @@ void deliver_visible(const MessageCallPointer& call, const Deliveries& deliverie
   call->queue->handle.extend_async(deliveries, Milliseconds(0), std::move(answer), RunOn::any_thread);
 }
 
-/// Runs on a thread of the node, so it leaves further calls to the workers.
+/// Runs on an I/O thread.
 void on_received(const MessageCallPointer& call, Result<Deliveries> received) {
   if (!received && received.error() != errc::cancelled) return fail_message_call(call, received.error());
   if (!received || received->empty()) return call->finish(success());
@@ -175,9 +175,8 @@ void receive_messages(const MessageCallPointer& call) {
   }
   options.attempt_id = string_of(input, "ReceiveRequestAttemptId");
   options.stop = call->request.stop;
-  queue->handle.receive_async(
-      options, [call](Result<Deliveries> received) { on_received(call, std::move(received)); },
-      RunOn::any_thread);
+  auto answer = [call = call](Result<Deliveries> received) { on_received(call, std::move(received)); };
+  queue->handle.receive_async(options, on_io_thread(*call, std::move(answer)), RunOn::any_thread);
 }
 
 }  // namespace peerq::http::sqs

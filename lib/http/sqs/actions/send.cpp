@@ -122,12 +122,13 @@ void send_messages(const MessageCallPointer& call) {
         fmt::format("the batch has {} bytes, but the limit is {}", batch.bytes(), batch_bytes_max)}));
   }
   if (batch.messages().empty()) return finish_entries(*call, std::move(results));
-  auto answer = [call, results = std::move(results)](Result<std::vector<Result<Sent>>> sent) mutable {
+  auto answer = [call = call, results = std::move(results)](Result<std::vector<Result<Sent>>> sent) mutable {
     if (!sent) return fail_message_call(call, sent.error());
     add_send_results(*sent, call->queue->fifo, results);
     finish_entries(*call, std::move(results));
   };
-  queue->handle.send_async(batch.messages(), BatchOptions(), std::move(answer), RunOn::any_thread);
+  queue->handle.send_async(batch.messages(), BatchOptions(), on_io_thread(*call, std::move(answer)),
+                           RunOn::any_thread);
 }
 
 }  // namespace peerq::http::sqs

@@ -48,14 +48,14 @@ void delete_messages(const MessageCallPointer& call) {
   std::vector<std::string> receipts;
   for (const nlohmann::json& entry : call->entries())
     receipts.emplace_back(string_of(entry, "ReceiptHandle"));
-  auto answer = [call](const Result<std::vector<Result<Deleted>>>& deleted) {
+  auto answer = [call = call](const Result<std::vector<Result<Deleted>>>& deleted) {
     if (failed_or_retried(call, deleted)) return;
     EntryResults results;
     for (const Result<Deleted>& one : *deleted) results.push_back(delete_result(one, call->queue->fifo));
     finish_entries(*call, std::move(results));
   };
   const auto queue = call->queue;
-  queue->handle.erase_receipts_async(receipts, std::move(answer), RunOn::any_thread);
+  queue->handle.erase_receipts_async(receipts, on_io_thread(*call, std::move(answer)), RunOn::any_thread);
 }
 
 void change_visibility(const MessageCallPointer& call) {
@@ -85,7 +85,7 @@ void change_visibility(const MessageCallPointer& call) {
         finish_entries(*call, std::move(results));
       };
   const auto queue = call->queue;
-  queue->handle.extend_receipts_async(extensions, std::move(answer), RunOn::any_thread);
+  queue->handle.extend_receipts_async(extensions, on_io_thread(*call, std::move(answer)), RunOn::any_thread);
 }
 
 }  // namespace peerq::http::sqs

@@ -84,6 +84,7 @@ class SqsEndpoint final : public Handler {
     }
     call.action = action->name;
     call.stop = std::move(request.stop);
+    call.post = std::move(request.post);
     actions_->run(std::move(call), [protocol, action, send = std::move(respond)](Outcome outcome) mutable {
       Response response = outcome.error ? error_response(protocol, *outcome.error)
                                         : result_response(protocol, *action, outcome.output);

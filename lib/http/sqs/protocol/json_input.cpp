@@ -1,5 +1,6 @@
 #include "http/sqs/protocol/json_input.hpp"
 
+#include <boost/json/basic_parser_impl.hpp>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -22,37 +23,32 @@ class JsonInputBuilder {
   Refusal take_refusal() { return std::move(refusal_); }
 
   bool null() { return (!open_.empty() && !in_container()) ? count_value() : mismatch(); }
-  bool boolean(bool /*value*/) { return mismatch(); }
-  bool binary(Json::binary_t& /*value*/) { return mismatch(); }
-  bool number_float(double /*value*/, const std::string& /*text*/) { return mismatch(); }
-  bool number_integer(std::int64_t value) {
+  /// No shape has a Boolean, a fraction, or an integer of more than 32 bits.
+  bool other_scalar() { return mismatch(); }
+  bool integer(std::int64_t value) {
     return expects(ValueType::integer) && std::in_range<std::int32_t>(value) ? add(value) != nullptr
                                                                              : mismatch();
   }
-  bool number_unsigned(std::uint64_t value) {
-    return std::in_range<std::int32_t>(value) ? number_integer(static_cast<std::int64_t>(value)) : mismatch();
-  }
-  bool string(std::string& value) {
-    // The copy is exact in size, and leaves the parser its buffer for the next string.
+  bool string(std::string value) {
     const bool fits = expects(ValueType::string) || (expects(ValueType::blob) && is_base64(value));
-    return fits ? add(value) != nullptr : mismatch();
+    return fits ? add(std::move(value)) != nullptr : mismatch();
   }
 
-  bool start_array(std::size_t /*size*/) {
+  bool start_array() {
     return expected_container() == Container::list ? open(Json::array(), true) : mismatch();
   }
-  bool start_object(std::size_t /*size*/) {
+  bool start_object() {
     if (expected_container() == Container::map) return open(Json::object(), true);
     return expects(ValueType::structure) ? open(Json::object(), false) : mismatch();
   }
-  bool key(std::string& name) {
+  bool key(std::string name) {
     const OpenValue& parent = open_.back();
     if (!parent.is_container) {
       member_ = parent.member->structure->find(name);
       if (member_ == nullptr) return fail(unknown_parameter(name));
     }
     if (parent.value->contains(name)) return fail(repeated_parameter(name));
-    key_ = name;
+    key_ = std::move(name);
     return true;
   }
   bool end_array() { return close(); }
@@ -61,11 +57,6 @@ class JsonInputBuilder {
       refusal_ = check_required(*open_.back().member->structure, *open_.back().value);
     }
     return !refusal_ && close();
-  }
-
-  bool parse_error(std::size_t position, const std::string& /*token*/, const Json::exception& /*error*/) {
-    return fail(refuse(ErrorCode::serialization, {"The request body is not valid JSON in UTF-8 at byte ",
-                                                  std::to_string(position), "."}));
   }
 
  private:
@@ -128,13 +119,80 @@ class JsonInputBuilder {
   Refusal refusal_;
 };
 
+/// Passes the events of Boost.JSON's parser on to the builder. That parser scans strings several times as
+/// fast as the one of nlohmann/json, and message bodies are most of a request.
+class JsonParserEvents {
+ public:
+  using Text = boost::json::string_view;
+  using Failure = boost::json::error_code;
+
+  // The server limits the size of a request, and the builder the number of its values.
+  static constexpr std::size_t max_object_size = SIZE_MAX;
+  static constexpr std::size_t max_array_size = SIZE_MAX;
+  static constexpr std::size_t max_key_size = SIZE_MAX;
+  static constexpr std::size_t max_string_size = SIZE_MAX;
+
+  explicit JsonParserEvents(JsonInputBuilder& builder) noexcept : builder_(builder) {}
+
+  bool on_object_begin(Failure& failure) { return check(builder_.start_object(), failure); }
+  bool on_object_end(std::size_t, Failure& failure) { return check(builder_.end_object(), failure); }
+  bool on_array_begin(Failure& failure) { return check(builder_.start_array(), failure); }
+  bool on_array_end(std::size_t, Failure& failure) { return check(builder_.end_array(), failure); }
+  bool on_key_part(Text part, std::size_t, Failure&) { return append(part); }
+  bool on_key(Text last, std::size_t, Failure& failure) { return check(builder_.key(take(last)), failure); }
+  bool on_string_part(Text part, std::size_t, Failure&) { return append(part); }
+  bool on_string(Text last, std::size_t, Failure& failure) {
+    return check(builder_.string(take(last)), failure);
+  }
+  bool on_int64(std::int64_t value, Text, Failure& failure) {
+    return check(builder_.integer(value), failure);
+  }
+  bool on_uint64(std::uint64_t, Text, Failure& failure) { return check(builder_.other_scalar(), failure); }
+  bool on_double(double, Text, Failure& failure) { return check(builder_.other_scalar(), failure); }
+  bool on_bool(bool, Failure& failure) { return check(builder_.other_scalar(), failure); }
+  bool on_null(Failure& failure) { return check(builder_.null(), failure); }
+
+  static bool on_document_begin(Failure&) { return true; }
+  static bool on_document_end(Failure&) { return true; }
+  static bool on_number_part(Text, Failure&) { return true; }
+  static bool on_comment_part(Text, Failure&) { return true; }
+  static bool on_comment(Text, Failure&) { return true; }
+
+ private:
+  /// The parser needs an error code to stop. The reason is in the builder.
+  static bool check(bool is_accepted, Failure& failure) {
+    if (!is_accepted) failure = boost::json::error::syntax;
+    return is_accepted;
+  }
+
+  bool append(Text part) {
+    text_.append(part.data(), part.size());
+    return true;
+  }
+
+  std::string take(Text last) {
+    append(last);
+    return std::exchange(text_, {});
+  }
+
+  JsonInputBuilder& builder_;
+  std::string text_;
+};
+
 }  // namespace
 
 Refusal read_json_input(const Structure& shape, std::string_view body, nlohmann::json& input) {
+  constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
   if (body.empty()) body = "{}";
   JsonInputBuilder builder(shape, input);
-  nlohmann::json::sax_parse(body.data(), body.data() + body.size(), &builder);
-  return builder.take_refusal();
+  boost::json::basic_parser<JsonParserEvents> parser(boost::json::parse_options(), builder);
+  boost::json::error_code failure;
+  std::size_t parsed = body.starts_with(byte_order_mark) ? byte_order_mark.size() : 0;
+  parsed += parser.write_some(false, body.data() + parsed, body.size() - parsed, failure);
+  if (Refusal refusal = builder.take_refusal()) return refusal;
+  if (!failure && parsed == body.size()) return {};
+  return refuse(ErrorCode::serialization,
+                {"The request body is not valid JSON in UTF-8 at byte ", std::to_string(parsed + 1), "."});
 }
 
 }  // namespace peerq::http::sqs::protocol

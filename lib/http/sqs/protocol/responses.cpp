@@ -1,5 +1,7 @@
 #include "http/sqs/protocol/responses.hpp"
 
+#include <array>
+#include <boost/json/serializer.hpp>
 #include <utility>
 
 #include "http/encoding.hpp"
@@ -102,8 +104,50 @@ class XmlWriter {
   std::string xml_;
 };
 
+/// Like `dump`, but leaves strings to Boost.JSON, which escapes them several times as fast.
+class JsonWriter {
+ public:
+  void write(const nlohmann::json& value) {
+    if (value.is_string() && is_utf8(value.get_ref<const std::string&>())) {
+      write_string(value.get_ref<const std::string&>());
+    } else if (value.is_object() && !value.empty()) {
+      char separator = '{';
+      for (const auto& [key, item] : value.get_ref<const nlohmann::json::object_t&>()) {
+        text_ += std::exchange(separator, ',');
+        is_utf8(key) ? write_string(key) : write(nlohmann::json(key));
+        text_ += ':';
+        write(item);
+      }
+      text_ += '}';
+    } else if (value.is_array() && !value.empty()) {
+      char separator = '[';
+      for (const nlohmann::json& item : value) {
+        text_ += std::exchange(separator, ',');
+        write(item);
+      }
+      text_ += ']';
+    } else {
+      text_ += value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+    }
+  }
+
+  std::string finish() { return std::move(text_); }
+
+ private:
+  void write_string(std::string_view utf8) {
+    std::array<char, 4'096> buffer;
+    for (strings_.reset(utf8); !strings_.done();) text_ += strings_.read(buffer.data(), buffer.size());
+  }
+
+  boost::json::serializer strings_;
+  std::string text_;
+};
+
 std::string json_text(const nlohmann::json& value) {
-  return value.is_null() ? "{}" : value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  if (value.is_null()) return "{}";
+  JsonWriter writer;
+  writer.write(value);
+  return writer.finish();
 }
 
 Response response_without_body(Protocol protocol, const std::string& request_id) {
