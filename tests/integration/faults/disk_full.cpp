@@ -88,6 +88,20 @@ class SmallDisk {
     }
     ::close(file);
   }
+  /// Returns when no file of the node has been written for a second.
+  void await_idle_node() const {
+    const auto last_write = [this] {
+      auto latest = std::filesystem::file_time_type::min();
+      for (const auto& file : std::filesystem::recursive_directory_iterator(data()))
+        latest = std::max(latest, file.last_write_time());
+      return latest;
+    };
+    for (auto before = last_write();; before = last_write()) {
+      std::this_thread::sleep_for(1s);
+      run_command(fmt::format("sync -f '{}'", data()));
+      if (last_write() == before) return;
+    }
+  }
   void empty() { ::unlink(directory_.inside("filler").c_str()); }
 
  private:
@@ -304,6 +318,8 @@ TEST_CASE("api node: a full disk is drained where overwriting a page needs a new
   queue = node.open_queue("orders").value();
   // Sends would unshare the log's pages.
   if (!reflinked) sent.merge(send_until_full(queue, 1'000, 100'000));
+  // The node releases its reserve for a checkpoint in progress, and could not keep the filler from taking it.
+  disk.await_idle_node();
   disk.take_all_but(0, "filler");
   take_out(queue, sent, 100'000);
   CHECK(sent.empty());
