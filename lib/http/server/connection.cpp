@@ -10,6 +10,20 @@
 
 namespace peerq::http::server {
 
+namespace {
+
+/// After an exception the request's responder is dropped, which answers the client.
+void run_logging_exceptions(const SharedState& shared, auto&& work) {
+  try {
+    work();
+  } catch (const std::exception& error) {
+    shared.log->log(LogLevel::error,
+                    std::string("an HTTP request failed with an exception: ") + error.what());
+  }
+}
+
+}  // namespace
+
 /// Carries the response from any thread to the connection's. Sends status 500 if it is dropped unused.
 class Connection::Responder {
  public:
@@ -127,19 +141,18 @@ void Connection::dispatch() {
   request.client_address = admission_.client_address;
   request.from_loopback = admission_.from_loopback;
   request.stop = stop_.get_token();
-  request.post = [loop = loop_](Task task) { loop->post(std::move(task)); };
+  request.post = [loop = loop_](Task task) {
+    loop->post([&shared = loop->shared(), task = std::move(task)]() mutable {
+      run_logging_exceptions(shared, task);
+    });
+  };
   state_ = State::handling;
   deadline_ = SteadyClock::time_point::max();
   Responder responder(shared_from_this());
   if (admission_.checks_host && !is_trusted_host(request.header("host"), shared.public_host))
     return responder(
         refusal(403, "an insecure server is reached only by IP address, localhost or its public URL"));
-  try {
-    shared.handler->handle(std::move(request), std::move(responder));
-  } catch (const std::exception& error) {
-    shared.log->log(LogLevel::error,
-                    std::string("an HTTP request failed with an exception: ") + error.what());
-  }
+  run_logging_exceptions(shared, [&] { shared.handler->handle(std::move(request), std::move(responder)); });
   wait(Transfer::Status::wait_readable);
 }
 

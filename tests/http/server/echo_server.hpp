@@ -50,6 +50,7 @@ class EchoServer final : http::Handler {
   struct Held {
     std::stop_token stop;
     http::Respond respond;
+    http::PostTask post;
   };
 
   /// No timeout ends a test's connection unless the test sets one.
@@ -101,7 +102,7 @@ class EchoServer final : http::Handler {
     if (request.path == "/throw") throw std::runtime_error("thrown by the test");
     if (request.path == "/hold") {
       const std::lock_guard lock(mutex_);
-      held_.push_back({request.stop, std::move(respond)});
+      held_.push_back({request.stop, std::move(respond), request.post});
       return;
     }
     http::Response response{.body = request.method + " " + request.path + " " + request.query + " " +

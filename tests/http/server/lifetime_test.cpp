@@ -24,6 +24,17 @@ TEST_CASE("server: a client that leaves stops its request, and the response is u
   CHECK(comes_true([&] { return is_undelivered && echo.server->connections() == 0; }));
 }
 
+TEST_CASE("server: a task that throws on the I/O thread fails only its own request") {
+  EchoServer echo;
+  HttpClient client = echo.connect();
+  client.send({.target = "/hold"});
+  EchoServer::Held held = echo.take_held();
+  held.post([respond = std::move(held.respond)] { throw std::runtime_error("thrown by a task"); });
+  CHECK(client.receive().status == 500);
+  CHECK(echo.log->has("thrown by a task"));
+  CHECK(client.request({}).status == 200);
+}
+
 TEST_CASE("server: close stops waiting requests, delivers their responses and ends all connections") {
   EchoServer echo(EchoServer::patient({.threads = 3}));
   HttpClient idle = echo.connect();

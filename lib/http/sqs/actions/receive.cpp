@@ -15,7 +15,7 @@ namespace {
 
 using Deliveries = std::vector<Delivery>;
 
-/// A response with more bytes of bodies is built on a worker, so that it does not hold up the I/O thread.
+/// A response with more bytes of messages is built on a worker, so that it does not hold up the I/O thread.
 constexpr std::size_t inline_response_bytes_max = 32'768;
 
 /// A pattern is a name, `All`, or a prefix followed by `.*`.
@@ -142,7 +142,11 @@ void on_received(const MessageCallPointer& call, Result<Deliveries> received) {
   if (wants_zero_visibility(*call))
     return workers.post([call, deliveries = std::move(*received)] { deliver_visible(call, deliveries); });
   std::size_t bytes = 0;
-  for (const Delivery& delivery : *received) bytes += delivery.body().size();
+  for (const Delivery& delivery : *received) {
+    bytes += delivery.body().size();
+    if (bytes > inline_response_bytes_max) break;
+    for (const auto& [name, value] : delivery.attributes()) bytes += name.size() + value.size();
+  }
   if (bytes <= inline_response_bytes_max) return deliver_leased(call, std::move(*received));
   workers.post(
       [call, deliveries = std::move(*received)]() mutable { deliver_leased(call, std::move(deliveries)); });

@@ -73,17 +73,17 @@ void change_visibility(const MessageCallPointer& call) {
     }
   }
   if (extensions.empty()) return finish_entries(*call, std::move(results));
-  auto answer =
-      [call, results = std::move(results)](const Result<std::vector<Result<Extended>>>& extended) mutable {
-        if (failed_or_retried(call, extended)) return;
-        auto next = extended->begin();
-        for (std::size_t i = 0; i < results.size(); ++i) {
-          if (!results[i]) continue;
-          const std::chrono::seconds wanted(*integer_of(call->entries()[i], "VisibilityTimeout"));
-          results[i] = visibility_result(*next++, wanted);
-        }
-        finish_entries(*call, std::move(results));
-      };
+  auto answer = [call = call, results = std::move(results)](
+                    const Result<std::vector<Result<Extended>>>& extended) mutable {
+    if (failed_or_retried(call, extended)) return;
+    auto next = extended->begin();
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      if (!results[i]) continue;
+      const std::chrono::seconds wanted(*integer_of(call->entries()[i], "VisibilityTimeout"));
+      results[i] = visibility_result(*next++, wanted);
+    }
+    finish_entries(*call, std::move(results));
+  };
   const auto queue = call->queue;
   queue->handle.extend_receipts_async(extensions, on_io_thread(*call, std::move(answer)), RunOn::any_thread);
 }
