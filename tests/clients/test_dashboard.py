@@ -114,6 +114,20 @@ class SingleNode(BrowserTest):
         self.find(".legend", "Ready 3")
         self.assertEqual(self.browser.execute_script("return String(getSelection())"), "live")
 
+    def test_a_send_shows_in_the_rate_chart(self):
+        def heights(line):
+            points = self.browser.execute_script(
+                "return document.querySelector(arguments[0])?.getAttribute('points') ?? ''", f"polyline.{line}")
+            return {100 - float(point.split(",")[1]) for point in points.split()}
+
+        self.create("rates")
+        self.open("queues/rates")
+        self.find("h1", "rates")
+        harness.wait_until(lambda: heights("added") == {0})
+        self.server.tool("send", "rates", "one", "two")
+        harness.wait_until(lambda: max(heights("added")) > 0)
+        self.assertEqual(heights("received"), {0})
+
     def test_why_a_message_waits(self):
         self.create("later", "--delay", "1h", bodies=["one"])
         self.open("queues/later")
@@ -180,6 +194,22 @@ class SingleNode(BrowserTest):
 
 class ThreePeers(BrowserTest):
     peers = 3
+
+    def test_moves(self):
+        self.create("moved", "--placement", "spread")
+        self.open("cluster")
+        self.find("[data-key=Moves]", "No shard is moving")
+        # A real move ends between two refreshes, so the server's answer is edited.
+        self.browser.execute_script("""
+            const real = fetch;
+            window.fetch = async (...call) => {
+              const cluster = await (await real(...call)).json();
+              Object.assign(cluster.shards[0].replicas[0], { stage: "leaving", peer: "11" });
+              Object.assign(cluster.shards[0].replicas[1], { stage: "joining", peer: "22", lag_bytes: "512" });
+              return new Response(JSON.stringify(cluster));
+            };""")
+        row = self.find("[data-key=Moves] tbody tr")
+        self.assertEqual(row.text.split()[1:], ["11", "22", "512", "B"])
 
     def test_peers_shards_and_loss_of_quorum(self):
         self.create("events", "--placement", "spread", "--partitions", "4")
