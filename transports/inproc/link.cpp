@@ -149,6 +149,13 @@ void Link::fail(const Error& why) {
   for (const SideName name : {SideName::dialling, SideName::listening}) change.end(name, why, true);
 }
 
+void Link::shut_down() {
+  fail(errc::closed);
+  // A sending thread may have claimed a side's next turn, and post it only after the lane has finished.
+  for (const SideName name : {SideName::dialling, SideName::listening})
+    lane_->post([link = shared_from_this(), name] { link->turn(name); });
+}
+
 void Link::abandon() {
   for (Side& side : sides_) side.handler.reset();
 }

@@ -47,6 +47,8 @@ class Link : public std::enable_shared_from_this<Link> {
   void close(SideName name, bool drops_frames);
   /// Ends both sides at once, if they have not ended.
   void fail(const Error& why);
+  /// Like `fail` with `closed`, and the turns that report it have been posted on return.
+  void shut_down();
   /// Lets go of handlers that will never be called again, because the lane is gone.
   void abandon();
 

@@ -117,7 +117,7 @@ class InprocTransport final : public port::Transport {
 
   ~InprocTransport() override {
     for (const auto& [address, host] : names_->all()) host->close();
-    for (const auto& link : living_links()) link->fail(errc::closed);
+    for (const auto& link : living_links()) link->shut_down();
     lane_->finish();
     for (const auto& link : living_links()) link->abandon();
   }
