@@ -15,8 +15,8 @@ namespace peerq::http {
 
 using Headers = std::vector<std::pair<std::string, std::string>>;
 
-/// Runs a task that does not block on a request's I/O thread. It may be called on any thread until the
-/// request has been answered, by a caller who holds a copy of it.
+/// Runs a task on a request's I/O thread; the task must not block. Any thread may call its own copy of this
+/// function until the request has been answered.
 using PostTask = std::function<void(UniqueFunction<void()>)>;
 
 struct Request {

@@ -44,7 +44,7 @@ class StoredShards {
   /// After a crash before that, everything can be repeated. `look` gets the bytes verified so far.
   /// **Errors** corrupt, storage_full, limit_exceeded, node_failed; those of `look`. **Durable** on return.
   Result<std::optional<engine::ChangeShards>> gather(ClusterId cluster, port::Look look = {});
-  /// After `gather`: keeps a node from creating the former replicas anew while it reads the catalog's log.
+  /// Call it after `gather`, so that replaying the catalog's log does not recreate the former replicas.
   Result<void> register_gathered() const;
 
  private:
