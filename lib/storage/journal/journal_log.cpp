@@ -25,8 +25,6 @@ constexpr std::uint64_t move_bytes_max = std::uint64_t{1} << 20;
 constexpr std::uint64_t tolerated_waste = std::uint64_t{4} << 20;
 /// Enough to empty the journal after the last checkpoints of a node. Without those it may take long.
 constexpr int closing_moves_max = 4;
-/// A larger frame buffer is freed after use.
-constexpr std::size_t kept_buffer_max = std::size_t{2} << 20;
 /// The places that a read copies from the index at a time.
 constexpr std::uint64_t read_places_max = 1024;
 
@@ -176,7 +174,7 @@ Result<port::ShrinkProgress> JournalLog::shrink(std::uint64_t end_sequence) {
     if (auto emptied = bypass({}, journal_frames_begin); !emptied) return std::move(emptied).error();
     peak_bytes_ = 0;
   }
-  buffer_ = {};
+  buffer_.release();
   // It needs no sync, and a failure does no harm: the mark makes all frames obsolete.
   if (const auto resized = file_->resize(journal_frames_begin); !resized)
     return Error(errc::data_dir_unsupported, resized.error().detail);
@@ -233,6 +231,7 @@ Result<JournalLog::Appended> JournalLog::append(const std::vector<port::LogWrite
   const FrameAddress address{identity_.journal->id, journal_.ring.end_sequence(), *offset};
   lock.unlock();
 
+  if (space_->stores() == 1) buffer_.expect(size);  // a huge page for each replica would be too much memory
   const auto written =
       write_durably(address, file_size > journal_.file_size ? file_size - *offset : size, writes);
   is_torn_ = written.error() == errc::storage_full;
@@ -277,7 +276,7 @@ Result<void> JournalLog::write_durably(const FrameAddress& address, std::uint64_
   const auto blocks = buffer_.take(size);
   write_frame(address, journal_.file_size, writes, blocks, contents_);
   auto done = file_->write(address.offset, blocks);
-  if (buffer_.capacity() > kept_buffer_max) buffer_ = {};
+  buffer_.trim();
   if (done && !PEERQ_PLANTED(journal_not_synced)) done = file_->sync();  // durable: the commit
   if (done) done = lmdb_->environment()->check_not_removed();
   return done ? file_->check_not_removed() : done;

@@ -20,6 +20,7 @@
 #include "peerq/port/store.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/journal/background_task.hpp"
+#include "storage/journal/frame_buffer.hpp"
 #include "storage/journal/journal_reader.hpp"
 #include "storage/log/lmdb_log.hpp"
 
@@ -143,7 +144,7 @@ class JournalLog final : public port::Log {
   /// The most that the frames have taken since `start`.
   std::uint64_t peak_bytes_ = 0;
   /// Kept between commits to avoid allocations.
-  BlockBuffer buffer_;
+  FrameBuffer buffer_;
   FrameContents contents_;
 
   /// Declared last, so that its thread ends before the other fields are destroyed.
