@@ -35,7 +35,10 @@ SpacePlan plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes
   for (const std::uint64_t most : {limit, maps.state.max_bytes}) {
     if (most != 0) capacity = std::min(capacity, most);
   }
-  const DeltaLimits deltas = DeltaLimits::of(options.memory_budget, capacity, pages.state);
+  DeltaLimits deltas = DeltaLimits::of(options.memory_budget, capacity, pages.state);
+  // It shrinks with the journal. Otherwise the journal would fill up before a checkpoint has trimmed its
+  // records, and each would be written a second time.
+  deltas.log_bytes = scaled(options, deltas.log_bytes);
   const std::uint64_t log_reserve =
       std::max(scaled(options, std::min(capacity / 8, log_reserve_pages_max * pages.log)),
                log_reserve_pages_min * pages.log);

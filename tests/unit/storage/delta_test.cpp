@@ -7,6 +7,7 @@
 
 #include "storage/integrity/change_digest.hpp"
 #include "storage/machines/shard_delta.hpp"
+#include "storage/space_plan.hpp"
 #include "storage/tables/delta_budget.hpp"
 #include "storage/tables/memory_tables.hpp"
 #include "storage/tables/payload_copy.hpp"
@@ -334,6 +335,15 @@ TEST_CASE("limits follow the memory budget and the disk") {
   const auto tiny = DeltaLimits::of(limits::memory_budget_default, 4 << 20);
   CHECK(tiny.freeze_bytes < 400'000);
   CHECK(tiny.log_bytes == 512 << 10);
+}
+
+TEST_CASE("a checkpoint is due before a third of the journal is used, also in a replica's store") {
+  port::StoreOptions options;
+  options.has_only_data = GENERATE(false, true);
+  if (options.has_only_data) options.memory_budget /= limits::replicas_per_peer_default;
+  const auto plan = storage::plan_space(options, std::uint64_t{1} << 40, {}, {4096, 4096});
+  CHECK(plan.journal_limit >> 20 == (options.has_only_data ? 31 : 192));
+  CHECK(plan.deltas.log_bytes / 1024 == plan.journal_limit / 3 / 1024);
 }
 
 std::size_t no_pages(engine::TableId) { return 0; }
