@@ -3,12 +3,15 @@
 #include <limits>
 
 #include "os/memory.hpp"
+#include "storage/lmdb/page_buffers.hpp"
 
 namespace peerq::storage {
 namespace {
 
 /// More than the regular shrinks under a light load return.
 constexpr std::uint64_t backlog_surplus_min = 16 * 1024 * 1024;
+/// More than a move from the journal uses.
+constexpr std::size_t log_page_buffers_max = 1024;
 
 }  // namespace
 
@@ -41,6 +44,13 @@ Result<port::ShrinkProgress> StoreShrinker::step_in_phase() {
   return port::ShrinkProgress::done;
 }
 
+/// A checkpoint's dirty pages are only estimated, and branches and free lists come on top.
+void StoreShrinker::release_memory() const {
+  release_page_buffers(*dependencies_.state, 2 * dependencies_.budget->limits().dirty_pages_max);
+  release_page_buffers(*dependencies_.log, log_page_buffers_max);
+  os::release_free_memory();
+}
+
 Result<port::ShrinkProgress> StoreShrinker::step() {
   auto progress = step_in_phase();
   if (!progress || *progress != port::ShrinkProgress::done) return progress;
@@ -52,7 +62,7 @@ Result<port::ShrinkProgress> StoreShrinker::step() {
     file_.emplace(*dependencies_.log, *dependencies_.space, DataFile::log);
   } else {
     phase_ = Phase::done;
-    if (follows_backlog_) os::release_free_memory();
+    if (follows_backlog_) release_memory();
     return progress;
   }
   return port::ShrinkProgress::advanced;

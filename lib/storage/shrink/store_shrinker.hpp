@@ -38,6 +38,7 @@ class StoreShrinker {
   enum class Phase : std::uint8_t { state, journal, log, done };
 
   Result<port::ShrinkProgress> step_in_phase();
+  void release_memory() const;
 
   Dependencies dependencies_;
   Phase phase_ = Phase::done;

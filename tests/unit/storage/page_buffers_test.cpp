@@ -1,0 +1,57 @@
+// Releasing the buffers that LMDB keeps from a large transaction.
+
+#include "storage/lmdb/page_buffers.hpp"
+
+#include <malloc.h>
+
+#include <catch2/catch_test_macros.hpp>
+#include <string>
+
+#include "support/storage/scratch_directory.hpp"
+#include "support/storage/whole_file.hpp"
+
+// The sanitizers replace the allocator, and define this.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,readability-identifier-naming)
+extern "C" [[gnu::weak, gnu::visibility("default")]] std::size_t __sanitizer_get_current_allocated_bytes();
+
+namespace peerq::storage {
+namespace {
+
+std::size_t heap_in_use() {
+  return __sanitizer_get_current_allocated_bytes != nullptr ? __sanitizer_get_current_allocated_bytes()
+                                                            : ::mallinfo2().uordblks;
+}
+
+TEST_CASE("the page buffers of a large transaction are freed without a change to the file") {
+  constexpr std::size_t pages = 1'000;
+  const test::ScratchDirectory scratch;
+  const auto environment =
+      LmdbEnvironment::open({.folder = scratch.path(), .map_size = 1 << 28, .tables_max = 1}).value();
+  const std::string row(environment->page_size() / 4 * 3, 'x');
+  const auto commit_rows = [&] {
+    auto writer = environment->begin_write().value();
+    const MDB_dbi table = environment->table(writer, "table", true).value();
+    for (std::size_t i = 0; i < pages; ++i) {
+      const std::string name = std::to_string(i);
+      MDB_val key = lmdb_value(as_bytes(name));
+      MDB_val value = lmdb_value(as_bytes(row));
+      REQUIRE(mdb_put(writer.get(), table, &key, &value, 0) == 0);
+    }
+    Error error;
+    const CommitOutcome outcome = environment->commit(std::move(writer), 0, error);
+    REQUIRE(outcome == CommitOutcome::durable);
+  };
+  commit_rows();
+  const std::string file = test::read_file(scratch / "data.mdb");
+
+  const std::size_t before = heap_in_use();
+  release_page_buffers(*environment, pages);
+  CHECK(heap_in_use() + pages / 10 * 9 * environment->page_size() < before);
+  CHECK((test::read_file(scratch / "data.mdb") == file));
+
+  commit_rows();
+  CHECK(PageGuard::open(scratch / "data.mdb").value()->check_start(true));
+}
+
+}  // namespace
+}  // namespace peerq::storage
