@@ -12,17 +12,23 @@ void SendPacer::note_receive(QueueId queue, SteadyTime now) {
   // While sends wait, a timer ends the pacing. If it has not, only a long step has delayed the receive.
   pace.is_active = now <= pace.until || !pace.held.empty();
   if (pace.is_active) pace.until = now + held_time_max;
+  grant_credit(pace);
 }
 
-void SendPacer::note_delivery(QueueId queue, std::uint64_t messages, std::uint64_t backlog) {
+void SendPacer::note_delivery(QueueId queue, std::uint64_t messages, std::uint64_t backlog, bool is_remote) {
   const bool is_behind = messages >= batch_min && backlog >= backlog_min;
   if (!is_behind && !paces_.contains(queue)) return;
   Pace& pace = paces_[queue];
   pace.until = is_behind ? SteadyTime::never() : SteadyTime();
   pace.awaits_receive = is_behind;
   pace.batch = messages;
-  // Less than was delivered, so that the backlog shrinks.
-  pace.credit = std::min(pace.credit + messages / 4 * 3, held_batches_max * messages);
+  pace.is_remote = is_remote;
+  pace.earned += messages / 4 * 3;  // less than was delivered, so that the backlog shrinks
+  if (!is_remote) grant_credit(pace);
+}
+
+void SendPacer::grant_credit(Pace& pace) {
+  pace.credit = std::min(pace.credit + std::exchange(pace.earned, 0), held_batches_max * pace.batch);
 }
 
 void SendPacer::end_step(SteadyTime now, Done& finished, Done& done) {
@@ -41,7 +47,8 @@ void SendPacer::end_step(SteadyTime now, Done& finished, Done& done) {
   finished.clear();
   for (auto at = paces_.begin(); at != paces_.end();) {
     Pace& pace = at->second;
-    if (pace.until == SteadyTime::never()) pace.until = clock_.steady() + patience;
+    if (pace.until == SteadyTime::never())
+      pace.until = clock_.steady() + (pace.is_remote ? remote_patience : patience);
     const bool is_over = pace.until <= now;
     const bool holds = pace.is_active && !is_over && pace.held.size() > held_min;
     const auto is_oldest_due = [&] {

@@ -28,8 +28,9 @@ class SendPacer {
   /// messages as the last delivery had.
   static constexpr std::size_t held_min = 64;
   static constexpr std::uint64_t held_batches_max = 4;
-  /// How soon the next receive must follow a delivery.
+  /// How soon the next receive must follow a delivery. A remote consumer also needs time for the network.
   static constexpr auto patience = std::chrono::milliseconds(1);
+  static constexpr auto remote_patience = std::chrono::milliseconds(3);
   /// No send waits longer.
   static constexpr auto held_time_max = std::chrono::milliseconds(20);
 
@@ -38,7 +39,11 @@ class SendPacer {
   /// A receive from the queue has arrived.
   void note_receive(QueueId queue, SteadyTime now);
   /// A receive got `messages` and left `backlog` deliverable.
-  void note_delivery(QueueId queue, std::uint64_t messages, std::uint64_t backlog);
+  ///
+  /// Sends complete with the delivery to a local consumer, whose next receive then shares a commit with the
+  /// next sends. A remote consumer would miss that commit and wait behind it, so they complete when it is
+  /// back.
+  void note_delivery(QueueId queue, std::uint64_t messages, std::uint64_t backlog, bool is_remote = false);
 
   /// Ends the step that began at `now`: takes the requests that it has `finished`, and appends to `done`
   /// those that may complete. The sends of a queue keep their order.
@@ -60,15 +65,18 @@ class SendPacer {
     bool awaits_receive = true;
     /// A consumer has come back in time.
     bool is_active = false;
-    /// The messages of the last delivery.
+    /// The last delivery went to a remote consumer, and had `batch` messages.
+    bool is_remote = false;
     std::uint64_t batch = 0;
-    /// How many more messages' sends may complete.
+    /// How many more messages' sends may complete now, and in addition after the next receive.
     std::uint64_t credit = 0;
+    std::uint64_t earned = 0;
     /// Finished sends, oldest first, and the number of their messages.
     std::deque<Held> held;
     std::uint64_t held_messages = 0;
   };
 
+  static void grant_credit(Pace& pace);
   static void release_oldest(Pace& pace, Done& done);
 
   const port::Clock& clock_;

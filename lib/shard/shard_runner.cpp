@@ -201,7 +201,8 @@ void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive
   if (grants.empty()) return receivers.found_nothing(receive);
   receive->epoch = replica.queues->receipt_epoch(receive->queue);
   if (receive->several.empty()) {
-    pacer.note_delivery(receive->queue, grants.size(), replica.queues->deliverable(receive->queue));
+    pacer.note_delivery(receive->queue, grants.size(), replica.queues->deliverable(receive->queue),
+                        receive->call_number != 0);
   } else {
     for (const auto& grant : grants) receive->epochs.push_back(replica.queues->receipt_epoch(grant.queue));
   }

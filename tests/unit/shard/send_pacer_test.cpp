@@ -74,6 +74,23 @@ TEST_CASE("pacer: each delivery lets sends complete in order, for three quarters
   CHECK(rig.pacer.next_deadline() == SteadyTime::never());
 }
 
+TEST_CASE("pacer: sends complete when a remote consumer is back, or when it has stayed away too long") {
+  PacerRig rig;
+  rig.hold();
+  rig.pacer.note_delivery(paced_queue, 100, SendPacer::backlog_min, true);
+  CHECK(rig.step() == 0);
+  rig.advance(SendPacer::remote_patience - 1ns);
+  CHECK(rig.step() == 0);
+  SECTION("back") {
+    rig.pacer.note_receive(paced_queue, rig.now());
+    CHECK(rig.step() == 75);
+  }
+  SECTION("away") {
+    rig.advance(1ns);
+    CHECK(rig.step() == 225);
+  }
+}
+
 TEST_CASE("pacer: nothing waits for consumers that pause, take small batches or have a short backlog") {
   const auto completed_after = [](std::uint64_t batch, std::uint64_t backlog,
                                   std::chrono::nanoseconds pause) {
