@@ -11,6 +11,9 @@ namespace {
 
 /// A follower that is far behind gets its records in pieces of this size.
 constexpr std::size_t records_bytes_max = 1024 * 1024;
+/// From this number of members on, the answers to heartbeats are a notable part of a leader's work.
+constexpr std::size_t large_group_min = 8;
+constexpr std::uint64_t learner_heartbeat_period = 3;
 
 struct ReadRecords {
   std::vector<port::LogRecord> records;
@@ -145,6 +148,31 @@ bool RaftHost::has_nothing_to_do() const {
   });
 }
 
+void RaftHost::send_heartbeats() {
+  port::Consensus& group = *replica_.group;
+  const std::vector<PeerId> skipped = take_skipped_learners();
+  replica_.drive([&](port::ReplicatorUpdate& update) { group.beat(context_.now, update); });
+  if (!group.leading()) return;
+  if (has_nothing_to_do()) idle.set_idle(true);
+  status.send_reports();
+  for (const PeerId learner : skipped) context_.outgoing.erase(learner);
+}
+
+/// In a large group, a learner that has the whole log gets only every third heartbeat. It never campaigns,
+/// and still answers twice in an election timeout.
+std::vector<PeerId> RaftHost::take_skipped_learners() {
+  std::vector<PeerId> out;
+  const bool is_for_all = heartbeats_++ % learner_heartbeat_period == 0;
+  const port::Consensus& group = *replica_.group;
+  const auto servers = is_for_all ? std::vector<port::Server>() : group.members();
+  if (servers.size() < large_group_min) return out;
+  for (const port::Server& server : servers) {
+    if (!is_voter(server) && group.match(server.id) == group.last() && !context_.outgoing.contains(server.id))
+      out.push_back(server.id);
+  }
+  return out;
+}
+
 bool RaftHost::poll() {
   if (!replica_.takes_part() || context_.life.is_closing() || replica_.group->leader() == PeerId())
     idle.wake();
@@ -153,10 +181,8 @@ bool RaftHost::poll() {
     port::Consensus& group = *replica_.group;
     replica_.drive([&](port::ReplicatorUpdate& update) {
       if (group.wake_at() <= context_.now) group.wake(context_.now, update);
-      if (group.leading() && is_due) group.beat(context_.now, update);
     });
-    if (group.leading() && is_due && has_nothing_to_do()) idle.set_idle(true);
-    if (group.leading() && is_due) status.send_reports();
+    if (group.leading() && is_due) send_heartbeats();
   }
   // `Shutdown` chooses the next leader from the status.
   if (context_.life.is_closing()) replica_.raft.has_news = true;

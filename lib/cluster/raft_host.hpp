@@ -62,6 +62,8 @@ class RaftHost {
   bool is_overloaded() const;
   bool may_campaign();
   bool has_nothing_to_do() const;
+  void send_heartbeats();
+  std::vector<PeerId> take_skipped_learners();
   void read_records(const port::RecordsWanted& wanted);
   void filter_votes(std::vector<port::PeerWord>& messages);
 
@@ -71,6 +73,7 @@ class RaftHost {
   PeerOutbox& outbox_;
   ShardRepair repair_;
   LeaderContact contact_;
+  std::uint64_t heartbeats_ = 0;
   QuietTrimmer trimmer_{shard_, sender};
 };
 

@@ -161,6 +161,8 @@ void LocalNode::report_damage(ShardId shard, Error damage) {
 /// Messages for shards that are not replicated here are dropped.
 void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
   parts_->shared.contacts.note_heard(from, clock().steady());
+  // Only a follower needs to hear of the other shard's reports, which would double the steps of a leader.
+  const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {
     RaftHost* const raft = loop->parts.raft.get();
@@ -169,7 +171,7 @@ void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
     for (port::PeerWord& word : words) {
       if (word.shard == loop->parts.runner.replica.id) {
         frame.messages.push_back({word.shard, std::move(word.what)});
-      } else if (std::holds_alternative<port::Standing>(word.what)) {
+      } else if (follows && std::holds_alternative<port::Standing>(word.what)) {
         ++frame.other_reports;
       }
     }

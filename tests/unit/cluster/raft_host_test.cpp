@@ -156,6 +156,29 @@ TEST_CASE("a leader's status report tells each follower what it has acknowledged
   CHECK(test.flush().empty());
 }
 
+TEST_CASE("in a group of eight, a learner that has the whole log gets every third heartbeat") {
+  const auto heartbeats_in_group_of = [](std::uint64_t members) {
+    HostedCatalog test;
+    test::FakeGroup& group = test.catalog.group();
+    for (std::uint64_t id = 4; id <= members; ++id)
+      group.servers.push_back(test::server_of(id, port::ServerRole::standby));
+    group.matches = {{PeerId(2), LogIndex(10)}, {PeerId(4), LogIndex(10)}, {PeerId(5), LogIndex(9)}};
+    std::vector<std::size_t> counts(3);
+    for (int i = 0; i < 6; ++i) {
+      test.advance(test.host.heartbeat.interval());
+      test.host.poll();
+      const auto outgoing = std::exchange(test.catalog.context.outgoing, {});
+      counts[0] += outgoing.count(PeerId(2));
+      counts[1] += outgoing.count(PeerId(4));
+      counts[2] += outgoing.count(PeerId(5));
+    }
+    return counts;
+  };
+  // A voter, a learner that has the whole log, and one that is behind.
+  CHECK(heartbeats_in_group_of(8) == std::vector<std::size_t>{6, 2, 6});
+  CHECK(heartbeats_in_group_of(7) == std::vector<std::size_t>{6, 6, 6});
+}
+
 TEST_CASE("a leader stops when a majority has another digest, and not when one follower has (I12)") {
   HostedCatalog test;
   StateDigest other = test.catalog.replica.machine->digest();
