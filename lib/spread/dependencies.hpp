@@ -8,6 +8,7 @@
 #include "peerq/port/replica_stores.hpp"
 #include "remote/client/client.hpp"
 #include "remote/peer/known_peers.hpp"
+#include "remote/peer/timer_executor.hpp"
 
 namespace peerq::spread {
 
@@ -40,8 +41,10 @@ struct Dependencies {
 
   std::shared_ptr<port::PeerNetwork> network = nullptr;
   std::shared_ptr<const remote::KnownPeers> known = nullptr;
-  /// Returns a client that forwards calls to the shard, and starts without an address.
-  std::function<std::shared_ptr<remote::Client>(ShardId)> make_client = nullptr;
+  /// Returns a client that forwards calls to the shard, and starts without an address. Its timer uses the
+  /// given source, so that the clients of many shards cause no steps of the root.
+  std::function<std::shared_ptr<remote::Client>(ShardId, remote::TimerExecutor::Source)> make_client =
+      nullptr;
 };
 
 }  // namespace peerq::spread

@@ -14,6 +14,12 @@ constexpr auto return_time = std::chrono::seconds(5);
 /// After this time the peer is refused again, so that it finds out whether it can reach the leader.
 constexpr auto relay_time = std::chrono::seconds(30);
 
+remote::TimerExecutor::Source source_of(const std::shared_ptr<Timers>& timers) {
+  return [weak = std::weak_ptr(timers)](SteadyTime at, Task task) {
+    if (const auto alive = weak.lock()) alive->at(at, std::move(task));
+  };
+}
+
 }  // namespace
 
 ShardRoute::ShardRoute(const Dependencies& dependencies, ShardId shard, const std::shared_ptr<Timers>& timers)
@@ -21,7 +27,8 @@ ShardRoute::ShardRoute(const Dependencies& dependencies, ShardId shard, const st
       completions_(dependencies.core->environment().executor),
       gate_(std::make_shared<RequestGate>(timers, completions_, dependencies.make_client != nullptr)),
       known_(dependencies.known),
-      client_(dependencies.make_client != nullptr ? dependencies.make_client(shard) : nullptr) {}
+      client_(dependencies.make_client != nullptr ? dependencies.make_client(shard, source_of(timers))
+                                                  : nullptr) {}
 
 void ShardRoute::submit(RequestPointer request, Caller caller) {
   switch (gate_->enter(request)) {

@@ -75,7 +75,8 @@ struct NodeDependencies {
   UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::LocalNode>&)> make_service = {};
   /// As in `spread::Dependencies`. Clients can be made once `make_service` has been called.
   std::shared_ptr<const remote::KnownPeers> known_peers = nullptr;
-  std::function<std::shared_ptr<remote::Client>(ShardId)> make_shard_client = nullptr;
+  std::function<std::shared_ptr<remote::Client>(ShardId, std::function<void(SteadyTime, Task)>)>
+      make_shard_client = nullptr;
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.

@@ -52,10 +52,11 @@ std::vector<std::string> sorted(std::vector<std::string> addresses) {
 Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
 
 std::shared_ptr<remote::Client> make_forwarding_client(const std::shared_ptr<node::LocalNode>& core,
-                                                       remote::ClientConfig config) {
+                                                       remote::ClientConfig config,
+                                                       remote::TimerExecutor::Source timers = nullptr) {
   node::Environment environment = core->environment();
   auto timer = std::make_shared<remote::TimerExecutor>(std::move(environment.executor));
-  timer->start(core);
+  timers ? timer->start(std::move(timers)) : timer->start(core);
   environment.executor = std::move(timer);
   return std::make_shared<remote::Client>(std::move(environment), std::move(config));
 }
@@ -362,12 +363,13 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   parts.make_service = [this](const std::shared_ptr<node::LocalNode>& core) { return make_router(core); };
   parts.known_peers = joined.known;
   parts.make_shard_client = [core = joined.core, config = forwarding_config(),
-                             waiting = parts.budgets.waiting_bytes](ShardId shard) {
+                             waiting = parts.budgets.waiting_bytes](ShardId shard,
+                                                                    remote::TimerExecutor::Source timers) {
     remote::ClientConfig own = config;
     own.waiting_bytes = waiting;
     own.spread_shard = shard;
     own.no_quorum_detail = fmt::format("shard {} has no leader that this peer can reach", shard.value);
-    return make_forwarding_client(core->lock(), std::move(own));
+    return make_forwarding_client(core->lock(), std::move(own), std::move(timers));
   };
   return {};
 }

@@ -68,6 +68,12 @@ void drop_bulk(std::vector<port::PeerWord>& messages) {
   }
 }
 
+/// Pings fall on multiples of their interval, so that one timer serves all links.
+SteadyTime ping_after(SteadyTime last) {
+  constexpr std::int64_t interval = std::chrono::nanoseconds(ping_interval).count();
+  return SteadyTime{(last.ns / interval + 1) * interval};
+}
+
 /// These errors all mean that the peer is down or cut off.
 bool is_unreachable(errc code) {
   return code == errc::unreachable || code == errc::timeout || code == errc::closed;
@@ -124,15 +130,15 @@ SteadyTime PeerLink::poll() {
     // If this process has stalled, it pings once more before it gives the connection up.
     const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ping_interval < now;
     if (is_late) silent_at_ = std::max(silent_at_, now + ping_interval);
-    if (stage_ == Stage::ready && pinged_at_ + ping_interval <= now) check_backlog();
+    if (stage_ == Stage::ready && ping_after(pinged_at_) <= now) check_backlog();
     next = silent_at_;
     if (silent_at_ <= now) silent = link_id_;
     if (stage_ == Stage::ready && silent == 0) {
-      if (pinged_at_ + ping_interval <= now) {
+      if (ping_after(pinged_at_) <= now) {
         pinged_at_ = now;
         ping = link_id_;
       }
-      next = std::min(next, pinged_at_ + ping_interval);
+      next = std::min(next, ping_after(pinged_at_));
     }
   }
   if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});

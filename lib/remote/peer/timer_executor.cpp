@@ -4,10 +4,26 @@
 
 namespace peerq::remote {
 
-void TimerExecutor::start(const std::shared_ptr<node::Service>& node) {
+void TimerExecutor::start(Source source) {
   const std::lock_guard lock(mutex_);
-  node_ = node;
+  source_ = std::move(source);
   if (task_) request_timer(at_);
+}
+
+/// The request is submitted from a task, because a thread that submits may have to run the node's work.
+void TimerExecutor::start(const std::shared_ptr<node::Service>& node) {
+  start([&host = *host_, weak = std::weak_ptr(node)](SteadyTime at, Task task) {
+    if (weak.expired()) return;
+    host.post(port::Lane::core, [weak, at, task = std::move(task)]() mutable {
+      auto request = std::make_shared<node::TimerRequest>();
+      request->at = at;
+      request->inline_done = true;
+      request->on_done = [task = std::move(task)](node::Request& ended) mutable {
+        if (ended.error.code == errc::ok) task();
+      };
+      if (const auto timers = weak.lock()) timers->submit(std::move(request));
+    });
+  });
 }
 
 void TimerExecutor::arm(SteadyTime at, Task task) {
@@ -17,20 +33,12 @@ void TimerExecutor::arm(SteadyTime at, Task task) {
   request_timer(at);
 }
 
-/// Requires the lock. The request is submitted from a task, because a thread that submits may have to run the
-/// node's work.
+/// Requires the lock.
 void TimerExecutor::request_timer(SteadyTime at) {
-  if (at >= requested_at_ || node_.expired()) return;
+  if (at >= requested_at_ || !source_) return;
   requested_at_ = at;
-  host_->post(port::Lane::core, [weak = weak_from_this(), node = node_, at] {
-    auto request = std::make_shared<node::TimerRequest>();
-    request->at = at;
-    request->inline_done = true;
-    request->on_done = [weak, at](node::Request& ended) {
-      const auto self = weak.lock();
-      if (self != nullptr && ended.error.code == errc::ok) self->on_timer(at);
-    };
-    if (const auto timers = node.lock()) timers->submit(std::move(request));
+  source_(at, [weak = weak_from_this(), at] {
+    if (const auto self = weak.lock()) self->on_timer(at);
   });
 }
 

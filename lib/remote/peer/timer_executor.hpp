@@ -1,6 +1,7 @@
 #pragma once
 // A view of the node's executor with a timer of its own. An executor has only one, and the node uses it.
 
+#include <functional>
 #include <memory>
 #include <mutex>
 
@@ -14,7 +15,12 @@ class TimerExecutor final : public port::Executor, public std::enable_shared_fro
  public:
   explicit TimerExecutor(std::shared_ptr<port::Executor> host) noexcept : host_(std::move(host)) {}
 
-  /// Starts the timer, which is driven by timer requests to `node`.
+  /// Runs a task at a time, and never within the call.
+  using Source = std::function<void(SteadyTime, Task)>;
+
+  /// Starts the timer.
+  void start(Source source);
+  /// Starts the timer with timer requests to `node` as its source.
   void start(const std::shared_ptr<node::Service>& node);
 
   void post(port::Lane lane, Task task) override { host_->post(lane, std::move(task)); }
@@ -35,7 +41,7 @@ class TimerExecutor final : public port::Executor, public std::enable_shared_fro
 
   const std::shared_ptr<port::Executor> host_;
   std::mutex mutex_;
-  std::weak_ptr<node::Service> node_;
+  Source source_;
   /// The armed task, if any, and its time.
   Task task_;
   SteadyTime at_ = SteadyTime::never();
