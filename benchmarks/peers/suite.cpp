@@ -8,6 +8,7 @@
 
 #include "benchmarks/peers/own_cases.hpp"
 #include "benchmarks/peers/workloads.hpp"
+#include "benchmarks/support/machine.hpp"
 
 namespace peerq::bench::peers {
 
@@ -81,6 +82,41 @@ Rounds alternate(const Settings& settings, Kind kind, const Side& ours, const Si
   return rounds;
 }
 
+/// What the whole machine uses while peerq runs at some rate, and what its disk can do. It shows which of
+/// them limits the rate.
+class Costs {
+ public:
+  explicit Costs(const Settings& settings) noexcept : settings_(settings) {}
+
+  double measure(const Workload& workload, Contender& contender, double seconds) {
+    const MachineUse before = machine_use();
+    const auto begin = Clock::now();
+    const double value = workload.measure(contender, seconds);
+    if (workload.kind != Kind::rate) return value;
+    const double messages = value * seconds_since(begin);
+    const MachineUse after = machine_use();
+    cpu_us_.push_back(1e6 * (after.cpu_seconds - before.cpu_seconds) / messages);
+    bytes_.push_back((after.written_bytes - before.written_bytes) / messages);
+    return value;
+  }
+
+  /// Measures the disk, with commits of half the window.
+  std::vector<std::pair<std::string, double>> figures() const {
+    if (cpu_us_.empty()) return {};
+    constexpr std::size_t commit_bytes = send_window / 2 * default_body_bytes;
+    await_idle_machine();
+    const double commit_us = measure_disk(settings_.data, 1, commit_bytes).percentile_us(50);
+    return {{"cpu_us_per_message", median(cpu_us_)},
+            {"bytes_per_message", median(bytes_)},
+            {"disk_mb_per_s", static_cast<double>(commit_bytes) / commit_us}};
+  }
+
+ private:
+  const Settings& settings_;
+  std::vector<double> cpu_us_;
+  std::vector<double> bytes_;
+};
+
 void run_against_disk(Session& session) {
   const Case of{.suite = "peers",
                 .name = "embedded/latency/disk",
@@ -112,10 +148,11 @@ void run_pairing(Session& session, const Pairing& pairing) {
     if (!theirs) theirs = pairing.start_other(settings);
     if (!ours) ours = pairing.start_peerq(settings);
     of.versions = {{"version", ours->version()}, {"floor_version", theirs->version()}};
-    session.report(
-        of, alternate(
-                settings, workload.kind, [&](double seconds) { return workload.measure(*ours, seconds); },
-                [&](double seconds) { return workload.measure(*theirs, seconds); }));
+    Costs costs(settings);
+    const Rounds rounds = alternate(
+        settings, workload.kind, [&](double seconds) { return costs.measure(workload, *ours, seconds); },
+        [&](double seconds) { return workload.measure(*theirs, seconds); });
+    session.report(of, rounds, costs.figures());
   }
 }
 

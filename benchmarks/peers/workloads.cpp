@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include <cstdio>
-#include <fstream>
 #include <thread>
 
+#include "benchmarks/support/machine.hpp"
 #include "benchmarks/support/scratch.hpp"
 
 namespace peerq::bench::peers {
@@ -51,17 +51,6 @@ void run_side(Contender& contender, void (Contender::*side)(Traffic&), Traffic& 
   }
 }
 
-/// The clock ticks that all processors together have spent working since boot.
-std::uint64_t busy_ticks() {
-  std::ifstream statistics("/proc/stat");
-  std::string label;
-  std::uint64_t user = 0;
-  std::uint64_t nice = 0;
-  std::uint64_t system = 0;
-  statistics >> label >> user >> nice >> system;
-  return user + nice + system;
-}
-
 }  // namespace
 
 double measure_latency(Contender& contender, double seconds) {
@@ -95,13 +84,13 @@ double measure_lifecycle(Contender& contender, double seconds) {
   return traffic.lifecycle_rate();
 }
 
-Latencies measure_disk(const std::filesystem::path& parent, double seconds) {
+Latencies measure_disk(const std::filesystem::path& parent, double seconds, std::size_t bytes) {
   constexpr std::size_t file_bytes = 16 << 20;
   const ScratchFolder folder(parent, "disk");
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen((folder / "file").c_str(), "we"),
                                                              &std::fclose);
   if (!file) throw CannotMeasure("cannot create a file in " + folder.path().string());
-  const std::string body = random_body(default_body_bytes);
+  const std::string body = random_body(bytes);
   const int descriptor = fileno(file.get());
   std::size_t offset = 0;
   const auto write_next = [&] {
@@ -124,9 +113,9 @@ Latencies measure_disk(const std::filesystem::path& parent, double seconds) {
 
 void await_idle_machine() {
   for (int attempt = 0; attempt < 20; ++attempt) {
-    const std::uint64_t before = busy_ticks();
+    const double before = machine_use().cpu_seconds;
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    if (busy_ticks() - before <= 1) return;  // A tick is 10 ms.
+    if (machine_use().cpu_seconds - before < 0.015) return;  // The kernel counts in ticks of 10 ms.
   }
 }
 

@@ -20,8 +20,9 @@ double measure_lifecycle(Contender& contender, double seconds);
 /// The same with the caller's traffic, which gives the results.
 void run_producer_and_consumer(Contender& contender, Traffic& traffic);
 
-/// The latencies of writing a body to the next position of a preallocated file and calling `fdatasync`.
-Latencies measure_disk(const std::filesystem::path& parent, double seconds);
+/// The latencies of writing `bytes` to the next position of a preallocated file and calling `fdatasync`.
+Latencies measure_disk(const std::filesystem::path& parent, double seconds,
+                       std::size_t bytes = default_body_bytes);
 
 /// Waits up to a second for the processors to become idle, so that the background work of one contender does
 /// not slow the next.

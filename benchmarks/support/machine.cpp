@@ -9,6 +9,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <array>
 #include <fstream>
 #include <thread>
 
@@ -73,6 +74,21 @@ std::uint64_t bytes_written() {
   const std::string text = field_of("/proc/self/io", "write_bytes");
   if (text.empty()) throw CannotMeasure("/proc/self/io has no write_bytes");
   return std::stoull(text);
+}
+
+MachineUse machine_use() {
+  std::ifstream times("/proc/stat");
+  std::string label;
+  std::array<double, 7> ticks{};  // user, nice, system, idle, iowait, irq, softirq
+  times >> label;
+  for (double& count : ticks) times >> count;
+  const double busy = ticks[0] + ticks[1] + ticks[2] + ticks[5] + ticks[6];
+  MachineUse use{.cpu_seconds = busy / static_cast<double>(sysconf(_SC_CLK_TCK))};
+  std::ifstream counters("/proc/vmstat");
+  for (double count = 0; counters >> label >> count;) {
+    if (label == "pgpgout") use.written_bytes = count * 1024;
+  }
+  return use;
 }
 
 FolderSize folder_size(const std::filesystem::path& folder) {

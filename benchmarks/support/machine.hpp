@@ -17,6 +17,13 @@ std::uint64_t process_status(const std::string& field);
 /// The bytes that this process has caused to be written to storage. **Errors** throws CannotMeasure.
 std::uint64_t bytes_written();
 
+/// What all processes together have used since boot.
+struct MachineUse {
+  double cpu_seconds = 0;
+  double written_bytes = 0;
+};
+MachineUse machine_use();
+
 /// The sum of the sizes of the files below a folder, and of the blocks that they take.
 struct FolderSize {
   std::uint64_t bytes = 0;
