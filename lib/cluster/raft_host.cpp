@@ -13,7 +13,7 @@ namespace {
 constexpr std::size_t records_bytes_max = 1024 * 1024;
 /// From this number of members on, the answers to heartbeats are a notable part of a leader's work.
 constexpr std::size_t large_group_min = 8;
-constexpr std::uint64_t learner_heartbeat_period = 3;
+constexpr unsigned learner_heartbeat_period = 3;
 
 struct ReadRecords {
   std::vector<port::LogRecord> records;
@@ -54,7 +54,9 @@ RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& s
       replica_(shard.replica),
       context_(shard.services.context),
       outbox_(outbox),
-      repair_(shard, receiver, std::move(reopen)) {}
+      repair_(shard, receiver, std::move(reopen)) {
+  learner_heartbeat_.slow_down(context_.now, learner_heartbeat_period);
+}
 
 void RaftHost::receive(PeerFrame& frame) {
   // This step may have spent a long time applying entries. An election timer must not count that as silence.
@@ -162,7 +164,7 @@ void RaftHost::send_heartbeats() {
 /// and still answers twice in an election timeout.
 std::vector<PeerId> RaftHost::take_skipped_learners() {
   std::vector<PeerId> out;
-  const bool is_for_all = heartbeats_++ % learner_heartbeat_period == 0;
+  const bool is_for_all = learner_heartbeat_.take_due(context_.now);
   const port::Consensus& group = *replica_.group;
   const auto servers = is_for_all ? std::vector<port::Server>() : group.members();
   if (servers.size() < large_group_min) return out;

@@ -73,7 +73,8 @@ class RaftHost {
   PeerOutbox& outbox_;
   ShardRepair repair_;
   LeaderContact contact_;
-  std::uint64_t heartbeats_ = 0;
+  /// When the learners of a large group get a heartbeat in any case.
+  HeartbeatTimer learner_heartbeat_ = heartbeat;
   QuietTrimmer trimmer_{shard_, sender};
 };
 
