@@ -36,8 +36,8 @@ SpacePlan plan_space(const port::StoreOptions& options, std::uint64_t disk_bytes
     if (most != 0) capacity = std::min(capacity, most);
   }
   DeltaLimits deltas = DeltaLimits::of(options.memory_budget, capacity, pages.state);
-  // It shrinks with the journal. Otherwise the journal would fill up before a checkpoint has trimmed its
-  // records, and each would be written a second time.
+  // Scaled like the journal's limit. Records that no checkpoint has trimmed when the journal is full are
+  // written a second time.
   deltas.log_bytes = scaled(options, deltas.log_bytes);
   const std::uint64_t log_reserve =
       std::max(scaled(options, std::min(capacity / 8, log_reserve_pages_max * pages.log)),

@@ -8,9 +8,10 @@ namespace {
 
 /// So many buffers are freed at a time, and about as many remain.
 constexpr std::size_t pages_per_round = 32;
+constexpr MDB_dbi main_table_handle = 1;
 
 /// Puts the same rows into the main table each time. Each takes a page.
-bool change_pages(LmdbEnvironment& environment, const LmdbTransaction& parent, MDB_dbi main) {
+bool change_pages(LmdbEnvironment& environment, const LmdbTransaction& parent) {
   MDB_txn* nested = nullptr;
   if (mdb_txn_begin(environment.get(), parent.get(), 0, &nested) != 0) return false;
   LmdbTransaction child(nested);
@@ -18,7 +19,7 @@ bool change_pages(LmdbEnvironment& environment, const LmdbTransaction& parent, M
     const std::string name = "~" + std::to_string(row);
     MDB_val key = lmdb_value(as_bytes(name));
     MDB_val value{environment.page_size() / 4 * 3, nullptr};
-    if (mdb_put(nested, main, &key, &value, MDB_RESERVE) != 0) return false;
+    if (mdb_put(nested, main_table_handle, &key, &value, MDB_RESERVE) != 0) return false;
   }
   return mdb_txn_commit(child.release()) == 0;
 }
@@ -29,10 +30,8 @@ bool change_pages(LmdbEnvironment& environment, const LmdbTransaction& parent, M
 /// its commit frees the parent's copy of that page instead of keeping it. The parent is aborted in the end.
 void release_page_buffers(LmdbEnvironment& environment, std::size_t count) {
   const auto parent = environment.begin_write();
-  MDB_dbi main = 0;
-  if (!parent || mdb_dbi_open(parent->get(), nullptr, 0, &main) != 0) return;
-  for (std::size_t freed = 0; change_pages(environment, *parent, main) && freed < count;)
-    freed += pages_per_round;
+  if (!parent) return;
+  for (std::size_t freed = 0; change_pages(environment, *parent) && freed < count;) freed += pages_per_round;
 }
 
 }  // namespace peerq::storage

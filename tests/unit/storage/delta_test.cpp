@@ -337,7 +337,7 @@ TEST_CASE("limits follow the memory budget and the disk") {
   CHECK(tiny.log_bytes == 512 << 10);
 }
 
-TEST_CASE("a checkpoint is due before a third of the journal is used, also in a replica's store") {
+TEST_CASE("on a large disk, a checkpoint is due after a third of the journal, also in a replica's store") {
   port::StoreOptions options;
   options.has_only_data = GENERATE(false, true);
   if (options.has_only_data) options.memory_budget /= limits::replicas_per_peer_default;

@@ -41,7 +41,7 @@ TEST_CASE("the page buffers of a large transaction are freed without a change to
     const CommitOutcome outcome = environment->commit(std::move(writer), 0, error);
     REQUIRE(outcome == CommitOutcome::durable);
   };
-  commit_rows();
+  for (int i = 0; i < 3; ++i) commit_rows();  // so that there are free pages to reuse
   const std::string file = test::read_file(scratch / "data.mdb");
 
   const std::size_t before = heap_in_use();
