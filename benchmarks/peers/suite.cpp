@@ -8,7 +8,6 @@
 
 #include "benchmarks/peers/own_cases.hpp"
 #include "benchmarks/peers/workloads.hpp"
-#include "benchmarks/support/machine.hpp"
 
 namespace peerq::bench::peers {
 
@@ -18,7 +17,7 @@ struct Workload {
   const char* name;
   const char* unit;
   Kind kind;
-  double (*measure)(Contender& contender, double seconds);
+  Measurement (*measure)(Contender& contender, double seconds);
 };
 
 constexpr Workload latency_workload{"latency", "us (p50)", Kind::latency, measure_latency};
@@ -82,40 +81,22 @@ Rounds alternate(const Settings& settings, Kind kind, const Side& ours, const Si
   return rounds;
 }
 
-/// What the whole machine uses while peerq runs at some rate, and what its disk can do. It shows which of
-/// them limits the rate.
-class Costs {
- public:
-  explicit Costs(const Settings& settings) noexcept : settings_(settings) {}
-
-  double measure(const Workload& workload, Contender& contender, double seconds) {
-    const MachineUse before = machine_use();
-    const auto begin = Clock::now();
-    const double value = workload.measure(contender, seconds);
-    if (workload.kind != Kind::rate) return value;
-    const double messages = value * seconds_since(begin);
-    const MachineUse after = machine_use();
-    cpu_us_.push_back(1e6 * (after.cpu_seconds - before.cpu_seconds) / messages);
-    bytes_.push_back((after.written_bytes - before.written_bytes) / messages);
-    return value;
-  }
-
-  /// Measures the disk, with commits of half the window.
-  std::vector<std::pair<std::string, double>> figures() const {
-    if (cpu_us_.empty()) return {};
-    constexpr std::size_t commit_bytes = send_window / 2 * default_body_bytes;
-    await_idle_machine();
-    const double commit_us = measure_disk(settings_.data, 1, commit_bytes).percentile_us(50);
-    return {{"cpu_us_per_message", median(cpu_us_)},
-            {"bytes_per_message", median(bytes_)},
-            {"disk_mb_per_s", static_cast<double>(commit_bytes) / commit_us}};
-  }
-
- private:
-  const Settings& settings_;
-  std::vector<double> cpu_us_;
-  std::vector<double> bytes_;
-};
+/// The figures that show whether the processors or the disk limit a rate. The disk is measured with commits
+/// of half the window. The first of the `rounds` is the warm-up.
+std::vector<std::pair<std::string, double>> limits_of(const Settings& settings,
+                                                      const std::vector<Measurement>& rounds) {
+  const auto median_of = [&rounds](double Measurement::*field) {
+    std::vector<double> values;
+    for (std::size_t i = 1; i < rounds.size(); ++i) values.push_back(rounds[i].*field);
+    return median(values);
+  };
+  constexpr std::size_t commit_bytes = send_window / 2 * default_body_bytes;
+  await_idle_machine();
+  const double commit_us = measure_disk(settings.data, 1, commit_bytes).percentile_us(50);
+  return {{"cpu_us_per_message", median_of(&Measurement::cpu_us_per_message)},
+          {"bytes_per_message", median_of(&Measurement::bytes_per_message)},
+          {"disk_mb_per_s", static_cast<double>(commit_bytes) / commit_us}};
+}
 
 void run_against_disk(Session& session) {
   const Case of{.suite = "peers",
@@ -126,10 +107,10 @@ void run_against_disk(Session& session) {
   if (!session.begins(of.name)) return;
   const Settings& settings = session.settings();
   const auto ours = start_embedded_peerq(settings);
-  session.report(of,
-                 alternate(
-                     settings, Kind::latency, [&](double seconds) { return measure_latency(*ours, seconds); },
-                     [&](double seconds) { return measure_disk(settings.data, seconds).percentile_us(50); }));
+  session.report(
+      of, alternate(
+              settings, Kind::latency, [&](double seconds) { return measure_latency(*ours, seconds).value; },
+              [&](double seconds) { return measure_disk(settings.data, seconds).percentile_us(50); }));
 }
 
 /// The systems start with the first selected case and stop after the last, so that no others run meanwhile.
@@ -148,11 +129,13 @@ void run_pairing(Session& session, const Pairing& pairing) {
     if (!theirs) theirs = pairing.start_other(settings);
     if (!ours) ours = pairing.start_peerq(settings);
     of.versions = {{"version", ours->version()}, {"floor_version", theirs->version()}};
-    Costs costs(settings);
+    std::vector<Measurement> own;
     const Rounds rounds = alternate(
-        settings, workload.kind, [&](double seconds) { return costs.measure(workload, *ours, seconds); },
-        [&](double seconds) { return workload.measure(*theirs, seconds); });
-    session.report(of, rounds, costs.figures());
+        settings, workload.kind,
+        [&](double seconds) { return own.emplace_back(workload.measure(*ours, seconds)).value; },
+        [&](double seconds) { return workload.measure(*theirs, seconds).value; });
+    workload.kind == Kind::rate ? session.report(of, rounds, limits_of(settings, own))
+                                : session.report(of, rounds);
   }
 }
 

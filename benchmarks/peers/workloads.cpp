@@ -51,20 +51,28 @@ void run_side(Contender& contender, void (Contender::*side)(Traffic&), Traffic& 
   }
 }
 
+Measurement with_costs(double rate, const Traffic& traffic, const MachineUse& before) {
+  const MachineUse after = machine_use();
+  const auto messages = static_cast<double>(traffic.sent());
+  return {rate, 1e6 * (after.cpu_seconds - before.cpu_seconds) / messages,
+          (after.written_bytes - before.written_bytes) / messages};
+}
+
 }  // namespace
 
-double measure_latency(Contender& contender, double seconds) {
+Measurement measure_latency(Contender& contender, double seconds) {
   const std::string body = random_body(default_body_bytes);
   Latencies latencies = time_repeatedly(seconds, [&] { contender.send(body); });
   verify_and_purge(contender, latencies.count());
-  return latencies.percentile_us(50);
+  return {latencies.percentile_us(50)};
 }
 
-double measure_sends(Contender& contender, double seconds) {
+Measurement measure_sends(Contender& contender, double seconds) {
+  const MachineUse before = machine_use();
   Traffic traffic(default_body_bytes, seconds);
   contender.produce(traffic);
   traffic.finish_sending();
-  const double rate = traffic.send_rate();
+  const Measurement rate = with_costs(traffic.send_rate(), traffic, before);
   verify_and_purge(contender, traffic.sent());
   return rate;
 }
@@ -78,10 +86,11 @@ void run_producer_and_consumer(Contender& contender, Traffic& traffic) {
   expect_depth(contender, 0);
 }
 
-double measure_lifecycle(Contender& contender, double seconds) {
+Measurement measure_lifecycle(Contender& contender, double seconds) {
+  const MachineUse before = machine_use();
   Traffic traffic(default_body_bytes, seconds);
   run_producer_and_consumer(contender, traffic);
-  return traffic.lifecycle_rate();
+  return with_costs(traffic.lifecycle_rate(), traffic, before);
 }
 
 Latencies measure_disk(const std::filesystem::path& parent, double seconds, std::size_t bytes) {

@@ -11,12 +11,19 @@ namespace peerq::bench::peers {
 
 inline constexpr std::size_t default_body_bytes = 1024;
 
+struct Measurement {
+  double value = 0;
+  /// For a rate: what the whole machine has used for each message.
+  double cpu_us_per_message = 0;
+  double bytes_per_message = 0;
+};
+
 /// The median latency in microseconds of blocking sends, one at a time.
-double measure_latency(Contender& contender, double seconds);
+Measurement measure_latency(Contender& contender, double seconds);
 /// Messages sent per second by one producer.
-double measure_sends(Contender& contender, double seconds);
+Measurement measure_sends(Contender& contender, double seconds);
 /// Messages per second through one producer and one consumer, until the last one is deleted.
-double measure_lifecycle(Contender& contender, double seconds);
+Measurement measure_lifecycle(Contender& contender, double seconds);
 /// The same with the caller's traffic, which gives the results.
 void run_producer_and_consumer(Contender& contender, Traffic& traffic);
 
