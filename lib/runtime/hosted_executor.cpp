@@ -95,11 +95,12 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void leave() {
     const bool more = queue_.has_taken();
+    const SteadyTime timer_at = timer_.task ? timer_.at : SteadyTime::never();
     state_.store(idle);
     if (stopping_.load()) {
       futex_wake_all(state_);
-    } else if (more || !queue_.empty() || !timers_.empty()) {
-      // Whoever added something while we ran did not schedule; whoever adds something now does.
+    } else if (more || !queue_.empty() || !timers_.empty() || asked_for_.load() > timer_at) {
+      // A task, a new timer or the host's answer that came during the turn could not schedule another one.
       schedule();
     }
   }
