@@ -2,6 +2,7 @@
 
 #include "storage/lmdb/page_buffers.hpp"
 
+#include <dlfcn.h>
 #include <malloc.h>
 
 #include <catch2/catch_test_macros.hpp>
@@ -10,16 +11,13 @@
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/whole_file.hpp"
 
-// The sanitizers replace the allocator, and define this.
-// NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,readability-identifier-naming)
-extern "C" [[gnu::weak, gnu::visibility("default")]] std::size_t __sanitizer_get_current_allocated_bytes();
-
 namespace peerq::storage {
 namespace {
 
+/// The sanitizers replace the allocator, and have their own count.
 std::size_t heap_in_use() {
-  return __sanitizer_get_current_allocated_bytes != nullptr ? __sanitizer_get_current_allocated_bytes()
-                                                            : ::mallinfo2().uordblks;
+  void* const count = ::dlsym(RTLD_DEFAULT, "__sanitizer_get_current_allocated_bytes");
+  return count != nullptr ? reinterpret_cast<std::size_t (*)()>(count)() : ::mallinfo2().uordblks;
 }
 
 TEST_CASE("the page buffers of a large transaction are freed without a change to the file") {
