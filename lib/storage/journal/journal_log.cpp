@@ -14,10 +14,14 @@ namespace {
 
 /// A commit that extends the file also commits file system metadata. A small one therefore appends zeros for
 /// the following commits to overwrite: as many as the file has, within these bounds. For a frame of at least
-/// `unpadded_frame_min` that would cost more than it saves.
+/// `unpadded_frame_min` that would cost more than it saves. More zeros at once would hardly lower the mean
+/// latency, and would make these commits the slowest of all.
 constexpr std::uint64_t growth_min = std::uint64_t{32} << 10;
-constexpr std::uint64_t growth_max = std::uint64_t{256} << 10;
-constexpr std::uint64_t unpadded_frame_min = std::uint64_t{64} << 10;
+constexpr std::uint64_t growth_max = std::uint64_t{64} << 10;
+constexpr std::uint64_t unpadded_frame_min = std::uint64_t{32} << 10;
+/// The commits of a node's other stores wait behind each write to the disk. If there are any, a large frame
+/// and a shrink write this much at a time.
+constexpr std::uint64_t shared_write_max = std::uint64_t{128} << 10;
 /// The part of the journal that one LMDB transaction takes over. It bounds the memory of a move, and how long
 /// its writes compete with commits for the disk.
 constexpr std::uint64_t move_bytes_max = std::uint64_t{1} << 20;
@@ -130,7 +134,7 @@ Result<void> JournalLog::close(Closing closing) {
   if (failure_.code != errc::ok) return failure_;
   for (int steps = 0; !journal_.ring.empty(); ++steps) {
     if (closing == Closing::quickly && steps == closing_moves_max) return {};
-    if (auto moved = move_oldest(); !moved) return moved;
+    if (auto moved = move_oldest(move_bytes_max); !moved) return moved;
   }
   if (auto emptied = bypass({}, journal_frames_begin); !emptied) return emptied;
   return file_->resize(journal_frames_begin);  // needs no sync: the mark makes all frames obsolete
@@ -156,12 +160,13 @@ Result<port::ShrinkProgress> JournalLog::shrink(std::uint64_t end_sequence) {
   std::unique_lock moving(moving_);
   std::unique_lock lock(mutex_);
   if (failure_.code != errc::ok) return failure_;
-  const bool is_long = journal_.ring.used_bytes() > move_bytes_max;
+  const std::uint64_t step_bytes = write_size(move_bytes_max);
+  const std::uint64_t used = journal_.ring.used_bytes();
   const bool has_old_frames = journal_.ring.sequence_after(0) < end_sequence;
   lock.unlock();
-  if (is_long && !has_old_frames) return port::ShrinkProgress::done;
-  if (is_long) {
-    if (auto moved = move_oldest(); !moved) return std::move(moved).error();
+  if (used > move_bytes_max && !has_old_frames) return port::ShrinkProgress::done;
+  if (used > step_bytes) {
+    if (auto moved = move_oldest(step_bytes); !moved) return std::move(moved).error();
     return port::ShrinkProgress::advanced;
   }
   moving.unlock();
@@ -207,7 +212,7 @@ Result<void> JournalLog::commit_exclusively(const std::vector<port::LogWrite>& w
     if (*appended == Appended::durable) return {};
     if (*appended == Appended::needs_bypass || journal_.ring.empty())
       return bypass(writes, journal_.file_size);
-    if (auto moved = move_oldest(); !moved) return moved;
+    if (auto moved = move_oldest(move_bytes_max); !moved) return moved;
   }
 }
 
@@ -263,11 +268,13 @@ bool JournalLog::secure_lmdb_space(std::uint64_t bytes) {
 /// The size of the file for a frame of `size` bytes that ends beyond it; the present size if it may not grow.
 std::uint64_t JournalLog::grown_size(std::uint64_t frame_end, std::uint64_t size) {
   const std::uint64_t present = journal_.file_size;
-  // The journals of a node grow at the same time, and the commits of each wait behind the zeros of all.
-  const std::uint64_t most = std::max(round_up_to_blocks(growth_max / space_->stores()), unpadded_frame_min);
-  const std::uint64_t padding = size < unpadded_frame_min ? std::clamp(present, growth_min, most) : 0;
+  const std::uint64_t padding = size < unpadded_frame_min ? std::clamp(present, growth_min, growth_max) : 0;
   const std::uint64_t wanted = std::min(frame_end + padding, size_limit_);
   return frame_end <= wanted && space_->may_grow_journal(wanted - present) ? wanted : present;
+}
+
+std::uint64_t JournalLog::write_size(std::uint64_t wanted) const {
+  return space_->stores() > 1 ? std::min(wanted, shared_write_max) : wanted;
 }
 
 /// Writes the frame, followed by zeros up to `size` bytes.
@@ -275,7 +282,10 @@ Result<void> JournalLog::write_durably(const FrameAddress& address, std::uint64_
                                        const std::vector<port::LogWrite>& writes) {
   const auto blocks = buffer_.take(size);
   write_frame(address, journal_.file_size, writes, blocks, contents_);
-  auto done = file_->write(address.offset, blocks);
+  const std::uint64_t piece = write_size(size);
+  Result<void> done;
+  for (std::uint64_t at = 0; done && at < size; at += piece)
+    done = file_->write(address.offset + at, blocks.subspan(at, std::min(piece, size - at)));
   buffer_.trim();
   if (done && !PEERQ_PLANTED(journal_not_synced)) done = file_->sync();  // durable: the commit
   if (done) done = lmdb_->environment()->check_not_removed();
@@ -332,13 +342,13 @@ bool JournalLog::move_if_due() {
   const bool makes_room = is_crowded();
   const std::uint64_t needed = oldest_needed_sequence();
   lock.unlock();
-  return (makes_room ? move_oldest() : move_before(needed)).has_value();
+  return (makes_room ? move_oldest(move_bytes_max) : move_before(needed)).has_value();
 }
 
-/// Frees all obsolete frames at the start of the journal, or else a bounded number of others.
-Result<void> JournalLog::move_oldest() {
+/// Frees all obsolete frames at the start of the journal, or else about `bytes` of others.
+Result<void> JournalLog::move_oldest(std::uint64_t bytes) {
   std::unique_lock lock(mutex_);
-  const std::uint64_t step = journal_.ring.sequence_after(std::min(move_bytes_max, size_limit_ / 4));
+  const std::uint64_t step = journal_.ring.sequence_after(std::min(bytes, size_limit_ / 4));
   const std::uint64_t sequence = std::max(step, oldest_needed_sequence());
   lock.unlock();
   return move_before(sequence);
@@ -385,7 +395,7 @@ Result<void> JournalLog::move_before(std::uint64_t sequence) {
 /// of its file, of which it relies on `kept_size` bytes. Only the committing thread may call this.
 Result<void> JournalLog::bypass(const std::vector<port::LogWrite>& writes, std::uint64_t kept_size) {
   while (!journal_.ring.empty()) {
-    if (auto moved = move_oldest(); !moved) return moved;
+    if (auto moved = move_oldest(move_bytes_max); !moved) return moved;
   }
   // The commit takes a sequence number. This invalidates a torn frame, and keeps a reader that has the
   // previous mark from applying later frames without these writes.

@@ -46,6 +46,7 @@ class JournalRig {
 
   storage::JournalLog& log() { return *log_; }
   storage::LmdbLog& lmdb() { return *lmdb_; }
+  storage::DiskSpace& space() { return *space_; }
   std::string journal_path() const { return storage::journal_path(folder_); }
   /// Whether the last `open` discarded an incomplete frame.
   bool found_torn() const noexcept { return found_torn_; }

@@ -51,7 +51,7 @@ struct SharingStores {
   std::deque<StoreDriver> drivers;
 };
 
-TEST_CASE("the journals of several stores grow in smaller steps") {
+TEST_CASE("a journal grows by at most 64 KiB of zeros, alone and beside other stores") {
   SharingStores test;
   const auto longest_step = [&test](std::size_t store) {
     const std::string journal = test.scratch / (std::to_string(store) + "/log/journal");
@@ -64,7 +64,7 @@ TEST_CASE("the journals of several stores grow in smaller steps") {
     return longest >> 10;
   };
   test.add().value();
-  CHECK(longest_step(0) == 256 + 4);
+  CHECK(longest_step(0) == 64 + 4);
   for (int i = 0; i < 3; ++i) test.add().value();
   CHECK(longest_step(3) == 64 + 4);
 }

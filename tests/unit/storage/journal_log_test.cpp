@@ -5,7 +5,9 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <filesystem>
+#include <fstream>
 #include <future>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -95,6 +97,38 @@ TEST_CASE("journal: it starts small, grows up to its limit and shrinks at a clea
   REQUIRE(log.rig.log().close());
   CHECK(log.file_size() == block);
   CHECK(log.last_in_lmdb() == 750);
+}
+
+/// How many system calls for writing this thread has made.
+std::uint64_t write_calls() {
+  std::ifstream counters("/proc/thread-self/io");
+  std::string name;
+  std::uint64_t value = 0;
+  while (counters >> name >> value && name != "syscw:") {
+  }
+  REQUIRE(name == "syscw:");
+  return value;
+}
+
+TEST_CASE("journal: beside another store, a large frame and a shrink write in small pieces") {
+  Journalled log(storage::journal_size_max);
+  const auto share = std::make_shared<storage::DiskShare>();
+  log.rig.space().set_share(storage::DiskShare::Member::join(share, {}));
+  const bool is_shared = GENERATE(false, true);
+  const auto other = is_shared ? storage::DiskShare::Member::join(share, {}) : nullptr;
+  log.append(32, 65'000);
+  const std::uint64_t calls = write_calls();
+  log.append(1, 1'000'000);
+  CHECK((write_calls() - calls >= 8) == is_shared);
+
+  const std::uint64_t end = log.rig.log().activity().end_sequence;
+  while (log.last_in_lmdb() == 0) REQUIRE(log.rig.log().shrink(end));
+  CHECK(log.last_in_lmdb() == (is_shared ? 2 : 16));
+  while (log.rig.log().shrink(end).value() != port::ShrinkProgress::done) {
+  }
+  CHECK(log.file_size() == block);
+  CHECK(log.verify(1, 32, 65'000));
+  CHECK(log.verify(33, 33, 1'000'000));
 }
 
 TEST_CASE("journal: records that are trimmed in time never reach the LMDB log") {
