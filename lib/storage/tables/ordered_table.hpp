@@ -121,12 +121,14 @@ class OrderedTable {
   std::size_t run_of(const Key& key) const {
     if (runs_.size() == 1 || key_less(key, separators_[1])) return 0;
     const std::size_t count = separators_.size() - 1;
+    if (!key_less(key, separators_[count])) return count;
     const std::size_t at = 1 + lower_index(separators_.begin() + 1, count, key);
     return at <= count && separators_[at] == key ? at : at - 1;
   }
 
   static std::size_t lower(const Run& run, const Key& key) {
     if (run.begin < run.end && !key_less(run.keys[run.begin], key)) return run.begin;
+    if (run.begin == run.end || key_less(run.keys[run.end - 1], key)) return run.end;
     return run.begin + lower_index(run.keys + run.begin, run.end - run.begin, key);
   }
 

@@ -66,10 +66,7 @@ class Inspector {
     std::string from = after.empty() ? std::string() : std::string(after) + '\0';
     for (std::size_t reads = 0; reads < limits::page_max && page.groups.size() < max; ++reads) {
       auto name = next_group_name(*queue, from, state);
-      if (!name) {
-        page.next.reset();
-        return page;
-      }
+      if (!name) return GroupPage{.groups = std::move(page.groups), .next = {}};
       GroupInfo info = group_info(*queue, *name);
       if (info.live != 0 || info.paused || info.parked) page.groups.push_back(std::move(info));
       from = *name + '\0';
