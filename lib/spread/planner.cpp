@@ -166,10 +166,11 @@ class Planner {
     return target != nullptr && !target->is_drained ? move(shard, &*source, target) : Step();
   }
 
-  /// The move with the largest difference between its two peers.
+  /// The move with the largest difference between its two peers. Of equal ones it prefers that of a follower,
+  /// because a change of leader pauses the shard.
   Step balance() {
     Step best;
-    std::uint64_t widest = 0;
+    std::pair<std::uint64_t, bool> best_rank;
     for (const ShardPlace& shard : map_.shards) {
       const PlannedPeer* const target =
           may_change(shard) && is_steady(shard) ? target_for(shard, nullptr) : nullptr;
@@ -177,8 +178,9 @@ class Planner {
       for (const ReplicaPlace& source : shard.replicas) {
         const std::uint64_t from = loads_[source.peer].stored;
         const std::uint64_t to = loads_[target->id].stored;
-        if (!is_worth_moving(reports_.at(shard.id).weight, from, to) || from - to <= widest) continue;
-        widest = from - to;
+        const std::pair rank(from - to, source.peer != shard.leader);
+        if (!is_worth_moving(reports_.at(shard.id).weight, from, to) || rank <= best_rank) continue;
+        best_rank = rank;
         best = move(shard, &source, target);
       }
     }

@@ -158,6 +158,14 @@ TEST_CASE("planner: doubling the peers moves half of the replicas, and each peer
   }
 }
 
+TEST_CASE("planner: balancing moves followers before leaders") {
+  PlannedCluster cluster(3, 6);
+  cluster.add_peer();
+  cluster.plan_all();
+  REQUIRE(cluster.moves == 2);
+  for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.on(shard.leader)->stays());
+}
+
 TEST_CASE("planner: a silent peer keeps its replicas until it is gone, and a drained one gives them up") {
   PlannedCluster cluster(5, 10);
   cluster.settle();

@@ -71,6 +71,33 @@ TEST_CASE("a member of an older version is named, and the refusal does not wait 
   CHECK(cluster.scheduler().now() - before < limits::timeout_default / 2);
 }
 
+TEST_CASE("after ten minutes a cluster rebuilds a lost peer's replicas and retires an unused shard (S84)",
+          "[heavy]") {
+  SpreadSimCluster cluster;
+  Node& node = cluster.start_first(3);
+  const Queue queue = node.create_queue("jobs", spread_over(3)).value();
+  REQUIRE(node.create_queue("unused", spread_over(1)));
+  send_all(queue, one_per_group(30));
+  REQUIRE(node.add_peer(SpreadSimCluster::address(3), {.votes = false, .holds_shards = true}));
+  REQUIRE(cluster.start(3));
+  REQUIRE(cluster.admit(3));
+  cluster.scheduler().run_for(30s);
+  REQUIRE(node.delete_queue("unused"));
+  cluster.lose(3);
+
+  cluster.scheduler().run_for(9min);
+  const ClusterStatus waiting = node.cluster_status().value();
+  CHECK(replicas_on(waiting, 4) == 3);
+  CHECK(waiting.shards.size() == 4);
+
+  cluster.scheduler().run_for(2min);
+  const ClusterStatus repaired = node.cluster_status().value();
+  CHECK(repaired.is_settled());
+  CHECK(repaired.shards.size() == 3);
+  for (std::uint64_t peer = 1; peer <= 4; ++peer) CHECK(replicas_on(repaired, peer) == (peer == 4 ? 0 : 3));
+  CHECK(drain_bodies(queue).size() == 30);
+}
+
 TEST_CASE("schedules fire once in each part of a queue, also after a peer has failed (S79, S84)") {
   SpreadSimCluster cluster;
   cluster.start_first(3);
