@@ -39,7 +39,7 @@ struct RedriveStatus {
   std::chrono::system_clock::time_point started = {};
   /// As in `RedriveOptions`. It is also empty if the target was deleted or the server is too old to name it.
   std::string target = {};
-  /// As in `RedriveOptions`; for a spread queue it is rounded up to a multiple of the parts that take part.
+  /// As in `RedriveOptions`; for a spread queue it is at least 1 for each part that has messages to move.
   std::uint32_t rate = 0;
   /// The messages to move, including those already moved. It is exact once the redrive has run to its end.
   /// Otherwise it is estimated from the messages that are ready now.

@@ -4,6 +4,7 @@
 #include <map>
 
 #include "api/calls.hpp"
+#include "node/redrive_filter.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq {
@@ -56,13 +57,6 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   return command;
 }
 
-bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo& message) {
-  const engine::NoteRow& note = message.note;
-  if (!message.dead_lettered || note.source.value == 0) return false;
-  if (!command.source.empty() && command.source != note.source_name) return false;
-  return command.causes == 0 || (command.causes >> static_cast<unsigned>(note.cause) & 1U) != 0;
-}
-
 /// Caches whether the source queues of dead letters still exist, so that each is looked up once.
 class RedriveSources {
  public:
@@ -109,15 +103,10 @@ Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) cons
   std::uint64_t count = 0;
   RedriveSources sources(*handle_);
   for (std::optional<Sequence> after = Sequence{0}; after;) {
-    port::Ask ask{.question = port::Question::page};
-    ask.page.state = engine::MessageState::ready;
-    ask.page.after = *after;
-    ask.page.max_messages = limits::page_max;
-    ask.page.with_payload = false;
-    auto answer = detail::query(*handle_, ask);
+    auto answer = detail::query(*handle_, node::redrive_page(*after));
     if (!answer) return std::move(answer).error();
     for (const auto& message : answer->page->messages) {
-      if (!is_selected(*command, message)) continue;
+      if (!node::is_selected(*command, message)) continue;
       const auto moves = command->target.value != 0 ? Result(true) : sources.has(message.note);
       if (!moves) return moves.error();
       if (*moves && ++count == options.max_messages) return count;

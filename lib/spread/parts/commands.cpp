@@ -53,28 +53,6 @@ void kick_from(ShardRoutes& routes, const RequestPointer& whole, const SpreadQue
                  });
 }
 
-/// `ready` has the number of ready messages of each part, if the redrive has a limit. A part without a share
-/// of that limit is not started.
-void start_redrives(ShardRoutes& routes, const RequestPointer& whole, const engine::QueueConfig& queue,
-                    const std::vector<std::uint64_t>& ready) {
-  const engine::StartRedrive& command = *node::command_if<engine::StartRedrive>(*whole);
-  const SpreadQueue target = find_spread(*routes.catalog(), command.target);
-  const std::size_t count = queue.shards.size();
-  std::uint64_t left = command.max_messages;
-  Requests parts;
-  for (std::size_t part = 0; part < count && (ready.empty() || left != 0); ++part) {
-    engine::StartRedrive own = command;
-    if (target != nullptr && target->shards.size() > 1) own.target = engine::part_id(own.target, part);
-    if (!ready.empty()) left -= own.max_messages = part + 1 == count ? left : std::min(left, ready[part]);
-    if (ready.empty() || own.max_messages != 0) parts.push_back(command_for_part(whole, queue, part, own));
-  }
-  for (const RequestPointer& part : parts) {
-    std::uint32_t& rate = std::get<engine::StartRedrive>(part->get<CommandRequest>().body).rate;
-    rate = static_cast<std::uint32_t>((rate + parts.size() - 1) / parts.size());
-  }
-  run_commands(routes, whole, std::move(parts));
-}
-
 class CommandRouter {
  public:
   CommandRouter(ShardRoutes& routes, const RequestPointer& whole, const SpreadQueue& queue) noexcept
@@ -113,24 +91,7 @@ class CommandRouter {
     routes_.fan_out(whole_, {command_for_part(whole_, *queue_, home, command)}, std::move(then));
   }
 
-  void operator()(const engine::StartRedrive& command) const {
-    if (command.max_messages == 0) return start_redrives(routes_, whole_, *queue_, {});
-    Requests counts;
-    for (std::size_t part = 0; part < queue_->shards.size(); ++part) {
-      counts.push_back(request_for_part<node::QueryRequest>(whole_, *queue_, part,
-                                                            port::Ask{.question = port::Question::facts}));
-      counts.back()->origin = {};
-    }
-    routes_.fan_out(whole_, std::move(counts),
-                    [&routes = routes_, whole = whole_, queue = queue_](const Requests& ended) {
-                      if (Error error = joint_result(ended); error != errc::ok)
-                        return routes.end(whole, std::move(error));
-                      std::vector<std::uint64_t> ready;
-                      for (const RequestPointer& part : ended)
-                        ready.push_back(part->get<node::QueryRequest>().answer.facts->counters.ready);
-                      start_redrives(routes, whole, *queue, ready);
-                    });
-  }
+  void operator()(const engine::StartRedrive&) const { route_redrive(routes_, whole_, queue_); }
 
   template <class Other>
   void operator()(const Other&) const {

@@ -51,6 +51,7 @@ void route_send(ShardRoutes& routes, RequestPointer request, const engine::Queue
 void route_settle(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
                   Caller caller);
 void route_command(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue);
+void route_redrive(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue);
 void route_query(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue);
 
 /// For a transaction that names any spread queue.

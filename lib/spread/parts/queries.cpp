@@ -84,7 +84,7 @@ void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) 
   total.ends = part.ends;
 }
 
-/// A part that the last redrive did not need still has the row of an earlier one.
+/// A part that the last redrive did not reach still has the row of an earlier one.
 void merge_redrives(const Answers& parts, port::Answer& whole) {
   WallTime newest;
   for (const port::Answer& part : parts)

@@ -11,6 +11,7 @@
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/empty_redrive.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
 
@@ -49,6 +50,7 @@ class Redrives {
     row.causes = command.causes;
     row.rate = command.rate;
     row.left = command.max_messages != 0 ? command.max_messages : ~std::uint64_t{0};
+    if (is_empty_redrive(command)) row.left = 0;
     row.lane = limits::lane_count - 1;
     for (std::uint8_t number = 0; number < limits::lane_count; ++number) {
       if (queue->has_lane(number)) row.ends[number] = queue->lanes[number].row.next;

@@ -1,0 +1,28 @@
+#pragma once
+// Predicts from a listing which messages a redrive would move.
+
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/port/protocol.hpp"
+
+namespace peerq::node {
+
+/// The question for the next page of the messages that a redrive examines.
+inline port::Ask redrive_page(Sequence after) {
+  port::Ask ask{.question = port::Question::page};
+  ask.page.state = engine::MessageState::ready;
+  ask.page.after = after;
+  ask.page.max_messages = limits::page_max;
+  ask.page.with_payload = false;
+  return ask;
+}
+
+/// Whether the message is a dead letter that passes the redrive's filters.
+inline bool is_selected(const engine::StartRedrive& command, const engine::MessageInfo& message) {
+  const engine::NoteRow& note = message.note;
+  if (!message.dead_lettered || note.source.value == 0) return false;
+  if (!command.source.empty() && command.source != note.source_name) return false;
+  return command.causes == 0 || (command.causes >> static_cast<unsigned>(note.cause) & 1U) != 0;
+}
+
+}  // namespace peerq::node
