@@ -1,6 +1,7 @@
 #!/bin/sh
 # Tests the commands for spread queues and their shards. Usage: shards.sh PEERQ STEP
 # steps: placement settings single_node inspection moves leaderless shard_backup shard_export fifo_export
+# steps: part_limits
 . "$(dirname "$0")/common.sh"
 
 placement() {
@@ -207,6 +208,20 @@ fifo_export() {
   expect 0 'imported 5 queues' "$tool" import all
   for name in a m.fifo z; do expect 0 '"placement":"spread"' "$tool" --json queue show $name; done
   expect 0 '"placement":"shared"' "$tool" --json queue show n.fifo
+}
+
+# All messages are in one group, and so in one part, which has a third of the limit.
+part_limits() {
+  serve "shm://$work/socket"
+  expect 0 'created' "$tool" queue create jobs --placement spread --partitions 3
+  for body in a b c d e f; do expect 0 'sent 1' "$tool" send jobs $body --group one; done
+  expect 0 'updated' "$tool" queue update jobs --max-messages 12 --overflow drop_oldest
+  expect 0 'exported 1 queue and 6 messages' "$tool" export --output all
+  expect 0 'imported 1 queue and 6 messages' "$tool" --dir new import all
+  expect 0 'exported 1 queue and 6 messages' "$tool" --dir new export --output again
+  expect 0 '"max_messages":12' cat again
+  expect 1 'would drop its oldest messages' "$tool" import --append all
+  expect 0 'exported 1 queue and 6 messages' "$tool" export --output kept
 }
 
 "$step"

@@ -20,6 +20,12 @@ QueueOptions without_limits(QueueOptions options) {
   return options;
 }
 
+/// Each part of a spread queue has a share of the depth limits, and all messages may belong to one part.
+/// Returns by how much the limits must be divided for that case.
+std::uint64_t limit_shares(const QueueOptions& options) {
+  return options.placement == QueuePlacement::spread ? options.partitions : 1;
+}
+
 /// Runs `step`, and names the line in its error.
 void import_line(std::uint64_t line, const std::function<void()>& step) {
   try {
@@ -155,9 +161,7 @@ void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
     import_line(line, [&] { open_target(message.queue); });
   }
   const QueueOptions& queue = target_->options;
-  const bool fits = message.size <= queue.max_message_size &&
-                    (!queue.max_messages || target_->messages < *queue.max_messages) &&
-                    (!queue.max_bytes || target_->bytes + message.size <= *queue.max_bytes);
+  const bool fits = message.size <= queue.max_message_size && has_room(message);
   const bool gains_expiry = queue.time_to_live && !message.expires_at && !options_.append;
   const bool needs_room = !target_->lifted && (!fits || gains_expiry);
   if (needs_room || batch_.messages.size() == limits::send_entries_max ||
@@ -219,6 +223,15 @@ void ImportLoader::close_target() {
   target_.reset();
 }
 
+/// With `--append`, a part that is full may refuse a message, but must not drop one.
+bool ImportLoader::has_room(const ExportedMessage& message) const {
+  const QueueOptions& queue = target_->options;
+  const bool may_refuse = options_.append && queue.overflow != Overflow::drop_oldest;
+  const std::uint64_t shares = may_refuse ? 1 : limit_shares(queue);
+  return (!queue.max_messages || target_->messages < *queue.max_messages / shares) &&
+         (!queue.max_bytes || target_->bytes + message.size <= *queue.max_bytes / shares);
+}
+
 /// The queue's overflow policy must not decide: it could drop older messages, or wait in vain.
 void ImportLoader::make_room(const ExportedMessage& message) {
   Target& target = *target_;
@@ -236,18 +249,31 @@ void ImportLoader::make_room(const ExportedMessage& message) {
   const QueueStatistics now = need(target.queue.statistics());
   target.messages = now.ready + now.delayed + now.in_flight + now.parked + now.moving;
   target.bytes = now.bytes;
+  if (has_room(message)) return;
   const bool by_count = queue.max_messages && target.messages >= *queue.max_messages;
-  if (!by_count && (!queue.max_bytes || target.bytes + message.size <= *queue.max_bytes)) return;
+  if (!by_count && (!queue.max_bytes || target.bytes + message.size <= *queue.max_bytes)) {
+    throw Failure{
+        {errc::queue_full,
+         fmt::format(
+             "a part of spread queue {} may be full, and would drop its oldest messages; raise the queue's "
+             "limits or change its --overflow",
+             message.queue)}};
+  }
   throw Failure{{errc::queue_full, fmt::format("queue {} is full: it has {} {}", message.queue,
                                                by_count ? "--max-messages" : "--max-bytes",
                                                by_count ? *queue.max_messages : *queue.max_bytes)}};
 }
 
-/// The batch is not atomic, because that would fail in a queue with several partitions.
+/// An atomic batch with keys would fail in a queue with several partitions. One without them stays in one
+/// part of a spread queue, so that a failure leaves no gaps between the imported lines.
 void ImportLoader::flush() {
   if (batch_.messages.empty()) return;
   const Batch batch = std::exchange(batch_, {});
-  const auto results = target_->queue.send(batch.messages);
+  const auto has_key = [](const Message& message) {
+    return !message.options.group_id.empty() || !message.options.deduplication_id.empty();
+  };
+  const bool is_atomic = limit_shares(target_->options) > 1 && std::ranges::none_of(batch.messages, has_key);
+  const auto results = target_->queue.send(batch.messages, {.atomic = is_atomic});
   const auto error_of = [&](std::size_t i) {
     if (!results) return results.error();
     return (*results)[i] ? Error() : (*results)[i].error();
@@ -262,7 +288,9 @@ void ImportLoader::flush() {
       unknown = unknown || error.happened() != Happened::no;
       continue;
     }
-    if (!missing.empty()) exceptions_ += ", except " + import_lines_text(missing.front(), missing.back());
+    if (!missing.empty())
+      exceptions_ +=
+          (unknown ? ", except possibly " : ", except ") + import_lines_text(missing.front(), missing.back());
     missing.clear();
     ++totals_.messages;
     imported_line_ = batch.lines[i];

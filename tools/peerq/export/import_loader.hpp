@@ -67,6 +67,7 @@ class ImportLoader {
   void add_setting(const ExportRecord& record);
   void open_target(const std::string& name);
   void close_target();
+  bool has_room(const ExportedMessage& message) const;
   void make_room(const ExportedMessage& message);
   void flush();
 
