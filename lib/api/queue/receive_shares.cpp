@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "peerq/engine/commands/spread_ids.hpp"
+
 namespace peerq::detail {
 
 namespace {
@@ -15,6 +17,13 @@ std::int64_t sum_of(const ReceiveShares::Queues& queues) {
   return sum;
 }
 
+/// How many messages a queue gets in one turn. An answer comes from one shard, so with a spread queue the
+/// turn is the whole call.
+std::uint32_t turn_size(const ReceiveShares::Queues& queues, std::uint32_t max_messages) {
+  const auto is_spread = [](const engine::WeightedQueue& one) { return engine::is_spread(one.queue); };
+  return std::ranges::any_of(queues, is_spread) ? max_messages : 1;
+}
+
 }  // namespace
 
 ReceiveShares::Queues ReceiveShares::plan(const Queues& queues, std::uint32_t max_messages) {
@@ -26,19 +35,20 @@ ReceiveShares::Queues ReceiveShares::plan(const Queues& queues, std::uint32_t ma
   };
   const std::lock_guard lock(mutex_);
   Credits& credits = credits_of(queues);
-  const std::int64_t sum = sum_of(queues);
-  const auto rounds = static_cast<std::uint32_t>(max_messages / sum);
+  const std::uint32_t turn = turn_size(queues, max_messages);
+  const std::int64_t round = sum_of(queues) * turn;
+  const auto rounds = static_cast<std::uint32_t>(max_messages / round);
   std::vector<Part> parts;
   for (const auto& [queue, weight] : queues) {
     const std::int64_t credit = credits[queue];
-    parts.push_back({{queue, weight * rounds}, weight, credit, credit});
+    parts.push_back({{queue, weight * turn * rounds}, weight, credit, credit});
   }
-  for (std::int64_t left = max_messages % sum; left > 0; --left) {
-    for (Part& part : parts) part.credit += part.weight;
+  for (std::int64_t left = max_messages % round; left > 0; left -= turn) {
+    for (Part& part : parts) part.credit += std::int64_t{part.weight} * turn;
     const auto less = [](const Part& a, const Part& b) { return a.credit < b.credit; };
     Part& most = *std::max_element(parts.begin(), parts.end(), less);
-    most.credit -= sum;
-    ++most.queue.weight;
+    most.credit -= round;
+    most.queue.weight += turn;
   }
   for (const Part& part : parts) credits[part.queue.queue] = part.credit;
   const auto rank = [](const Part& part) {
@@ -57,6 +67,7 @@ void ReceiveShares::ended(const Queues& queues, const Queues& plan, std::span<co
   const std::lock_guard lock(mutex_);
   Credits& credits = credits_of(queues);
   const std::int64_t sum = sum_of(queues);
+  const std::int64_t round = sum * turn_size(queues, static_cast<std::uint32_t>(sum_of(plan)));
   std::int64_t missing = 0;
   for (std::size_t i = 0; i < plan.size(); ++i) {
     const std::int64_t unpaid = std::int64_t{plan[i].weight} - given[i];
@@ -65,7 +76,7 @@ void ReceiveShares::ended(const Queues& queues, const Queues& plan, std::span<co
   }
   for (const auto& [queue, weight] : queues) {
     std::int64_t& credit = credits[queue];
-    credit = std::clamp(credit - weight * missing, -sum, sum);
+    credit = std::clamp(credit - weight * missing, -round, round);
   }
 }
 

@@ -20,6 +20,9 @@ namespace {
 using node::SendRequest;
 using node::SettleRequest;
 
+/// Each part that a batch reaches costs a commit, so a batch uses one more only for this many messages.
+constexpr std::size_t undivided_batch_max = 16;
+
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
@@ -36,6 +39,21 @@ std::size_t any_part(ShardRoutes& routes, const node::Request& request, const en
                                    ? origin.session.value ^ engine::mix(origin.sequence)
                                    : routes.next_turn();
   return engine::mix(number) % queue.shards.size();
+}
+
+/// Messages without a key are divided evenly from part `first` on, because each part has only a share of the
+/// queue's depth limits. The division must not depend on those limits, which can change before a retry.
+Positions divide_items(const engine::QueueConfig& queue, const node::Outgoing& sent, std::size_t first) {
+  const std::size_t parts = queue.shards.size();
+  const std::size_t used =
+      std::min(parts, (sent.items.size() + undivided_batch_max - 1) / undivided_batch_max);
+  Positions positions;
+  std::size_t keyless = 0;
+  for (std::size_t i = 0; i < sent.items.size(); ++i) {
+    const auto part = part_for_item(queue, sent.items[i]);
+    positions[part ? *part : (first + keyless++ % used) % parts].push_back(i);
+  }
+  return positions;
 }
 
 /// A duplicate in another group would go to another part, and not be found.
@@ -156,15 +174,11 @@ void route_send(ShardRoutes& routes, RequestPointer request, const engine::Queue
       send.items, [&](const auto& item) { return part_for_item(queue, item).has_value(); });
   const std::size_t first =
       keyed != send.items.end() ? *part_for_item(queue, *keyed) : any_part(routes, send, queue);
-  const auto part_of = [&](const engine::SendItem& item) {
-    return part_for_item(queue, item).value_or(first);
-  };
   // The part refuses an atomic batch for several partitions.
-  if (send.atomic ||
-      std::ranges::all_of(send.items, [&](const auto& item) { return part_of(item) == first; }))
+  if (send.atomic || send.items.size() == 1)
     return submit_to_part(routes, std::move(request), queue, first, caller);
-  Positions positions;
-  for (std::size_t i = 0; i < send.items.size(); ++i) positions[part_of(send.items[i])].push_back(i);
+  Positions positions = divide_items(queue, send, first);
+  if (positions.size() <= 1) return submit_to_part(routes, std::move(request), queue, first, caller);
   split_batch<SendRequest>(routes, request, queue, std::move(positions),
                            [&send](SendRequest& part, std::size_t i) {
                              part.items.push_back(send.items[i]);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <functional>
 #include <utility>
 
 #include "catalog/reply_queues.hpp"
@@ -74,7 +73,6 @@ void PartReceiver::receive(const RequestPointer& request, const node::CatalogVie
       std::make_shared<Receive>(Receive{.request = node::pointer_as<ReceiveRequest>(request)});
   auto weighted = receive->request->several;
   if (weighted.empty()) weighted.push_back({request->queue});
-  std::ranges::stable_sort(weighted, std::greater(), &engine::WeightedQueue::weight);
   update([&](Actions& actions) {
     if (receives_.size() >= limits::waiters_max)
       return finish(receive, engine::limit_reached(limits::waiters_max, "waiting receives"), actions);

@@ -134,6 +134,32 @@ TEST_CASE("a batch is never disowned as a whole when one part has stored its mes
   CHECK(queue.statistics().value().sent == 2 + static_cast<std::uint64_t>(stored));
 }
 
+TEST_CASE("a large batch without keys fits into the limit of all parts together (S84)", "[ways]") {
+  Opened opened;
+  const Queue queue =
+      opened.node
+          .create_queue("jobs", spread_over(6, {.max_messages = 500, .overflow = Overflow::drop_oldest}))
+          .value();
+  const Session session = opened.node.open_session().value();
+  const std::vector<Message> batch(500, {"x"});
+  const auto ids = send_all(queue.in(session.request(1)), batch);
+  CHECK(send_all(queue.in(session.request(1)), batch) == ids);
+  CHECK(drain_bodies(queue).size() == 500);
+  CHECK(parts_among(send_all(queue, std::vector<Message>(16, {"x"}))) == 1);
+  CHECK(parts_among(send_all(queue, std::vector<Message>(17, {"x"}))) == 2);
+}
+
+TEST_CASE("batches from queues on different shards follow their weights (S27, S84)", "[ways]") {
+  Opened opened;
+  const std::vector<WeightedQueue> queues{{opened.node.create_queue("heavy", spread_over(1)).value(), 5},
+                                          {opened.node.create_queue("light", spread_over(2)).value(), 2},
+                                          {opened.node.create_queue("shared").value(), 1}};
+  for (const WeightedQueue& one : queues) send_all(one.queue, std::vector<Message>(400, {"x"}));
+  for (int call = 0; call < 16; ++call)
+    REQUIRE(opened.node.receive_from(queues, {.max_messages = 20}).value().size() == 20);
+  for (const WeightedQueue& one : queues) CHECK(one.queue.statistics().value().received == 40U * one.weight);
+}
+
 TEST_CASE("what must be atomic or compared across parts is refused with cross_shard (S80)", "[ways]") {
   Opened opened;
   const Queue in = opened.node.create_queue("in", spread_over(6)).value();
