@@ -83,6 +83,7 @@ struct RemoteNodes {
     }
     servers.retry([&] {
       client = Client::connect({addresses.front()}).value();
+      client->create_queue("bench").value();  // The leader can still change until this succeeds.
       if (count > 1) client = Client::connect({leader_address()}).value();
     });
   }
@@ -101,7 +102,7 @@ struct RemoteNodes {
 class RemotePeerq final : private RemoteNodes, public PeerqContender {
  public:
   RemotePeerq(const Settings& settings, std::size_t count)
-      : RemoteNodes(settings, count), PeerqContender(client->create_queue("bench").value()) {}
+      : RemoteNodes(settings, count), PeerqContender(client->open_queue("bench").value()) {}
 };
 
 }  // namespace
