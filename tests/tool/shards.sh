@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests the commands for spread queues and their shards. Usage: shards.sh PEERQ STEP
 # steps: placement settings single_node inspection moves leaderless shard_backup shard_export fifo_export
-# steps: part_limits
+# steps: part_limits append_to_parts
 . "$(dirname "$0")/common.sh"
 
 placement() {
@@ -222,6 +222,24 @@ part_limits() {
   expect 0 '"max_messages":12' cat again
   expect 1 'would drop its oldest messages' "$tool" import --append all
   expect 0 'exported 1 queue and 6 messages' "$tool" export --output kept
+}
+
+# The messages have no keys, and are more than one part holds.
+append_to_parts() {
+  serve "shm://$work/socket"
+  expect 0 'created' "$tool" queue create jobs --placement spread --partitions 3 \
+    --max-messages 90 --overflow reject
+  {
+    echo '{"type":"peerq-export","version":1}'
+    echo '{"type":"queue","queue":"jobs","options":{}}'
+    printf '{"type":"message","queue":"jobs","body":"%s"}\n' $(seq 70)
+    echo '{"type":"end"}'
+  } >all
+  expect 0 '70 messages' "$tool" import --append all
+  expect 1 'line 23: queue jobs is full.*--from-line 23' "$tool" import --append all
+  expect 0 'exported 1 queue and 90 messages' "$tool" export --output kept
+  [ "$(sed -n 's/.*"body":"\([0-9]*\)".*/\1/p' kept | sort -n)" = "$({ seq 70; seq 20; } | sort -n)" ] ||
+    fail "other messages were imported: $(cat kept)"
 }
 
 "$step"

@@ -11,6 +11,10 @@ namespace peerq::tool {
 
 namespace {
 
+/// A send without keys goes to a random part. After this many refusals for each partition, the chance that a
+/// part with room was missed is below one in a billion.
+constexpr std::uint64_t refusals_per_partition = 32;
+
 /// A queue can hold more than its limits admit: dead letters bypass them, and they may have been lowered.
 /// Likewise a message may have no expiry although its queue has a time-to-live.
 QueueOptions without_limits(QueueOptions options) {
@@ -265,7 +269,8 @@ void ImportLoader::make_room(const ExportedMessage& message) {
 }
 
 /// An atomic batch with keys would fail in a queue with several partitions. One without them stays in one
-/// part of a spread queue, so that a failure leaves no gaps between the imported lines.
+/// part of a spread queue, so that a failure leaves no gaps between the imported lines. If that part rejects
+/// it, smaller pieces are sent, because other parts may have room.
 void ImportLoader::flush() {
   if (batch_.messages.empty()) return;
   const Batch batch = std::exchange(batch_, {});
@@ -273,7 +278,27 @@ void ImportLoader::flush() {
     return !message.options.group_id.empty() || !message.options.deduplication_id.empty();
   };
   const bool is_atomic = limit_shares(target_->options) > 1 && std::ranges::none_of(batch.messages, has_key);
-  const auto results = target_->queue.send(batch.messages, {.atomic = is_atomic});
+  const bool may_retry = is_atomic && target_->options.overflow == Overflow::reject;
+  const std::uint64_t refusals_max = refusals_per_partition * target_->options.partitions;
+  std::span<const Message> messages(batch.messages);
+  std::size_t count = messages.size();
+  std::uint64_t refusals = 0;
+  while (!messages.empty()) {
+    const auto results = target_->queue.send(messages.first(count), {.atomic = is_atomic});
+    if (may_retry && results.error() == errc::queue_full && ++refusals < refusals_max) {
+      count = (count + 1) / 2;
+      continue;
+    }
+    record_results(std::span(batch.lines).last(messages.size()).first(count), results);
+    messages = messages.subspan(count);
+    count = std::min(2 * count, messages.size());
+    refusals = 0;
+  }
+}
+
+/// Notes which of the lines were imported, and throws the first error.
+void ImportLoader::record_results(std::span<const std::uint64_t> lines,
+                                  const Result<std::vector<Result<Sent>>>& results) {
   const auto error_of = [&](std::size_t i) {
     if (!results) return results.error();
     return (*results)[i] ? Error() : (*results)[i].error();
@@ -281,10 +306,10 @@ void ImportLoader::flush() {
   std::optional<std::size_t> first_failed;
   std::vector<std::uint64_t> missing;  // lines that failed since the last one that succeeded
   bool unknown = false;
-  for (std::size_t i = 0; i < batch.lines.size(); ++i) {
+  for (std::size_t i = 0; i < lines.size(); ++i) {
     if (const Error error = error_of(i); error.code != errc::ok) {
       first_failed = first_failed.value_or(i);
-      missing.push_back(batch.lines[i]);
+      missing.push_back(lines[i]);
       unknown = unknown || error.happened() != Happened::no;
       continue;
     }
@@ -293,13 +318,13 @@ void ImportLoader::flush() {
           (unknown ? ", except possibly " : ", except ") + import_lines_text(missing.front(), missing.back());
     missing.clear();
     ++totals_.messages;
-    imported_line_ = batch.lines[i];
+    imported_line_ = lines[i];
   }
   if (unknown && !missing.empty()) {
     exceptions_ += fmt::format(", and possibly {} (if so, continue from line {} instead)",
                                import_lines_text(missing.front(), missing.back()), missing.back() + 1);
   }
-  if (first_failed) throw failure_at_line(batch.lines[*first_failed], error_of(*first_failed));
+  if (first_failed) throw failure_at_line(lines[*first_failed], error_of(*first_failed));
 }
 
 }  // namespace peerq::tool

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -70,6 +71,7 @@ class ImportLoader {
   bool has_room(const ExportedMessage& message) const;
   void make_room(const ExportedMessage& message);
   void flush();
+  void record_results(std::span<const std::uint64_t> lines, const Result<std::vector<Result<Sent>>>& results);
 
   QueueService& service_;
   ImportOptions options_;
