@@ -174,8 +174,12 @@ void route_send(ShardRoutes& routes, RequestPointer request, const engine::Queue
       send.items, [&](const auto& item) { return part_for_item(queue, item).has_value(); });
   const std::size_t first =
       keyed != send.items.end() ? *part_for_item(queue, *keyed) : any_part(routes, send, queue);
+  const auto goes_to_first = [&](const engine::SendItem& item) {
+    const auto part = part_for_item(queue, item);
+    return part ? *part == first : send.items.size() <= undivided_batch_max;
+  };
   // The part refuses an atomic batch for several partitions.
-  if (send.atomic || send.items.size() == 1)
+  if (send.atomic || send.items.size() == 1 || std::ranges::all_of(send.items, goes_to_first))
     return submit_to_part(routes, std::move(request), queue, first, caller);
   Positions positions = divide_items(queue, send, first);
   if (positions.size() <= 1) return submit_to_part(routes, std::move(request), queue, first, caller);
@@ -191,15 +195,16 @@ void route_send(ShardRoutes& routes, RequestPointer request, const engine::Queue
 void route_settle(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
                   Caller caller) {
   auto& settle = request->get<SettleRequest>();
+  if (settle.epochs.empty()) return routes.end(request, errc::invalid_receipt);
+  const std::size_t first = part_in_epoch(std::ranges::min(settle.epochs));
+  const std::size_t last = part_in_epoch(std::ranges::max(settle.epochs));
+  if (last >= queue.shards.size()) return routes.end(request, errc::invalid_receipt);
   Positions positions;
   for (std::size_t i = 0; i < settle.epochs.size(); ++i) {
-    positions[part_in_epoch(settle.epochs[i])].push_back(i);
+    if (first != last) positions[part_in_epoch(settle.epochs[i])].push_back(i);
     settle.epochs[i] = epoch_without_part(settle.epochs[i]);
   }
-  if (positions.empty() || positions.rbegin()->first >= queue.shards.size())
-    return routes.end(request, errc::invalid_receipt);
-  if (positions.size() == 1)
-    return submit_to_part(routes, std::move(request), queue, positions.begin()->first, caller);
+  if (first == last) return submit_to_part(routes, std::move(request), queue, first, caller);
   split_batch<SettleRequest>(routes, request, queue, std::move(positions),
                              [&settle](SettleRequest& part, std::size_t i) {
                                part.verb = settle.verb;
