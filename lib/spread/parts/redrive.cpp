@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "catalog/reply_queues.hpp"
 #include "node/redrive_filter.hpp"
 #include "peerq/engine/commands/empty_redrive.hpp"
 #include "spread/parts/parts.hpp"
@@ -38,7 +39,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
         unassigned_(command_.max_messages) {}
 
   /// Asks each part for its last redrive, and whether it has already applied this call.
-  void begin() {
+  void read_statuses() {
     port::Ask earlier{.question = port::Question::available};
     earlier.id = {QueueId(whole_->origin.session.value), Sequence{whole_->origin.sequence}};
     Requests questions;
@@ -99,7 +100,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     if (applied == 0 && is_running)
       return routes_.end(whole_, {errc::in_use, "a redrive of this queue is running; stop it first"});
     if (applied == parts_.size() || (!is_limited() && command_.rate == 0)) return start_undivided();
-    if (applied == 0 || !is_limited()) return read_pages();
+    if (applied == 0 || !is_limited()) return is_counted_ ? start_divided() : read_pages();
     routes_.end(whole_, {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"});
   }
 
@@ -131,7 +132,9 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     const bool has_enough = is_limited() && unassigned_ == 0;
     if (!has_enough && uncounted_parts() != 0 && ++pages_ < redrive_pages_max) return read_pages();
     assign_rest();
-    start_divided();
+    is_counted_ = true;
+    // During the count, another redrive or a late attempt of this call may have started to move messages.
+    read_statuses();
   }
 
   /// The parts that were not counted to their end may have more. At least one part gets a share.
@@ -178,19 +181,28 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   /// How much of the limit no part has been given yet; 0 without a limit.
   std::uint64_t unassigned_;
   unsigned pages_ = 0;
+  bool is_counted_ = false;
 };
+
+/// The parts check these rights again. This check keeps a caller without them from having the parts read.
+Error check_may_redrive(const node::Request& request, const engine::QueueConfig& queue,
+                        const node::CatalogView& catalog) {
+  const PrincipalId principal = request.origin.principal;
+  if (catalog.permissions->administrator(principal)) return {};
+  if (Error error = catalog.permissions->check(principal, Right::manage, queue.name); error != errc::ok)
+    return error;
+  const node::QueuePlace* const target =
+      catalog.queues.find(node::command_if<engine::StartRedrive>(request)->target);
+  if (target == nullptr || node::is_reply_queue(target->name)) return {};
+  return catalog.permissions->check(principal, Right::send, target->name);
+}
 
 }  // namespace
 
-/// The parts check the right again. This check keeps their answers from a caller without it.
 void route_redrive(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
-  const auto catalog = routes.catalog();
-  const PrincipalId principal = request->origin.principal;
-  if (!catalog->permissions->administrator(principal)) {
-    if (Error error = catalog->permissions->check(principal, Right::manage, queue->name); error != errc::ok)
-      return routes.end(request, std::move(error));
-  }
-  std::make_shared<RedriveStarter>(routes, request, queue)->begin();
+  if (Error error = check_may_redrive(*request, *queue, *routes.catalog()); error != errc::ok)
+    return routes.end(request, std::move(error));
+  std::make_shared<RedriveStarter>(routes, request, queue)->read_statuses();
 }
 
 }  // namespace peerq::spread
