@@ -2,10 +2,13 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "http/sqs/actions/actions.hpp"
 #include "http/support/served_node.hpp"
+#include "integration/spread/spread.hpp"
 #include "integration/support/eventually.hpp"
 
 namespace peerq::test::sqs_actions {
@@ -14,12 +17,14 @@ namespace {
 using namespace std::chrono_literals;
 using Json = nlohmann::json;
 
-/// `members` are those of a JSON object. The request is for the queue `app.jobs`.
+/// `members` are those of a JSON object. An action that takes a QueueUrl gets that of `app.jobs`.
 HttpRequest action_request(const std::string& action, const std::string& members) {
+  Json input = Json::parse("{" + members + "}");
+  if (action.find("MoveTask") == std::string::npos) input["QueueUrl"] = "/000000000000/app.jobs";
   return {"POST",
           "/",
           {{"Content-Type", "application/x-amz-json-1.0"}, {"X-Amz-Target", "AmazonSQS." + action}},
-          R"({"QueueUrl":"/000000000000/app.jobs",)" + members + "}"};
+          input.dump()};
 }
 
 struct SharedQueue {
@@ -40,6 +45,51 @@ struct SharedQueue {
   ServedNode served{{.insecure = true}};
   Queue queue;
 };
+
+/// Calls a batch action, of which every entry must succeed, and returns the entries' results.
+Json call_batch(const SharedQueue& shared, const std::string& action, Json entries) {
+  for (std::size_t i = 0; i < entries.size(); ++i) entries[i]["Id"] = std::to_string(i);
+  const Json result = shared.call(action, R"("Entries":)" + entries.dump());
+  INFO(result.dump());
+  REQUIRE(result.at("Successful").size() == entries.size());
+  return result.at("Successful");
+}
+
+/// Sends one message to each of the groups "0" to "9". In a FIFO queue, its body is its deduplication id.
+Json send_to_groups(const SharedQueue& shared, const std::string& body) {
+  const bool is_fifo = shared.queue.options().value().type == QueueType::fifo;
+  Json entries = Json::array();
+  for (std::size_t i = 0; i < 10; ++i) {
+    entries[i]["MessageBody"] = body;
+    entries[i]["MessageGroupId"] = std::to_string(i);
+    if (is_fifo) entries[i]["MessageDeduplicationId"] = body;
+  }
+  return call_batch(shared, "SendMessageBatch", entries);
+}
+
+Json take_ten(const SharedQueue& shared) {
+  Json messages = Json::array();
+  while (messages.size() < 10)
+    messages.push_back(shared.take(R"("AttributeNames":["All"],"VisibilityTimeout":600)"));
+  return messages;
+}
+
+/// Returns a copy of `entry` for each message, with its receipt handle.
+Json receipt_entries(const Json& messages, Json entry = Json::object()) {
+  Json entries = Json::array();
+  for (const Json& message : messages) {
+    entry["ReceiptHandle"] = message.at("ReceiptHandle");
+    entries.push_back(entry);
+  }
+  return entries;
+}
+
+std::set<MessageId> message_ids(const Json& messages) {
+  std::set<MessageId> ids;
+  for (const Json& message : messages)
+    ids.insert(parse_message_id(message.at("MessageId").get<std::string>()).value());
+  return ids;
+}
 
 }  // namespace
 
@@ -189,6 +239,87 @@ TEST_CASE("closing the server answers a long poll with no messages", "[sqs]") {
   const HttpReply reply = client.receive();
   CHECK(reply.status == 200);
   CHECK(reply.body == "{}");
+}
+
+TEST_CASE("SQS messages go through their life cycle in a queue with several parts (S84)", "[sqs]") {
+  const SharedQueue shared(spread_over(4));
+  const auto attribute = [&shared](const char* name) {
+    return shared.call("GetQueueAttributes", R"("AttributeNames":["All"])")
+        .at("Attributes")
+        .at(name)
+        .get<std::string>();
+  };
+  const auto ids = message_ids(send_to_groups(shared, "x"));
+  REQUIRE(ids.size() == 10);
+  REQUIRE(parts_among(std::vector<MessageId>(ids.begin(), ids.end())) > 1);
+  CHECK(attribute("ApproximateNumberOfMessages") == "10");
+
+  const Json first = take_ten(shared);
+  CHECK(message_ids(first) == ids);
+  Json change;
+  change["VisibilityTimeout"] = 3'600;
+  call_batch(shared, "ChangeMessageVisibilityBatch", receipt_entries(first, change));
+  CHECK(attribute("ApproximateNumberOfMessagesNotVisible") == "10");
+  change["VisibilityTimeout"] = 0;
+  call_batch(shared, "ChangeMessageVisibilityBatch", receipt_entries(first, change));
+
+  const Json second = take_ten(shared);
+  CHECK(message_ids(second) == ids);
+  for (const Json& message : second) CHECK(message.at("Attributes").at("ApproximateReceiveCount") == "2");
+  call_batch(shared, "DeleteMessageBatch", receipt_entries(second));
+  CHECK(shared.queue.statistics().value().deleted == 10);
+
+  shared.call("SetQueueAttributes", R"("Attributes":{"DelaySeconds":"900"})");
+  send_to_groups(shared, "x");
+  CHECK(attribute("ApproximateNumberOfMessagesDelayed") == "10");
+  shared.call("PurgeQueue", "");
+  CHECK(attribute("ApproximateNumberOfMessagesDelayed") == "0");
+}
+
+TEST_CASE("an SQS FIFO queue with several parts orders and deduplicates each group (S84)", "[sqs]") {
+  const SharedQueue shared(spread_fifo(4));
+  const auto number_of = [](const Json& object) {
+    return std::stoull(object.at("SequenceNumber").get<std::string>());
+  };
+  const Json first = send_to_groups(shared, "first");
+  const Json second = send_to_groups(shared, "second");
+  CHECK(send_to_groups(shared, "first") == first);
+  for (std::size_t group = 0; group < 10; ++group)
+    CHECK(number_of(first.at(group)) < number_of(second.at(group)));
+  for (const Json* sent : {&first, &second}) {
+    const Json received = take_ten(shared);
+    CHECK(message_ids(received) == message_ids(*sent));
+    for (const Json& message : received) {
+      const Json& attributes = message.at("Attributes");
+      const std::size_t group = std::stoul(attributes.at("MessageGroupId").get<std::string>());
+      CHECK(number_of(attributes) == number_of(sent->at(group)));
+    }
+    call_batch(shared, "DeleteMessageBatch", receipt_entries(received));
+  }
+  CHECK(shared.queue.receive().value().empty());
+}
+
+TEST_CASE("a move task covers all parts of a dead-letter queue (S84)", "[sqs]") {
+  SharedQueue shared(spread_over(4));
+  QueueOptions options{.partitions = 4, .beside = "app.jobs"};
+  options.dead_letter_queue = "app.jobs";
+  const Queue source = shared.served.node.create_queue("source", options).value();
+  send_all(source, one_per_group(400));
+  for (auto got = source.receive({.max_messages = 100}).value(); !got.empty();
+       got = source.receive({.max_messages = 100}).value())
+    REQUIRE(source.reject(got, "failed"));
+  const std::string arn = R"("SourceArn":"arn:aws:sqs:us-east-1:000000000000:app.jobs")";
+  const auto task = [&]() -> Json { return shared.call("ListMessageMoveTasks", arn).at("Results").at(0); };
+
+  const Json started = shared.call("StartMessageMoveTask", arn + R"(,"MaxNumberOfMessagesPerSecond":4)");
+  CHECK(task().at("TaskHandle") == started.at("TaskHandle"));
+  CHECK(task().at("MaxNumberOfMessagesPerSecond") == 4);
+  shared.call("CancelMessageMoveTask", R"("TaskHandle":)" + started.at("TaskHandle").dump());
+  CHECK(task().at("Status") == "CANCELLED");
+
+  shared.call("StartMessageMoveTask", arn);
+  REQUIRE(eventually([&] { return task().at("Status") == "COMPLETED"; }));
+  CHECK(source.statistics().value().ready == 400);
 }
 
 }  // namespace peerq::test::sqs_actions
