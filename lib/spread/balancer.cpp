@@ -136,6 +136,10 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
     reports[shard.id] = {.weight = static_cast<std::uint64_t>(weight_unit * (1 + shares)),
                          .reconciled_version = shard.is_reconciled ? shard.version : 0,
                          .is_disposable = now - history.used_at >= retire_after};
+    for (const port::ReplicaView& replica : shard.replicas) {
+      if (replica.reachability == port::Reachability::reachable)
+        reports[shard.id].reachable.insert(replica.place.id);
+    }
   }
   return reports;
 }

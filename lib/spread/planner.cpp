@@ -86,10 +86,16 @@ class Planner {
     const PlannedPeer* const own = peer(replica.peer);
     return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
   }
+  /// A lost replica that answers has its files back, which its peer is about to report. Replacing it on that
+  /// peer would stop it, and the shard may need its vote.
+  bool is_still_lost(const ReplicaPlace& replica) const {
+    const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
+    return replica.is_lost && std::ranges::none_of(reports_, reaches);
+  }
   bool must_go(const ReplicaPlace& replica) const {
     const PlannedPeer* const own = peer(replica.peer);
     const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
-    return replica.stays() && (replica.is_lost || own == nullptr || own->presence >= limit);
+    return replica.stays() && (is_still_lost(replica) || own == nullptr || own->presence >= limit);
   }
   bool is_steady(const ShardPlace& shard) const {
     return !shard.is_moving() &&

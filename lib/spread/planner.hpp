@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -37,6 +38,8 @@ struct PlannedShard {
   std::uint64_t reconciled_version = 0;
   /// It has long had no queue and nothing in transfer.
   bool is_disposable = false;
+  /// The replicas that the leader hears from, including its own.
+  std::set<ReplicaId> reachable = {};
 };
 
 /// A peer receives at most this many replicas at once.

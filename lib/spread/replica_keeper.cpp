@@ -75,20 +75,34 @@ void ReplicaKeeper::poll() {
 
 void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
   const engine::ReplicaPlace* const own = place.on(dependencies_.self);
-  if (own == nullptr || busy_.contains(place.id) || replicas_->find(place.id).node != nullptr) return;
+  if (own == nullptr || busy_.contains(place.id)) return;
   const port::ReplicaName name{place.id, own->id};
+  if (const RunningReplica running = replicas_->find(place.id); running.node != nullptr) {
+    // Its files were put back. `keep` would also end a move, so that has to finish first.
+    if (running.name == name && own->is_lost && own->stage == engine::ReplicaStage::member)
+      report(
+          {.verb = engine::ShardVerb::keep, .shard = place.id, .version = place.version, .replica = own->id});
+    return;
+  }
   const auto failure = failures_.find(name);
   if (failure == failures_.end()) return start(place, name);
-  const bool is_lost = failure->second.error == errc::corrupt;
-  if (is_lost && (own->is_lost || dependencies_.network == nullptr)) return;
+  if (failure->second.error != errc::corrupt) {
+    poll_after(keeper_retry_pause);
+    if (timers_.now() >= failure->second.retry_at) start(place, name);
+  } else if (!own->is_lost && dependencies_.network != nullptr) {
+    report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own->id});
+  }
+}
+
+/// Submits the change unless an earlier one may be in flight. Later polls repeat it until the map shows it.
+void ReplicaKeeper::report(const engine::ChangeShards& change) {
   poll_after(keeper_retry_pause);
-  if (timers_.now() < failure->second.retry_at) return;
-  if (!is_lost) return start(place, name);
-  failure->second.retry_at = timers_.now() + keeper_retry_pause;
-  const auto report = node::make_command(
-      engine::ChangeShards{.verb = engine::ShardVerb::lose, .shard = name.shard, .replica = name.replica});
-  report->deadline = failure->second.retry_at;
-  routes_->submit(report);
+  SteadyTime& deadline = report_deadlines_[change.shard];
+  if (timers_.now() < deadline) return;
+  deadline = timers_.now() + keeper_retry_pause;
+  const auto request = node::make_command(change);
+  request->deadline = deadline;
+  routes_->submit(request);
 }
 
 /// The store is opened first, so that requests are held only while the node reads its log.
@@ -147,7 +161,7 @@ void ReplicaKeeper::started(port::ReplicaName name, const Error& error) {
   Failure& failure = failures_[name];
   if (failure.error.code != error.code && error != errc::cancelled)
     dependencies_.core->observer().log(LogLevel::error, "cannot open " + text_of(name) + ": " + error.text());
-  failure = {error, timers_.now() + (error == errc::corrupt ? std::chrono::seconds(0) : keeper_retry_pause)};
+  failure = {error, timers_.now() + keeper_retry_pause};
   job_ended(name.shard);
 }
 

@@ -38,6 +38,7 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   };
 
   void poll_shard(const engine::ShardPlace& place);
+  void report(const engine::ChangeShards& change);
   void start(const engine::ShardPlace& place, port::ReplicaName name);
   Error run(port::ReplicaName name, std::shared_ptr<port::Store> store,
             const std::shared_ptr<ShardRoute>& route);
@@ -62,6 +63,8 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   std::set<port::ReplicaName> stored_;
   bool is_listed_ = false;
   std::map<port::ReplicaName, Failure> failures_;
+  /// When the last report about each shard's replica expires.
+  std::map<ShardId, SteadyTime> report_deadlines_;
   bool is_poll_due_ = false;
   std::atomic<bool> is_stopped_{false};
   /// How many tasks are on the helper lane.

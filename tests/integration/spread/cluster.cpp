@@ -130,6 +130,28 @@ TEST_CASE("a replica whose directory was deleted is replaced under a new id (S84
   CHECK(next_body(cluster.node(2).open_queue("jobs").value()) == "kept");
 }
 
+TEST_CASE("a lost replica whose directory is put back serves again (S84)") {
+  Clustered cluster(1, 1, "inproc");
+  cluster.open();
+  REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send("kept"));
+  const auto replicas = [&] { return cluster.node(0).cluster_status().value().shards.at(0).replicas; };
+  const auto restart_after_renaming = [&](const std::string& from, const std::string& to) {
+    cluster.close(0);
+    std::filesystem::rename(from, to);
+    REQUIRE(cluster.open(0));
+  };
+  const std::string mounted = cluster.directory_of(0) + "/shards";
+  const std::string unmounted = cluster.directory().inside("unmounted");
+  restart_after_renaming(mounted, unmounted);
+  REQUIRE(eventually([&] { return replicas().at(0).is_lost; }));
+
+  restart_after_renaming(unmounted, mounted);
+  REQUIRE(eventually([&] { return !replicas().back().is_lost; }));
+  REQUIRE(replicas().size() == 1);
+  CHECK(replicas().at(0).id == 1);
+  CHECK(next_body(cluster.node(0).open_queue("jobs").value()) == "kept");
+}
+
 TEST_CASE("an idle shard slows down, and a call wakes it even if its leader has died (S84)") {
   Clustered cluster(3, 0, "inproc");
   cluster.open();

@@ -195,6 +195,17 @@ TEST_CASE("planner: a move to a peer that has fallen silent is turned back") {
   for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.replicas == shard.founders);
 }
 
+TEST_CASE("planner: a lost replica is replaced only if its shard's leader does not hear from it") {
+  PlannedCluster cluster(3, 1);
+  ShardPlace& shard = cluster.map.shards[0];
+  shard.replicas[0].is_lost = shard.replicas[1].is_lost = true;
+  cluster.reports[shard.id].reachable = {shard.replicas[0].id, shard.replicas[2].id};
+  cluster.plan_all();
+  CHECK(cluster.moves == 1);
+  CHECK(shard.replicas[0].stage == ReplicaStage::member);
+  CHECK(shard.replicas[1].stage == ReplicaStage::leaving);
+}
+
 TEST_CASE("planner: a cluster shrinks to one peer, also if a shard has no replica there") {
   PlannedCluster cluster(6, 4);
   REQUIRE(cluster.stored(PeerId(1)) < 4);

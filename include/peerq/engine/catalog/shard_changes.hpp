@@ -87,10 +87,12 @@ inline void finish_move(ShardPlace& shard) {
   if (shard.on(shard.leader) == nullptr) shard.leader = shard.replicas.front().peer;
 }
 
+/// Takes back a move of the replica, or the report of its loss.
 inline Error keep_replica(ReplicaId id, ShardPlace& shard) {
   const auto replica = std::ranges::find(shard.replicas, id, &ReplicaPlace::id);
   if (replica == shard.replicas.end() || shard.on(replica->peer) != &*replica) return impossible_step(shard);
   replica->stage = ReplicaStage::member;
+  replica->is_lost = false;
   return {};
 }
 
