@@ -32,13 +32,13 @@ bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desi
 }
 
 /// A joining peer votes only once it has caught up. But one that is replaced at its own address must stop
-/// before that, and a drained one is about to stop.
+/// before that, and a drained one is about to stop. Even a learner can vote in spread shards.
 bool can_cost_majority(const engine::ChangeMembers& change, const port::Server* peer) {
   switch (change.verb) {
     case MemberVerb::remove: return true;
     case MemberVerb::promote: return peer != nullptr && !is_voter(*peer);
-    case MemberVerb::drain: return peer != nullptr && is_voter(*peer);
-    case MemberVerb::replace: return peer != nullptr && is_voter(*peer) && peer->address == change.address;
+    case MemberVerb::drain: return peer != nullptr;
+    case MemberVerb::replace: return peer != nullptr && peer->address == change.address;
     default: return false;
   }
 }
@@ -102,9 +102,44 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   }
   if (!can_cost_majority(change, peer)) return {};
   auto after = members_.desired();
-  return engine::apply_change(change, after) == errc::ok
-             ? check_majority(change, actual, desired_servers(after))
-             : Error();
+  if (engine::apply_change(change, after) != errc::ok) return {};
+  const bool stops = change.verb == MemberVerb::drain || change.verb == MemberVerb::replace;
+  if (!stops || is_voter(*peer)) {
+    if (Error error = check_majority(change, actual, desired_servers(after)); error != errc::ok) return error;
+  }
+  return stops ? check_shard_majorities(change, actual) : Error();
+}
+
+/// Each spread shard in which the peer votes must have a reachable majority once the peer has stopped. A peer
+/// that is already down takes no vote away.
+Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& change,
+                                                   const Servers& actual) const {
+  if (!members_.is_heard(change.peer)) return {};
+  const auto votes = [](const engine::ReplicaPlace& replica) {
+    return replica.stage != engine::ReplicaStage::joining;
+  };
+  const auto remains = [&](const engine::ReplicaPlace& replica) {
+    if (!votes(replica) || replica.is_lost || replica.peer == change.peer) return false;
+    if (change.verb == MemberVerb::drain && members_.is_drained(replica.peer)) return false;
+    const port::Server* const server = find_server(actual, replica.peer);
+    return server != nullptr && members_.is_heard(replica.peer) &&
+           !is_replaced_in_place(*server, members_.desired());
+  };
+  const auto map = catalog_.view.catalog().shards;
+  for (const engine::ShardPlace& shard : map->shards) {
+    const engine::ReplicaPlace* const own = shard.on(change.peer);
+    if (own == nullptr || own->is_lost || !votes(*own)) continue;
+    const auto voters = std::ranges::count_if(shard.replicas, votes);
+    const auto able = std::ranges::count_if(shard.replicas, remains);
+    if (able > voters / 2) continue;
+    return {errc::no_quorum,
+            "while peer " + std::to_string(change.peer.value) + " is stopped, shard " +
+                std::to_string(shard.id.value) + " would have " + std::to_string(able) + " of its " +
+                std::to_string(voters) +
+                " replicas, which is not a majority; first restart the unreachable peers, end other "
+                "drains, wait for replicas to move, or add a peer"};
+  }
+  return {};
 }
 
 /// The voters after the change must have a reachable majority. A peer that has lost a shard does not vote on

@@ -31,6 +31,7 @@ class MembershipReconciler {
   Error check(const engine::ChangeMembers& change, const Servers& actual) const;
   Error check_majority(const engine::ChangeMembers& change, const Servers& actual,
                        const Servers& desired) const;
+  Error check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual) const;
   void reconcile();
   bool note_step(ShardId shard, const Result<port::MemberStep>& step, const Servers& desired);
   void report_unreachable(ShardId shard, const Servers& desired);

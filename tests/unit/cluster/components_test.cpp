@@ -394,6 +394,40 @@ TEST_CASE("a drained peer counts as stopped only when another one is drained") {
   CHECK(test.admit(MemberVerb::remove, 3) == errc::ok);
 }
 
+TEST_CASE("a learner is not drained or replaced at its address while a spread shard needs its vote") {
+  HealthyLeader test;
+  test.set_servers(
+      {server_of(1), server_of(2, port::ServerRole::standby), server_of(3, port::ServerRole::standby)});
+  engine::ShardMap map;
+  map.shards.push_back({.id = ShardId(4)});
+  for (std::uint64_t peer = 1; peer <= 3; ++peer)
+    map.shards[0].replicas.push_back({.id = ReplicaId(peer), .peer = PeerId(peer)});
+  const auto next = std::make_shared<CatalogView>(test.catalog.view.catalog());
+  next->shards = std::make_shared<const engine::ShardMap>(map);
+  test.catalog.view.edit().catalog = next;
+  CHECK(test.admit(MemberVerb::drain, 3) == errc::ok);
+  CHECK(test.admit(MemberVerb::replace, 3, "sim://3") == errc::ok);
+
+  SECTION("the other learner is down") {
+    test.hear_only({3});
+    const Error refused = test.admit(MemberVerb::drain, 3);
+    CHECK(refused == errc::no_quorum);
+    CHECK(refused.detail.starts_with("while peer 3 is stopped, shard 4 would have 1 of its 3 replicas"));
+    CHECK(test.admit(MemberVerb::replace, 3, "sim://3") == refused);
+    CHECK(test.admit(MemberVerb::replace, 3, "sim://4") == errc::ok);
+  }
+  SECTION("the other learner is drained") {
+    test.desire({member_of(1), member_of(2, true), member_of(3)});
+    CHECK(test.admit(MemberVerb::drain, 3) == errc::no_quorum);
+    CHECK(test.admit(MemberVerb::replace, 3, "sim://3") == errc::ok);
+  }
+  SECTION("both are down already") {
+    test.hear_only({});
+    CHECK(test.admit(MemberVerb::drain, 3) == errc::ok);
+    CHECK(test.admit(MemberVerb::replace, 3, "sim://3") == errc::ok);
+  }
+}
+
 TEST_CASE("a sole voter is not removed, and is not joined by a silent one") {
   HealthyLeader test;
   test.set_servers({server_of(1), server_of(2, port::ServerRole::standby)});
