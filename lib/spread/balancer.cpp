@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cluster/cluster_members.hpp"
+#include "cluster/peer_health.hpp"
 #include "spread/node_queries.hpp"
 
 namespace peerq::spread {
@@ -65,6 +66,7 @@ void Balancer::begin_round() {
 void Balancer::decide(const port::Answer& status) {
   const auto catalog = routes_->catalog();
   const engine::ShardMap& map = *catalog->shards;
+  track_full_disks(status);
   const auto peers = planned_peers(*status.cluster, *catalog);
   const auto reports = planned_shards(status.shards->shards);
   for (const engine::ChangeShards& step : plan(map, peers, reports)) {
@@ -75,6 +77,26 @@ void Balancer::decide(const port::Answer& status) {
     request->deadline = routes_->timers().now() + round_timeout;
     request->is_forwarded = true;  // so that no other leader gets it
     core_->submit(request);
+  }
+}
+
+/// A snapshot that does not fit is deleted and sent again, so the disk is full only now and then. A replica
+/// that could not even be created reports nothing, but its peer does.
+void Balancer::track_full_disks(const port::Answer& status) {
+  const SteadyTime now = routes_->timers().now();
+  std::erase_if(avoided_until_, [now](const auto& one) { return one.second <= now; });
+  const auto earlier = std::exchange(full_since_, {});
+  for (const port::ShardView& shard : status.shards->shards) {
+    for (const port::ReplicaView& replica : shard.replicas) {
+      const engine::ReplicaPlace& place = replica.place;
+      if (place.stage != engine::ReplicaStage::joining || replica.votes) continue;
+      if (const auto known = earlier.find(place.id); known != earlier.end()) full_since_.insert(*known);
+      const port::PeerView* const peer = node::row_of(*status.cluster, place.peer);
+      const bool is_full = replica.problem == port::PeerProblem::disk_full ||
+                           (peer != nullptr && peer->problem == port::PeerProblem::disk_full);
+      if (is_full && now - full_since_.try_emplace(place.id, now).first->second >= full_disk_patience)
+        avoided_until_[place.peer] = now + full_disk_backoff;
+    }
   }
 }
 
@@ -96,7 +118,8 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
         {.id = id,
          .presence = is_reachable ? Presence::reachable : missing,
          .is_drained = peer.drained,
-         .is_unfit = peer.problem != port::PeerProblem::none || peer.stage != port::PeerStage::member});
+         .is_unfit = peer.problem != port::PeerProblem::none || peer.stage != port::PeerStage::member,
+         .lacks_space = avoided_until_.contains(id)});
   }
   // The number of peers decides the number of replicas, so it must not dip during a replacement. The status
   // may be older than the catalog, and a peer that is awaited at the old one's address has no id yet.
@@ -147,6 +170,7 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
 /// The time in which nothing is watched must not count as absence or disuse.
 void Balancer::forget() {
   reached_at_.clear();
+  full_since_.clear();
   history_.clear();
 }
 

@@ -16,6 +16,10 @@ namespace peerq::spread {
 /// How long a peer is unreachable before a move to it is given up, and before its replicas are replaced.
 inline constexpr auto absent_after = std::chrono::seconds(15);
 inline constexpr auto gone_after = std::chrono::minutes(10);
+/// How long a joining replica lacks disk space before it is given up, and how long its peer then gets no
+/// other.
+inline constexpr auto full_disk_patience = std::chrono::seconds(30);
+inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
 /// How long a shard has no queue before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);
 
@@ -40,6 +44,7 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
 
   void begin_round();
   void decide(const port::Answer& status);
+  void track_full_disks(const port::Answer& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
   void forget();
@@ -52,6 +57,10 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   /// A round is running or scheduled.
   bool is_active_ = false;
   std::map<PeerId, SteadyTime> reached_at_;
+  /// When each joining replica was first seen with a full disk.
+  std::map<ReplicaId, SteadyTime> full_since_;
+  /// The peers on which a replica did not fit, and when they may be tried again.
+  std::map<PeerId, SteadyTime> avoided_until_;
   std::map<ShardId, History> history_;
 };
 

@@ -95,7 +95,8 @@ class Planner {
   bool must_go(const ReplicaPlace& replica) const {
     const PlannedPeer* const own = peer(replica.peer);
     const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
-    return replica.stays() && (is_still_lost(replica) || own == nullptr || own->presence >= limit);
+    return replica.stays() && (is_still_lost(replica) || own == nullptr || own->presence >= limit ||
+                               (replica.stage == ReplicaStage::joining && own->lacks_space));
   }
   bool is_steady(const ShardPlace& shard) const {
     return !shard.is_moving() &&
@@ -115,7 +116,7 @@ class Planner {
     for (const PlannedPeer& one : peers_) {
       const ReplicaPlace* const occupant = shard.on(one.id);
       const bool is_free = occupant == nullptr || (occupant == source && source->is_lost);
-      if (is_free && one.presence == Presence::reachable && !one.is_unfit &&
+      if (is_free && one.presence == Presence::reachable && !one.is_unfit && !one.lacks_space &&
           (best == nullptr || rank(one) < rank(*best)))
         best = &one;
     }
@@ -148,6 +149,9 @@ class Planner {
     if (remaining < factor_) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
       if (staying(shard) <= factor_ && !shard.is_moving()) return {};
+      // A live replica only lacks space. Giving it up would also drop the intact one that it is to replace.
+      const auto leaves_intact = [](const ReplicaPlace& one) { return !one.stays() && !one.is_lost; };
+      if (is_live(*bad) && std::ranges::any_of(shard.replicas, leaves_intact)) return {};
     }
     const auto live = std::ranges::count_if(shard.replicas,
                                             [this](const auto& one) { return one.stays() && is_live(one); });

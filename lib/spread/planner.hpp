@@ -28,6 +28,8 @@ struct PlannedPeer {
   bool is_drained = false;
   /// It has a problem, such as a full disk, or is not a full member yet. It gets nothing new.
   bool is_unfit = false;
+  /// A replica has recently not fit on its disk. It gets no new one, and moves to it are given up.
+  bool lacks_space = false;
 };
 
 /// What the leader of a shard has reported. A shard without a report has no leader, and is left alone.

@@ -195,6 +195,41 @@ TEST_CASE("planner: a move to a peer that has fallen silent is turned back") {
   for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.replicas == shard.founders);
 }
 
+TEST_CASE("planner: an unfit peer gets no new replica, and moves to it end only if it lacks space") {
+  PlannedCluster cluster(3, 6);
+  const PeerId added = cluster.add_peer();
+  spread::PlannedPeer& peer = cluster.peers.back();
+  peer.is_unfit = true;
+  cluster.settle();
+  CHECK(cluster.moves == 0);
+  peer.is_unfit = false;
+  cluster.plan_all();
+  REQUIRE(cluster.stored(added) == 2);
+  peer.is_unfit = true;
+  CHECK(cluster.plan_all() == 0);
+
+  peer.is_unfit = false;
+  peer.lacks_space = true;
+  cluster.plan_all();
+  cluster.settle();
+  for (const ShardPlace& shard : cluster.map.shards) CHECK(shard.replicas == shard.founders);
+}
+
+TEST_CASE("planner: the replica of a removed peer waits for a target that has space") {
+  PlannedCluster cluster(3, 1);
+  const PeerId full = cluster.add_peer();
+  cluster.peers.erase(cluster.peers.begin());
+  cluster.plan_all();
+  REQUIRE(cluster.stored(full) == 1);
+  cluster.peers.back().lacks_space = true;
+  CHECK(cluster.plan_all() == 0);
+  cluster.add_peer();
+  cluster.plan_all();
+  cluster.settle();
+  CHECK(cluster.stored(full) == 0);
+  cluster.check_whole();
+}
+
 TEST_CASE("planner: a lost replica is replaced only if its shard's leader does not hear from it") {
   PlannedCluster cluster(3, 1);
   ShardPlace& shard = cluster.map.shards[0];

@@ -98,6 +98,29 @@ TEST_CASE("after ten minutes a cluster rebuilds a lost peer's replicas and retir
   CHECK(drain_bodies(queue).size() == 30);
 }
 
+TEST_CASE("a move to a full disk is given up, and tried again after five minutes (S84)", "[heavy]") {
+  SpreadSimCluster cluster;
+  Node& node = cluster.start_first(3);
+  send_all(node.create_queue("jobs", spread_over(2)).value(), one_per_group(20));
+  cluster.overhear([&](std::size_t from, const port::PeerWord& word) {
+    testkit::SimDisk* const disk = cluster.replica_disk(from, {word.shard, word.sender});
+    if (from == 3 && disk != nullptr) disk->set_full(true);
+  });
+  REQUIRE(node.add_peer(SpreadSimCluster::address(3), {.votes = false, .holds_shards = true}));
+  REQUIRE(cluster.start(3));
+  REQUIRE(cluster.admit(3));
+  const auto replicas_after = [&](std::chrono::seconds time) {
+    cluster.scheduler().run_for(time);
+    return replicas_on(node.cluster_status().value(), 4);
+  };
+  CHECK(replicas_after(20s) == 1);
+  cluster.overhear({});
+  CHECK(replicas_after(40s) == 0);
+  CHECK(replicas_after(4min) == 0);
+  CHECK(replicas_after(1min) == 1);
+  CHECK(node.cluster_status().value().is_settled());
+}
+
 TEST_CASE("schedules fire once in each part of a queue, also after a peer has failed (S79, S84)") {
   SpreadSimCluster cluster;
   cluster.start_first(3);
