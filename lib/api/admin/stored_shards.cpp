@@ -38,6 +38,14 @@ Result<void> create_empty_replica(const std::string& path, const port::Identity&
   return store ? Result<void>() : store.error();
 }
 
+/// **Errors** corrupt; data_dir_unsupported: it has no data files; the others of `inspect_store`.
+Result<storage::InspectedStore> inspect_replica(const std::string& path, bool checks_all) {
+  auto found = storage::inspect_store(path, {.check = checks_all, .damages_max = 1});
+  if (found && found->damages.count() != 0)
+    return Error(errc::corrupt, path + ": " + found->damages.first().front().what);
+  return found;
+}
+
 /// Verifies the replica, and gives it its new identity and epoch in one commit. Returns its size.
 Result<std::uint64_t> renew_replica(storage::ClosedStoreOptions options, const port::Identity& identity,
                                     const port::Server& self) {
@@ -73,7 +81,7 @@ Result<StoredShards> StoredShards::read_catalog(const std::string& directory) {
   return out;
 }
 
-Result<StoredShards> StoredShards::read(const std::string& directory) {
+Result<StoredShards> StoredShards::read(const std::string& directory, OnDamage on_damage) {
   auto out = read_catalog(directory);
   if (!out) return out;
   const auto listing = storage::list_replicas(directory);
@@ -83,7 +91,8 @@ Result<StoredShards> StoredShards::read(const std::string& directory) {
       out->last_replica_ = std::max(out->last_replica_, name.replica);
   }
   for (Shard& shard : out->shards_) {
-    if (auto chosen = out->choose_replica(shard, listing->present); !chosen) return std::move(chosen).error();
+    if (auto chosen = out->choose_replica(shard, listing->present, on_damage); !chosen)
+      return std::move(chosen).error();
   }
   return out;
 }
@@ -93,14 +102,18 @@ std::string StoredShards::path_of(port::ReplicaName name) const {
 }
 
 /// The first queue id identifies the data, because a restore or a recovery changes the cluster id.
-Result<void> StoredShards::choose_replica(Shard& shard, const std::vector<port::ReplicaName>& present) const {
+Result<void> StoredShards::choose_replica(Shard& shard, const std::vector<port::ReplicaName>& present,
+                                          OnDamage on_damage) {
+  const bool skips = on_damage == OnDamage::skip;
   std::tuple<bool, Term, LogIndex> best;
   for (const port::ReplicaName name : present) {
     if (name.shard != shard.id || !storage::is_data_directory(path_of(name))) continue;
-    const auto found = storage::inspect_store(path_of(name), {.damages_max = 1});
+    const auto found = inspect_replica(path_of(name), skips);
+    if (skips && (found.error() == errc::corrupt || found.error() == errc::data_dir_unsupported)) {
+      skipped_.push_back(found.error().detail);
+      continue;
+    }
     if (!found) return found.error();
-    if (found->damages.count() != 0)
-      return Error(errc::corrupt, path_of(name) + ": " + found->damages.first().front().what);
     if (!found->identity || found->identity->identity.first_queue != identity_.first_queue)
       return Error(errc::corrupt, path_of(name) + " belongs to another cluster");
     const port::ShardLogState& log = found->shard[data_shard.value].log;

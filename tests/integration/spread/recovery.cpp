@@ -161,6 +161,39 @@ TEST_CASE("a recovery names the shards that it lacks, and takes them from other 
   }));
 }
 
+TEST_CASE("a recovery skips a damaged replica, and uses another copy or gives the shard up (S84)",
+          "[backup]") {
+  const bool has_copy = GENERATE(false, true);
+  const bool is_unusable = GENERATE(false, true);
+  CAPTURE(has_copy, is_unusable);
+  Clustered cluster(1, 1, "inproc");
+  cluster.open();
+  const std::string body = "the body that gets damaged";
+  REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send(body));
+  cluster.close(0);
+  const std::string data = cluster.directory_of(0);
+  const std::string damaged = data + (has_copy ? "/shards/4-2" : "/shards/4-1");
+  if (has_copy)
+    std::filesystem::copy(data + "/shards/4-1", damaged, std::filesystem::copy_options::recursive);
+  std::string bytes = read_file(damaged + "/state/data.mdb");
+  REQUIRE(bytes.find(body) != std::string::npos);
+  for (std::size_t at = bytes.find(body); at != std::string::npos; at = bytes.find(body)) bytes[at] ^= 1;
+  write_file(damaged + "/state/data.mdb", is_unusable ? std::string(bytes.size(), 'x') : bytes);
+
+  if (!has_copy) {
+    const Error refused = recover_from_lost_majority(data).error();
+    CHECK(refused == errc::not_supported);
+    CHECK_THAT(refused.detail, ContainsSubstring("A replica is damaged: " + damaged));
+  }
+  const RecoverySummary summary =
+      recover_from_lost_majority(data, {.allow_missing_shards = !has_copy}).value();
+  CHECK(summary.missing_shards.size() == (has_copy ? 0U : 1U));
+  CHECK_THAT(summary.warning, ContainsSubstring("A damaged replica was skipped (" + damaged));
+  REQUIRE(cluster.open(0));
+  CHECK(drain_bodies(cluster.node(0).open_queue("jobs").value()) ==
+        std::vector<std::string>(has_copy ? 1U : 0U, body));
+}
+
 TEST_CASE("after a recovery from shards of different ages, a dead letter is stored once (S41, S84)",
           "[backup]") {
   Clustered cluster(1, 1, "inproc");
