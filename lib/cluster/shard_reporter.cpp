@@ -1,17 +1,11 @@
 #include "cluster/shard_reporter.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 
 #include "cluster/replica_manager.hpp"
 
 namespace peerq::node {
-namespace {
-
-constexpr auto sample_spacing = std::chrono::seconds(2);
-
-}  // namespace
 
 port::ShardView view_of(const engine::ShardPlace& place) {
   port::ShardView view{
@@ -31,20 +25,12 @@ void ShardReporter::answer(const RequestPointer& query) {
   view.is_idle = shard_.replica.raft.is_idle;
   view.has_transfers = !shard_.replica.queues->queues_moving().empty();
   view.bytes = usage.log_bytes + usage.state_bytes;
-  view.operations_per_second = operations_per_second();
+  view.operations_per_second = shard_.operations.per_second(context.now);
   add_replicas(view);
   port::Answer& answer = query->get<QueryRequest>().answer;
   answer.cluster.emplace();
   answer.shards.emplace().shards.push_back(std::move(view));
   shard_.finish_read(query, {});
-}
-
-std::uint64_t ShardReporter::operations_per_second() {
-  const Sample now{shard_.services.context.now, shard_.operations};
-  if (newer_.at == SteadyTime()) older_ = newer_ = now;
-  if (now.at - newer_.at >= sample_spacing) older_ = std::exchange(newer_, now);
-  const auto ms = std::chrono::duration_cast<Milliseconds>(now.at - older_.at).count();
-  return ms == 0 ? 0 : (now.operations - older_.operations) * 1'000 / static_cast<std::uint64_t>(ms);
 }
 
 void ShardReporter::add_replicas(port::ShardView& view) const {

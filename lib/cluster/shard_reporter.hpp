@@ -1,8 +1,6 @@
 #pragma once
 // Answers `Question::shard` at the leader of a spread shard.
 
-#include <cstdint>
-
 #include "cluster/raft_host.hpp"
 
 namespace peerq::node {
@@ -16,19 +14,10 @@ class ShardReporter {
   void answer(const RequestPointer& query);
 
  private:
-  struct Sample {
-    SteadyTime at;
-    std::uint64_t operations = 0;
-  };
-
-  std::uint64_t operations_per_second();
   void add_replicas(port::ShardView& view) const;
 
   ShardRunner& shard_;
   const RaftHost* const raft_;
-  /// The rate is measured from the older one.
-  Sample older_;
-  Sample newer_;
 };
 
 /// What the shard map says of a shard.

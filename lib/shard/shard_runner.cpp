@@ -145,7 +145,7 @@ void ShardRunner::wake_after_entry() {
 }
 
 void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
-  operations += reply.items.size() + reply.grants.size();
+  operations.add(context_.now, reply.items.size() + reply.grants.size());
   if (auto* send = request->as<SendRequest>()) senders.release(*send);
   // Its deadline has passed, and another thread may be reading it. Nobody reads the reply of a failed
   // receive.

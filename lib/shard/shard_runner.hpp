@@ -14,6 +14,7 @@
 #include "shard/batcher.hpp"
 #include "shard/blocked_senders.hpp"
 #include "shard/outcome_waiters.hpp"
+#include "shard/rate_meter.hpp"
 #include "shard/schedule_resolver.hpp"
 #include "shard/send_pacer.hpp"
 
@@ -102,8 +103,8 @@ class ShardRunner {
   ScheduleResolver resolver;
   SendPacer pacer;
   std::map<SessionId, SessionUse> sessions;
-  /// How many messages the requests that this peer has answered have sent, received or settled.
-  std::uint64_t operations = 0;
+  /// The messages sent, received or settled by the requests that this peer has answered.
+  RateMeter operations;
 
  private:
   Result<void> apply(const InFlightEntry& entry);

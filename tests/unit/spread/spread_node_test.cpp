@@ -34,6 +34,25 @@ TEST_CASE("each part delivers at its share of the rate (S84)") {
   }
 }
 
+TEST_CASE("a single node's status shows the current load of a shard, however rarely it is asked") {
+  VirtualSpreadNode test;
+  const Queue queue = test.create_spread("jobs", {});
+  const auto load = [&] { return test.node.cluster_status().value().shards.at(0).operations_per_second; };
+  const auto send_100_per_second = [&] {
+    for (int round = 0; round < 25; ++round) {
+      send_all(queue, one_per_group(20));
+      test.simulation.run_for(200ms);
+    }
+  };
+  send_100_per_second();
+  const std::uint64_t first = load();
+  CHECK(first >= 80);
+  CHECK(first <= 120);
+  send_100_per_second();
+  test.simulation.run_for(5s);
+  CHECK(load() == 0);
+}
+
 TEST_CASE("a spread replica returns its disk space after a drain, and keeps what is left", "[shrink]") {
   VirtualSpreadNode test;
   const Queue queue = test.create_spread("jobs", {});
