@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "os/prefetch.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -9,7 +11,7 @@ namespace {
 void prefetch(const RequestPointer& send) noexcept {
   constexpr std::size_t cache_line = 64;
   const auto* const bytes = reinterpret_cast<const char*>(send.get());
-  for (std::size_t at = 0; at < sizeof(SendRequest); at += cache_line) __builtin_prefetch(bytes + at, 1);
+  for (std::size_t at = 0; at < sizeof(SendRequest); at += cache_line) os::prefetch(bytes + at);
 }
 
 /// Returns the request to its initial state, and keeps the memory of its lists.

@@ -1,6 +1,7 @@
 #include "storage/runs/run_filter.hpp"
 
 #include "checksum/checksum.hpp"
+#include "os/prefetch.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::storage {
@@ -48,8 +49,8 @@ std::string RunFilter::build(std::uint64_t run, std::uint32_t segment,
 void RunFilter::prefetch(std::uint64_t hash) const noexcept {
   // A line is not aligned, so it may span two cache lines.
   const std::byte* line = bytes_.data() + offset_of(hash);
-  __builtin_prefetch(line);
-  __builtin_prefetch(line + line_size - 1);
+  os::prefetch(line);
+  os::prefetch(line + line_size - 1);
 }
 
 RunFilter::Answer RunFilter::test(std::uint64_t hash) const noexcept {

@@ -123,7 +123,7 @@ class OrderedTable {
     const std::size_t count = separators_.size() - 1;
     if (!key_less(key, separators_[count])) return count;
     const std::size_t at = 1 + lower_index(separators_.begin() + 1, count, key);
-    return at <= count && separators_[at] == key ? at : at - 1;
+    return separators_[at] == key ? at : at - 1;
   }
 
   static std::size_t lower(const Run& run, const Key& key) {
