@@ -226,6 +226,8 @@ struct DeliveryState {
   std::shared_ptr<const QueueHandle> queue;
   SharedBytes message;
   Bytes body;
+  /// Null if the message has only a body. It points into `message`.
+  std::unique_ptr<const port::MessageView> parts;
   MessageId id;
   engine::LeaseRef lease;
   std::uint32_t epoch = 0;

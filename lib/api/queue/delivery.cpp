@@ -10,18 +10,15 @@ std::string_view Delivery::body() const noexcept { return as_text(state_->body);
 Bytes Delivery::bytes() const noexcept { return state_->body; }
 
 Attributes Delivery::attributes() const {
-  const auto view = state_->queue->node->core().codec().read_message(state_->message);
-  return view ? detail::attributes_of(*view) : Attributes();
+  return state_->parts ? detail::attributes_of(*state_->parts) : Attributes();
 }
 
 std::string Delivery::reply_to() const {
-  const auto view = state_->queue->node->core().codec().read_message(state_->message);
-  return view ? std::string(view->reply_to) : std::string();
+  return state_->parts ? std::string(state_->parts->reply_to) : std::string();
 }
 
 std::string Delivery::correlation_id() const {
-  const auto view = state_->queue->node->core().codec().read_message(state_->message);
-  return view ? std::string(as_text(view->correlation_id)) : std::string();
+  return state_->parts ? std::string(as_text(state_->parts->correlation_id)) : std::string();
 }
 
 MessageId Delivery::id() const noexcept { return state_->id; }

@@ -87,8 +87,9 @@ Result<std::vector<Part>> plan_parts(NodeState& node, std::span<const WeightedQu
     part->weighted.push_back({handle->id, weight});
   }
   if (parts.size() > 1 && options.request != RequestId{}) {
-    return Error(errc::cross_shard,
-                 "a session request cannot receive from queues that differ in durability or home");
+    return Error(
+        errc::cross_shard,
+        "a session request cannot receive from queues that differ in durability or home; use a request for each");
   }
   if (options.stop.stop_requested()) return errc::cancelled;
   for (Part& part : parts) part.plan = node.shares().plan(part.weighted, options.max_messages);
@@ -116,17 +117,18 @@ void end_plan(NodeState& node, const Part& part, const Result<Deliveries>& got) 
   node.shares().ended(part.weighted, part.plan, given);
 }
 
-std::uint64_t counted_bytes(const NodeState& node, const Delivery& delivery) {
-  const auto view = node.core().codec().read_message(Access::state(delivery)->message);
-  return view ? port::counted_size({view->body, view->attributes, view->reply_to, view->correlation_id}) : 0;
+std::uint64_t counted_bytes(const Delivery& delivery) {
+  const auto& parts = Access::state(delivery)->parts;
+  if (parts == nullptr) return delivery.bytes().size();
+  return port::counted_size({parts->body, parts->attributes, parts->reply_to, parts->correlation_id});
 }
 
 /// Returns how many leading deliveries fit the limits. The first one always does.
-std::size_t within(const NodeState& node, const Deliveries& got, const ReceiveOptions& options) {
+std::size_t within(const Deliveries& got, const ReceiveOptions& options) {
   std::uint64_t left = options.max_bytes;
   std::size_t count = 0;
   for (; count < std::min<std::size_t>(got.size(), options.max_messages); ++count) {
-    const std::uint64_t bytes = counted_bytes(node, got[count]);
+    const std::uint64_t bytes = counted_bytes(got[count]);
     if (bytes > left && count > 0) break;
     left -= std::min(bytes, left);
   }
@@ -187,7 +189,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   void poll(std::size_t index) {
     auto options = options_;
     options.max_messages -= static_cast<std::uint32_t>(got_.size());
-    for (const auto& delivery : got_) options.max_bytes -= counted_bytes(*node_, delivery);
+    for (const auto& delivery : got_) options.max_bytes -= counted_bytes(delivery);
     auto request = make_request(parts_[index], options);
     {
       const std::lock_guard lock(mutex_);
@@ -212,7 +214,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   /// The first message may be larger than `max_bytes`.
   bool is_full() const {
     std::uint64_t bytes = 0;
-    for (const auto& delivery : got_) bytes += counted_bytes(*node_, delivery);
+    for (const auto& delivery : got_) bytes += counted_bytes(delivery);
     return got_.size() >= options_.max_messages || bytes >= options_.max_bytes;
   }
 
@@ -285,7 +287,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
       const std::lock_guard lock(mutex_);
       running_.clear();
     }
-    const std::size_t kept = within(*node_, got_, options_);
+    const std::size_t kept = within(got_, options_);
     release(*node_, std::span(got_).subspan(kept));
     got_.erase(got_.begin() + static_cast<std::ptrdiff_t>(kept), got_.end());
     Result<Deliveries> result = got_.empty() && error_.code != errc::ok
