@@ -46,14 +46,12 @@ std::string loss_warning(const port::ShardLogState& data, bool is_restored) {
       end);
 }
 
-Error lacks_shards(const std::string& directory, const detail::StoredShards& shards) {
-  std::string reason = detail::text_of(shards.missing());
-  for (const std::string& damage : shards.skipped()) reason += ". A replica is damaged: " + damage;
+Error lacks_shards(const std::string& directory, const std::vector<MissingShard>& missing) {
   return {
       errc::not_supported,
       fmt::format("{0} has no complete replica of {1}. Copy their folders from other stopped peers into "
                   "{0}/shards, or give up their messages with --allow-missing-shards (allow_missing_shards)",
-                  directory, reason)};
+                  directory, detail::text_of(missing))};
 }
 
 /// The root changes last and in one commit. After a crash before it, the recovery can be repeated.
@@ -97,17 +95,12 @@ Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
   if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
     return Error(error.code, "the recovered peer needs an address: " + error.detail);
   out.warning = loss_warning(store->found.shard[data_shard.value].log, members->is_restored());
-  auto shards = detail::StoredShards::read(directory, detail::StoredShards::OnDamage::skip);
+  auto shards = detail::StoredShards::read(directory, /*is_recovery=*/true);
   if (!shards) return std::move(shards).error();
   out.missing_shards = shards->missing();
   if (!out.missing_shards.empty()) {
-    if (!options.allow_missing_shards) return lacks_shards(directory, *shards);
+    if (!options.allow_missing_shards) return lacks_shards(directory, out.missing_shards);
     out.warning += " Messages are lost with " + detail::text_of(out.missing_shards) + ".";
-  }
-  for (const std::string& damage : shards->skipped()) {
-    out.warning += fmt::format(
-        " A damaged replica was skipped ({}). It may have newer messages, and is deleted at the next start.",
-        damage);
   }
   const auto cluster = start_new_cluster(*store, *shards, {self, address});
   if (!cluster) return cluster.error();

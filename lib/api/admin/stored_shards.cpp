@@ -38,12 +38,15 @@ Result<void> create_empty_replica(const std::string& path, const port::Identity&
   return store ? Result<void>() : store.error();
 }
 
-/// **Errors** corrupt; data_dir_unsupported: it has no data files; the others of `inspect_store`.
-Result<storage::InspectedStore> inspect_replica(const std::string& path, bool checks_all) {
-  auto found = storage::inspect_store(path, {.check = checks_all, .damages_max = 1});
-  if (found && found->damages.count() != 0)
-    return Error(errc::corrupt, path + ": " + found->damages.first().front().what);
-  return found;
+/// A recovery never skips a replica by itself: it may be the newest, and only lack permissions.
+Result<storage::InspectedStore> inspect_replica(const std::string& path, bool is_recovery) {
+  auto found = storage::inspect_store(path, {.check = is_recovery, .damages_max = 1});
+  if (found && found->damages.count() == 0) return found;
+  Error error =
+      found ? Error(errc::corrupt, path + ": " + found->damages.first().front().what) : found.error();
+  if (is_recovery && error == errc::corrupt)
+    error.detail += ". To recover without this replica, move " + path + " out of the data directory";
+  return error;
 }
 
 /// Verifies the replica, and gives it its new identity and epoch in one commit. Returns its size.
@@ -81,7 +84,7 @@ Result<StoredShards> StoredShards::read_catalog(const std::string& directory) {
   return out;
 }
 
-Result<StoredShards> StoredShards::read(const std::string& directory, OnDamage on_damage) {
+Result<StoredShards> StoredShards::read(const std::string& directory, bool is_recovery) {
   auto out = read_catalog(directory);
   if (!out) return out;
   const auto listing = storage::list_replicas(directory);
@@ -91,7 +94,7 @@ Result<StoredShards> StoredShards::read(const std::string& directory, OnDamage o
       out->last_replica_ = std::max(out->last_replica_, name.replica);
   }
   for (Shard& shard : out->shards_) {
-    if (auto chosen = out->choose_replica(shard, listing->present, on_damage); !chosen)
+    if (auto chosen = out->choose_replica(shard, listing->present, is_recovery); !chosen)
       return std::move(chosen).error();
   }
   return out;
@@ -103,16 +106,11 @@ std::string StoredShards::path_of(port::ReplicaName name) const {
 
 /// The first queue id identifies the data, because a restore or a recovery changes the cluster id.
 Result<void> StoredShards::choose_replica(Shard& shard, const std::vector<port::ReplicaName>& present,
-                                          OnDamage on_damage) {
-  const bool skips = on_damage == OnDamage::skip;
+                                          bool is_recovery) const {
   std::tuple<bool, Term, LogIndex> best;
   for (const port::ReplicaName name : present) {
     if (name.shard != shard.id || !storage::is_data_directory(path_of(name))) continue;
-    const auto found = inspect_replica(path_of(name), skips);
-    if (skips && (found.error() == errc::corrupt || found.error() == errc::data_dir_unsupported)) {
-      skipped_.push_back(found.error().detail);
-      continue;
-    }
+    const auto found = inspect_replica(path_of(name), is_recovery);
     if (!found) return found.error();
     if (!found->identity || found->identity->identity.first_queue != identity_.first_queue)
       return Error(errc::corrupt, path_of(name) + " belongs to another cluster");

@@ -1,7 +1,6 @@
 #pragma once
 // The spread shards of a closed directory: which of them it has, and how they all become its own.
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,23 +25,16 @@ class StoredShards {
     bool is_complete = false;
   };
 
-  /// What `read` does about a damaged replica.
-  enum class OnDamage : std::uint8_t {
-    fail,
-    skip,  ///< Verifies every replica in full, and chooses among the intact ones.
-  };
-
   /// Reads the catalog alone, so no shard has a replica yet. It works for a backup too.
   /// **Errors** corrupt, version_mismatch, data_dir_unsupported.
   static Result<StoredShards> read_catalog(const std::string& directory);
-  /// Also chooses among the replicas. **Errors** as above; corrupt: one is damaged or of another cluster.
-  static Result<StoredShards> read(const std::string& directory, OnDamage on_damage = OnDamage::fail);
+  /// Also chooses among the replicas. For a recovery, it verifies each of them in full.
+  /// **Errors** as above; corrupt: one is damaged or of another cluster.
+  static Result<StoredShards> read(const std::string& directory, bool is_recovery = false);
 
   /// The peer whose directory this is, or was copied.
   PeerId peer() const noexcept { return identity_.peer; }
   const std::vector<Shard>& shards() const noexcept { return shards_; }
-  /// The path and the damage of each replica that was skipped.
-  const std::vector<std::string>& skipped() const noexcept { return skipped_; }
   /// The shards without a complete replica.
   std::vector<MissingShard> missing() const;
   /// The shards that have no replica among `names`.
@@ -58,7 +50,7 @@ class StoredShards {
 
  private:
   Result<void> choose_replica(Shard& shard, const std::vector<port::ReplicaName>& present,
-                              OnDamage on_damage);
+                              bool is_recovery) const;
   std::string path_of(port::ReplicaName name) const;
 
   std::string directory_;
@@ -66,7 +58,6 @@ class StoredShards {
   engine::ShardMap map_;
   /// In the order of `map_`.
   std::vector<Shard> shards_;
-  std::vector<std::string> skipped_;
   /// No replica in the catalog or in the directory has ever had a higher id.
   ReplicaId last_replica_;
 };

@@ -161,8 +161,7 @@ TEST_CASE("a recovery names the shards that it lacks, and takes them from other 
   }));
 }
 
-TEST_CASE("a recovery skips a damaged replica, and uses another copy or gives the shard up (S84)",
-          "[backup]") {
+TEST_CASE("a recovery refuses a damaged replica, and says how to continue without it (S84)", "[backup]") {
   const bool has_copy = GENERATE(false, true);
   const bool is_unusable = GENERATE(false, true);
   CAPTURE(has_copy, is_unusable);
@@ -180,15 +179,13 @@ TEST_CASE("a recovery skips a damaged replica, and uses another copy or gives th
   for (std::size_t at = bytes.find(body); at != std::string::npos; at = bytes.find(body)) bytes[at] ^= 1;
   write_file(damaged + "/state/data.mdb", is_unusable ? std::string(bytes.size(), 'x') : bytes);
 
-  if (!has_copy) {
-    const Error refused = recover_from_lost_majority(data).error();
-    CHECK(refused == errc::not_supported);
-    CHECK_THAT(refused.detail, ContainsSubstring("A replica is damaged: " + damaged));
-  }
+  const Error refused = recover_from_lost_majority(data, {.allow_missing_shards = true}).error();
+  CHECK(refused == errc::corrupt);
+  CHECK_THAT(refused.detail, ContainsSubstring("move " + damaged + " out of the data directory"));
+  std::filesystem::remove_all(damaged);
   const RecoverySummary summary =
       recover_from_lost_majority(data, {.allow_missing_shards = !has_copy}).value();
   CHECK(summary.missing_shards.size() == (has_copy ? 0U : 1U));
-  CHECK_THAT(summary.warning, ContainsSubstring("A damaged replica was skipped (" + damaged));
   REQUIRE(cluster.open(0));
   CHECK(drain_bodies(cluster.node(0).open_queue("jobs").value()) ==
         std::vector<std::string>(has_copy ? 1U : 0U, body));
