@@ -89,7 +89,7 @@ void Balancer::track_full_disks(const port::Answer& status) {
   for (const port::ShardView& shard : status.shards->shards) {
     for (const port::ReplicaView& replica : shard.replicas) {
       const engine::ReplicaPlace& place = replica.place;
-      if (place.stage != engine::ReplicaStage::joining || replica.votes) continue;
+      if (!place.stays() || replica.votes) continue;
       if (const auto known = earlier.find(place.id); known != earlier.end()) full_since_.insert(*known);
       const port::PeerView* const peer = node::row_of(*status.cluster, place.peer);
       const bool is_full = replica.problem == port::PeerProblem::disk_full ||
@@ -162,6 +162,7 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
     for (const port::ReplicaView& replica : shard.replicas) {
       if (replica.reachability == port::Reachability::reachable)
         reports[shard.id].reachable.insert(replica.place.id);
+      if (!replica.votes) reports[shard.id].learners.insert(replica.place.id);
     }
   }
   return reports;

@@ -92,11 +92,18 @@ class Planner {
     const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
     return replica.is_lost && std::ranges::none_of(reports_, reaches);
   }
+  /// Whether the replica has yet to get its data, and has no space for it. Its stage does not tell, because a
+  /// move that was given up may have been taken back.
+  bool lacks_space(const ReplicaPlace& replica) const {
+    const auto awaits = [&](const auto& report) { return report.second.learners.contains(replica.id); };
+    return is_live(replica) && peer(replica.peer)->lacks_space &&
+           (replica.stage == ReplicaStage::joining || std::ranges::any_of(reports_, awaits));
+  }
   bool must_go(const ReplicaPlace& replica) const {
     const PlannedPeer* const own = peer(replica.peer);
     const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
-    return replica.stays() && (is_still_lost(replica) || own == nullptr || own->presence >= limit ||
-                               (replica.stage == ReplicaStage::joining && own->lacks_space));
+    return replica.stays() &&
+           (is_still_lost(replica) || own == nullptr || own->presence >= limit || lacks_space(replica));
   }
   bool is_steady(const ShardPlace& shard) const {
     return !shard.is_moving() &&
@@ -140,7 +147,7 @@ class Planner {
     const auto bad = std::ranges::find_if(shard.replicas, [this](const auto& one) { return must_go(one); });
     if (bad == shard.replicas.end()) return {};
     for (const ReplicaPlace& replica : shard.replicas) {
-      if (!replica.stays() && is_live(replica) && shard.on(replica.peer) == &replica)
+      if (!replica.stays() && is_live(replica) && !lacks_space(replica) && shard.on(replica.peer) == &replica)
         return step(ShardVerb::keep, shard, replica.id);
     }
     const auto doomed =

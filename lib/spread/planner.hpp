@@ -42,6 +42,8 @@ struct PlannedShard {
   bool is_disposable = false;
   /// The replicas that the leader hears from, including its own.
   std::set<ReplicaId> reachable = {};
+  /// The replicas that do not vote, because they have not caught up yet.
+  std::set<ReplicaId> learners = {};
 };
 
 /// A peer receives at most this many replicas at once.

@@ -110,6 +110,27 @@ void change_at_random(PlannedCluster& cluster, std::mt19937_64& random) {
   }
 }
 
+TEST_CASE("a new queue avoids a shard that has no majority") {
+  std::vector<engine::ShardHolder> holders;
+  for (std::uint64_t peer = 1; peer <= 6; ++peer) holders.push_back({PeerId(peer)});
+  engine::ShardMap map;
+  map.options.replicas_per_peer = 1;
+  const auto shards = engine::choose_shards(map, holders, 2);
+  REQUIRE(shards.size() == 2);
+  map.find(shards[1])->queues = 5;
+  auto& replicas = map.find(shards[0])->replicas;
+
+  holders[replicas[0].peer.value - 1].is_reachable = false;
+  CHECK(engine::choose_shards(map, holders, 1).at(0) == shards[0]);
+
+  SECTION("because a second peer is unreachable") {
+    holders[replicas[1].peer.value - 1].is_reachable = false;
+  }
+  SECTION("because a second replica is lost") { replicas[1].is_lost = true; }
+  CHECK(engine::choose_shards(map, holders, 1).at(0) == shards[1]);
+  CHECK(engine::choose_shards(map, holders, 2).size() == 2);
+}
+
 TEST_CASE("planner: after any changes every shard is whole and the peers store equal shares") {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     INFO("seed " << seed);
@@ -227,6 +248,31 @@ TEST_CASE("planner: the replica of a removed peer waits for a target that has sp
   cluster.plan_all();
   cluster.settle();
   CHECK(cluster.stored(full) == 0);
+  cluster.check_whole();
+}
+
+TEST_CASE("planner: a replica reaches a peer with space after two that were full") {
+  PlannedCluster cluster(3, 1);
+  const ShardPlace& shard = cluster.map.shards[0];
+  cluster.peers.erase(cluster.peers.begin());
+  for (int full = 0; full < 2; ++full) {
+    const PeerId target = cluster.add_peer();
+    cluster.plan_all();
+    REQUIRE(shard.on(target) != nullptr);
+    cluster.reports[shard.id].learners.insert(shard.on(target)->id);
+    cluster.peers.back().lacks_space = true;
+  }
+  CHECK(cluster.plan_all() == 0);
+  SECTION("at once") {}
+  SECTION("after the first was tried again") {
+    cluster.peers[2].lacks_space = false;
+    CHECK(cluster.plan_all() != 0);
+    cluster.peers[2].lacks_space = true;
+  }
+  const PeerId empty = cluster.add_peer();
+  cluster.plan_all();
+  cluster.settle();
+  CHECK(cluster.stored(empty) == 1);
   cluster.check_whole();
 }
 

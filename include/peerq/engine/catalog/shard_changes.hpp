@@ -109,21 +109,40 @@ inline Error gather_shards(const ChangeShards& change, ShardMap& map) {
   return {};
 }
 
+/// Whether so many of the shard's voters are lost or on unreachable peers that it cannot have a leader.
+inline bool lacks_majority(const ShardPlace& shard, std::span<const ShardHolder> holders) {
+  std::size_t voters = 0;
+  std::size_t available = 0;
+  for (const ReplicaPlace& replica : shard.replicas) {
+    if (replica.stage == ReplicaStage::joining) continue;
+    ++voters;
+    const auto holder = std::ranges::find(holders, replica.peer, &ShardHolder::peer);
+    if (!replica.is_lost && (holder == holders.end() || holder->is_reachable)) ++available;
+  }
+  return available <= voters / 2;
+}
+
 }  // namespace detail
 
 /// Chooses distinct shards for the parts of a new queue: new ones while there are fewer than `shard_target`,
-/// and otherwise those with the fewest queues. Returns at most `parts`. `holders` must not be empty.
+/// and otherwise those with the fewest queues. Shards without a majority come last. Returns at most `parts`.
+/// `holders` must not be empty.
 inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
                                           std::size_t parts) {
   const std::size_t target = shard_target(map.options, holders.size());
   parts = std::min(parts, target);
-  const auto empty = static_cast<std::size_t>(std::ranges::count(map.shards, 0U, &ShardPlace::queues));
+  const auto is_free = [holders](const ShardPlace& shard) {
+    return shard.queues == 0 && !detail::lacks_majority(shard, holders);
+  };
+  const auto empty = static_cast<std::size_t>(std::ranges::count_if(map.shards, is_free));
   for (std::size_t free = empty; free < parts && map.shards.size() < target; ++free)
     detail::add_shard(map, holders);
   std::vector<const ShardPlace*> open;
   for (const ShardPlace& shard : std::span(map.shards).first(std::min(target, map.shards.size())))
     open.push_back(&shard);
-  std::ranges::stable_sort(open, {}, &ShardPlace::queues);
+  std::ranges::stable_sort(open, {}, [holders](const ShardPlace* shard) {
+    return std::pair(detail::lacks_majority(*shard, holders), shard->queues);
+  });
   std::vector<ShardId> chosen;
   for (const ShardPlace* shard : std::span(open).first(parts)) chosen.push_back(shard->id);
   if (PEERQ_PLANTED(parts_share_shard)) chosen.back() = chosen.front();
