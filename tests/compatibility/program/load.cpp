@@ -27,8 +27,11 @@ class Load {
   Load(QueueService& service, const std::string& prefix)
       : service_(service),
         prefix_(prefix),
-        ordered_(service.create_queue(prefix + "ordered", {.type = QueueType::fifo, .visibility_timeout = 1h})
-                     .value()),
+        ordered_(
+            service
+                .create_queue(prefix + "ordered",
+                              {.type = QueueType::fifo, .visibility_timeout = 1h, .deduplication_window = 1h})
+                .value()),
         work_(service
                   .create_queue(prefix + "work",
                                 {.visibility_timeout = 1h, .dead_letter_queue = prefix + "dead"})
@@ -39,7 +42,8 @@ class Load {
 
   void produce() {
     const std::size_t number = sent_++;
-    check("send", ordered_.send(std::to_string(number), {.group_id = std::to_string(number % group_count)}));
+    send(number, false);
+    if (number % 2 == 0) send(number / 2, true);
     std::this_thread::sleep_for(5ms);
   }
 
@@ -102,6 +106,16 @@ class Load {
   }
 
  private:
+  /// A repeat comes long after the first send, so another version may have to recognise it.
+  void send(std::size_t number, bool is_repeat) {
+    const std::string text = std::to_string(number);
+    auto sent =
+        ordered_.send(text, {.group_id = std::to_string(number % group_count), .deduplication_id = text});
+    if (sent && sent->deduplicated != is_repeat)
+      sent = Error(errc::corrupt, "wrong deduplication of message " + text);
+    check("send", sent);
+  }
+
   template <class T>
   bool check(const char* call, const Result<T>& result) {
     ++calls_;

@@ -131,6 +131,18 @@ TEST_CASE("a user is not refused by who has an old copy of the catalog") {
   CHECK(send(cluster.leader().value()) == errc::ok);
 }
 
+TEST_CASE("the leader's write overlaps the followers', so a send takes the time of one sync") {
+  SimCluster cluster({.disk = {.log_sync = {20ms, 20ms}}});
+  start_all(cluster);
+  const Queue queue = cluster.node(cluster.leader().value()).create_queue("orders").value();
+  auto& scheduler = cluster.scheduler();
+  scheduler.run_for(1s);
+  const SteadyTime begin = scheduler.now();
+  REQUIRE(queue.send("order"));
+  CHECK(scheduler.now() - begin >= 20ms);
+  CHECK(scheduler.now() - begin < 30ms);
+}
+
 /// How many sends came while the next leader did not serve yet: that depends on who leads when.
 std::size_t early_sends(std::uint64_t seed) {
   INFO("seed " << seed);
