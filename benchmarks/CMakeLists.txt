@@ -8,6 +8,11 @@ foreach(program send_one idle_node)
   target_link_libraries(peerq_bench_${program} PRIVATE peerq::core)
 endforeach()
 
+# tools/dev/compare_cpu.sh also builds this program with the released version.
+add_executable(peerq_bench_message_cost programs/message_cost.cpp)
+peerq_target(peerq_bench_message_cost)
+target_link_libraries(peerq_bench_message_cost PRIVATE peerq::peerq)
+
 # The library that the scale suite preloads into its peers. It must be in the folder of peerq_bench.
 add_library(peerq_bench_meter MODULE programs/meter.cpp)
 peerq_target(peerq_bench_meter)
