@@ -106,11 +106,12 @@ class Load {
   }
 
  private:
-  /// A repeat comes long after the first send, so another version may have to recognise it.
+  /// A repeat comes long after the first send, so another version may have to recognise it. The ids
+  /// have a prefix because the release takes the id "1" beside "10" for corruption.
   void send(std::size_t number, bool is_repeat) {
     const std::string text = std::to_string(number);
-    auto sent =
-        ordered_.send(text, {.group_id = std::to_string(number % group_count), .deduplication_id = text});
+    auto sent = ordered_.send(
+        text, {.group_id = std::to_string(number % group_count), .deduplication_id = "id" + text});
     if (sent && sent->deduplicated != is_repeat)
       sent = Error(errc::corrupt, "wrong deduplication of message " + text);
     check("send", sent);
