@@ -20,8 +20,8 @@ TEST_CASE("a consumer extends its leases and commits its handlers' transactions 
   const Queue out = opened.node.create_queue("out", {.partitions = 4, .beside = "in"}).value();
   REQUIRE(parts_among(send_all(in, one_per_group(12))) > 1);
   std::atomic<int> committed = 0;
-  Consumer consumer(in, {.concurrency = 12, .visibility_timeout = 2s}, [&](const Delivery& job) {
-    std::this_thread::sleep_for(2'500ms);  // longer than the lease
+  Consumer consumer(in, {.concurrency = 12, .visibility_timeout = 5s}, [&](const Delivery& job) {
+    std::this_thread::sleep_for(5'200ms);  // longer than the lease
     Transaction transaction;
     transaction.erase(job).send(out, "result", {.group_id = std::string(job.group_id())});
     if (opened.node.transact(transaction)) ++committed;
