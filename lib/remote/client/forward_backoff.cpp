@@ -29,20 +29,25 @@ bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) 
 
 bool ForwardBackoff::defer(const PendingCall& call, SteadyTime now) {
   const auto pause = paused_until_.find(call.request->shard);
-  if (pause == paused_until_.end() || pause->second <= now) return false;
+  if (pause != paused_until_.end() && pause->second > now) {
+    deferred_shards_.insert(call.request->shard);
+    resume_at_ = std::min(resume_at_, pause->second);
+  }
+  if (!deferred_shards_.contains(call.request->shard)) return false;
   deferred_.push_back(call.number);
-  resume_at_ = std::min(resume_at_, pause->second);
   return true;
 }
 
 std::vector<std::uint64_t> ForwardBackoff::take_deferred(SteadyTime now) {
   if (resume_at_ > now) return {};
   resume_at_ = SteadyTime::never();
+  deferred_shards_.clear();
   return std::exchange(deferred_, {});
 }
 
 void ForwardBackoff::on_disconnect() noexcept {
   deferred_.clear();
+  deferred_shards_.clear();
   resume_at_ = reconnect_at_ = SteadyTime::never();
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "remote/client/call_table.hpp"
@@ -20,7 +21,8 @@ class ForwardBackoff {
   /// Takes the result of a forwarded call. Returns whether the call is to be resent; it is then marked as
   /// unsent, and its shard is paused. A call that may have taken effect is treated as after a disconnect.
   bool should_retry(PendingCall& call, errc code, SteadyTime now);
-  /// Holds the call back if its shard is paused, and returns whether it did.
+  /// Holds the call back if its shard is paused or still has deferred calls, which it must not overtake
+  /// (S61). Returns whether it did.
   bool defer(const PendingCall& call, SteadyTime now);
   /// Returns the numbers of all deferred calls once the first pause has ended.
   std::vector<std::uint64_t> take_deferred(SteadyTime now);
@@ -39,6 +41,8 @@ class ForwardBackoff {
   /// The end of the last pause of each shard that has had one.
   std::map<ShardId, SteadyTime> paused_until_;
   std::vector<std::uint64_t> deferred_;
+  /// The shards of these calls.
+  std::set<ShardId> deferred_shards_;
   /// The earliest end of a pause that a deferred call waits for.
   SteadyTime resume_at_ = SteadyTime::never();
   SteadyTime reconnect_at_ = SteadyTime::never();

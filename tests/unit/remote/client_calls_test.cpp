@@ -279,7 +279,23 @@ TEST_CASE("forward backoff: a rejected send asks for a new connection, and other
   CHECK(backoff.next_deadline() == SteadyTime::never());
   CHECK(backoff.defer(send, now));
   backoff.unpause();
+  backoff.on_disconnect();
   CHECK_FALSE(backoff.defer(send, now));
+}
+
+TEST_CASE("forward backoff: a send does not overtake one that is still deferred after the pause (S61)") {
+  CallTable calls(1);
+  SteadyTime now = SteadyTime() + 1s;
+  ForwardBackoff backoff;
+  REQUIRE(backoff.should_retry(calls.add(std::make_shared<node::ReceiveRequest>()), errc::no_quorum, now));
+  const PendingCall& older = calls.add(std::make_shared<node::SendRequest>());
+  const PendingCall& newer = calls.add(std::make_shared<node::SendRequest>());
+  REQUIRE(backoff.defer(older, now));
+  SECTION("when the timer is late") { now = now + 21ms; }
+  SECTION("when the leader becomes known") { backoff.unpause(); }
+  CHECK(backoff.defer(newer, now));
+  CHECK(backoff.take_deferred(now + 20ms) == std::vector{older.number, newer.number});
+  CHECK_FALSE(backoff.defer(older, now + 20ms));
 }
 
 }  // namespace
