@@ -87,9 +87,9 @@ Result<std::vector<Part>> plan_parts(NodeState& node, std::span<const WeightedQu
     part->weighted.push_back({handle->id, weight});
   }
   if (parts.size() > 1 && options.request != RequestId{}) {
-    return Error(
-        errc::cross_shard,
-        "a session request cannot receive from queues that differ in durability or home; use a request for each");
+    return Error(errc::cross_shard,
+                 "a session request cannot receive from queues that differ in durability or home; "
+                 "use a request for each");
   }
   if (options.stop.stop_requested()) return errc::cancelled;
   for (Part& part : parts) part.plan = node.shares().plan(part.weighted, options.max_messages);

@@ -57,11 +57,10 @@ Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTr
   const QueueHandle& first = *made.queues.front();
   if (first.shard == queue.shard && first.home == queue.home) return {};
   const char* const what = first.shard == queue.shard ? "home" : "durability";
-  return {
-      errc::cross_shard,
-      fmt::format(
-          "queues \"{}\" and \"{}\" differ in {}, so one transaction cannot use both; create them with the same {}",
-          first.name, queue.name, what, what)};
+  return {errc::cross_shard,
+          fmt::format("queues \"{}\" and \"{}\" differ in {}, so one transaction cannot use both; "
+                      "create them with the same {}",
+                      first.name, queue.name, what, what)};
 }
 
 /// Finds or adds the part for this queue. There are few parts, so the search is linear.
