@@ -171,8 +171,10 @@ class Groups {
 
   /// Updates the group's rings, held count and rate timer. Call it after any change that may open or close
   /// the group or alter its levels. A group that opens joins the back of the ring.
-  void place(QueueContext& queue, std::uint64_t number, GroupRow& row) {
-    const std::uint16_t wanted = wanted_rings(queue, number, row);
+  /// `head_ring` saves a FIFO group a search: it is `1 << priority` of its first ready message, or 0 if the
+  /// caller does not know that message.
+  void place(QueueContext& queue, std::uint64_t number, GroupRow& row, unsigned head_ring = 0) {
+    const std::uint16_t wanted = wanted_rings(queue, number, row, head_ring);
     if (wanted != row.ranks) {
       const bool opens = row.ranks == 0;
       leave_rings(queue, number, row, static_cast<std::uint16_t>(row.ranks & ~wanted));
@@ -214,7 +216,13 @@ class Groups {
     queue.heads.note(row.group, level, key.sequence);
     ++group.row.ready;
     group.row.levels = static_cast<std::uint16_t>(group.row.levels | 1U << level);
-    place(queue, row.group, group.row);
+    unsigned head_ring = 0;
+    if (group.row.ready == 1) {
+      head_ring = 1U << row.priority;
+    } else if (row.state == MessageState::fresh) {
+      head_ring = group.row.ranks;  // the message was just appended, so the first one is unchanged
+    }
+    place(queue, row.group, group.row, head_ring);
   }
 
   /// Records that a message of a group is no longer ready. The caller has erased its `GroupOrderRow`.
@@ -231,7 +239,8 @@ class Groups {
     if (row.due.ms != 0 && row.due == group.row.held_until) {
       hold_until(queue, row.group, group.row, longest_retry_delay(queue, row.group, group.row.levels));
     }
-    place(queue, row.group, group.row);
+    const bool next_is_head = next && std::has_single_bit(group.row.levels);
+    place(queue, row.group, group.row, next_is_head ? 1U << next->row.priority : 0);
   }
 
   /// Records that a message of the group left the queue.
@@ -331,9 +340,10 @@ class Groups {
 
   /// The levels in whose rings the group belongs. A FIFO group has one: the priority of its first message
   /// (S47).
-  std::uint16_t wanted_rings(QueueContext& queue, std::uint64_t number, GroupRow& row) {
+  std::uint16_t wanted_rings(QueueContext& queue, std::uint64_t number, GroupRow& row, unsigned head_ring) {
     if (!is_open(queue, row)) return 0;
     if (!queue.is_fifo()) return row.levels;
+    if (head_ring != 0) return static_cast<std::uint16_t>(head_ring);
     const auto first = head_of(queue, number, row.levels);
     if (!first) throw_corrupt("a ready group has no ready message", {queue.id, Sequence{number}});
     return static_cast<std::uint16_t>(1U << first->row.priority);
