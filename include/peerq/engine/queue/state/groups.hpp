@@ -115,10 +115,10 @@ class Groups {
     const Sequence horizon = queue.group_horizon();
     const auto above = static_cast<std::uint8_t>(level + 1);
     const Sequence from = std::max(horizon, queue.heads.of(number, level));
+    if (from == lane_end) return std::nullopt;
     auto found = tables_.template first<GroupOrderRow>({queue.id, number, level, from},
                                                        {queue.id, number, above, Sequence{0}});
-    const Sequence end = Sequence::make(limits::group_lane + 1, 0);
-    queue.heads.keep(number, level, found ? found->key.sequence : end);
+    queue.heads.keep(number, level, found ? found->key.sequence : lane_end);
     return found;
   }
 
@@ -230,6 +230,7 @@ class Groups {
     GroupContext& group = require(queue, row.group);
     const std::uint8_t level = queue.level_of(row.priority);
     --group.row.ready;
+    if (group.row.ready == 0) queue.heads.keep(row.group, level, lane_end);
     const auto next = first_ready(queue, row.group, level);
     if (!next) group.row.levels = static_cast<std::uint16_t>(group.row.levels & ~(1U << level));
     if (group.row.droppable && (!next || key.sequence < next->key.sequence)) {
@@ -319,6 +320,9 @@ class Groups {
   }
 
  private:
+  /// Greater than the sequence of every message that has a group.
+  static constexpr Sequence lane_end = Sequence::make(limits::group_lane + 1, 0);
+
   /// Erases a group that a purge emptied, unless it is paused, parked or still rate-limited. Its name then
   /// starts a new group. Returns whether it was erased.
   bool erase_if_purged(QueueContext& queue, std::uint64_t number) {
