@@ -64,20 +64,20 @@ class GroupCache {
   }
 
   /// Adds and touches a group that is not cached. Its name must not change afterwards.
-  GroupContext& add(std::uint64_t number, GroupRow row) {
+  GroupContext& add(std::uint64_t number, const GroupRow& row) {
     if (nodes_.size() == by_number_.size()) grow();
-    Node& node = *nodes_.emplace_back(std::make_unique<Node>());
+    Node& node = *nodes_.emplace_back(take_node());
     node.number = number;
     node.name_hash = hash_of(row.name);
     node.index = nodes_.size() - 1;
-    node.group.row = std::move(row);
+    node.group.row = row;
     link(node);
     touch(node);
     return node.group;
   }
   /// Like `add`, for a new group. Its number must be greater than all others.
-  void create(std::uint64_t number, GroupRow row) {
-    add(number, std::move(row));
+  void create(std::uint64_t number, const GroupRow& row) {
+    add(number, row);
     created_.push_back(number);
   }
   void drop(std::uint64_t number) {
@@ -110,6 +110,19 @@ class GroupCache {
   }
   /// Drops all groups and releases their memory. No group may be touched.
   void clear() noexcept { *this = GroupCache(); }
+  /// Drops all groups, and from now on keeps the memory of up to `spares_max` dropped groups for reuse. No
+  /// group may be touched.
+  void recycle(std::size_t spares_max) {
+    GroupCache before = std::exchange(*this, GroupCache());
+    spares_ = std::move(before.spares_);
+    spares_max_ = spares_max;
+    for (auto& node : before.nodes_) retire(std::move(node));
+  }
+  /// Releases the memory that is kept for reuse, and keeps none until the next `recycle`.
+  void release_spares() noexcept {
+    spares_ = Nodes();
+    spares_max_ = 0;
+  }
 
  private:
   struct Node {
@@ -121,6 +134,8 @@ class GroupCache {
     std::size_t index = 0;
     GroupContext group;
   };
+
+  using Nodes = std::vector<std::unique_ptr<Node>>;
 
   static constexpr std::size_t slots_min = 16;
 
@@ -144,6 +159,17 @@ class GroupCache {
     while (node != nullptr && node->number != number) node = node->next_by_number;
     return node;
   }
+  std::unique_ptr<Node> take_node() {
+    if (spares_.empty()) return std::make_unique<Node>();
+    std::unique_ptr<Node> node = std::move(spares_.back());
+    spares_.pop_back();
+    const GroupContext blank{};
+    node->group = blank;  // copied, so that the names keep their buffers
+    return node;
+  }
+  void retire(std::unique_ptr<Node> node) {
+    if (spares_.size() < spares_max_) spares_.push_back(std::move(node));
+  }
   void touch(Node& node) {
     if (!std::exchange(node.group.touched, true)) touched_.emplace_back(node.number, &node);
   }
@@ -161,16 +187,20 @@ class GroupCache {
     by_name_.assign(by_number_.size(), nullptr);
     for (const auto& node : nodes_) link(*node);
   }
-  void forget(Node& node) noexcept {
+  void forget(Node& node) {
     unlink(by_number_[slot(mix(node.number))], &Node::next_by_number, node);
     unlink(by_name_[slot(node.name_hash)], &Node::next_by_name, node);
     nodes_.back()->index = node.index;
     std::swap(nodes_[node.index], nodes_.back());
+    retire(std::move(nodes_.back()));
     nodes_.pop_back();
   }
 
   /// All cached groups, in no order.
-  std::vector<std::unique_ptr<Node>> nodes_;
+  Nodes nodes_;
+  /// Nodes of dropped groups, kept for reuse.
+  Nodes spares_;
+  std::size_t spares_max_ = 0;
   /// The first node of each chain. Both have the same size: 0 or a power of two, and at least that of
   /// `nodes_`.
   std::vector<Node*> by_number_;

@@ -48,7 +48,7 @@ class Groups {
     GroupRow row;
     row.name = std::move(key.name);
     row.purges = queue.row.purges;
-    queue.groups.create(number, std::move(row));
+    queue.groups.create(number, row);
     return number;
   }
 
@@ -59,7 +59,7 @@ class Groups {
     if (group == nullptr) {
       auto row = tables_.template find<GroupRow>({queue.id, number});
       if (!row) return nullptr;
-      group = &queue.groups.add(number, std::move(*row));
+      group = &queue.groups.add(number, *row);
       group->stored = group->row;
       group->in_tables = true;
     }

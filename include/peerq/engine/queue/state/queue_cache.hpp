@@ -207,15 +207,16 @@ class QueueCache {
   }
 
   /// Recounts the cached groups of `queue`. Above the limit, drops the groups of every queue that has no
-  /// group waiting for write-back.
+  /// group waiting for write-back. Only `queue` keeps their memory for reuse, which bounds it for the shard.
   void limit_cached_groups(QueueContext& queue) {
     cached_groups_ += queue.groups.size() - queue.groups_counted;
     queue.groups_counted = queue.groups.size();
     if (cached_groups_ <= cached_groups_max) return;
     for (auto& [id, context] : contexts_) {
+      if (&context != &queue) context.groups.release_spares();
       if (context.groups.is_touched()) continue;
       cached_groups_ -= std::exchange(context.groups_counted, 0);
-      context.groups.clear();
+      context.groups.recycle(&context == &queue ? 2 * cached_groups_max : 0);
     }
   }
 
