@@ -76,7 +76,11 @@ class OrderedTable {
     index = run_of(key);
     run = &run_at(index);
     std::size_t at = lower(*run, key);
-    if (at < run->end && run->keys[at] == key) return {&run->values[at], false};
+    if (at < run->end && run->keys[at] == key) {
+      found_run_ = index;
+      found_at_ = at;
+      return {&run->values[at], false};
+    }
     if (run->end - run->begin == run_size) {
       split(index);
       index = run_of(key);
@@ -88,9 +92,10 @@ class OrderedTable {
 
   void erase(const Key& key) {
     PEERQ_ASSERT(!runs_.empty());
-    const std::size_t index = run_of(key);
+    const bool known = was_found_last(key);
+    const std::size_t index = known ? found_run_ : run_of(key);
     Run& run = run_at(index);
-    const std::size_t at = lower(run, key);
+    const std::size_t at = known ? found_at_ : lower(run, key);
     PEERQ_ASSERT(at < run.end && run.keys[at] == key);
     remove_row(run, at);
     --size_;
@@ -116,6 +121,12 @@ class OrderedTable {
 
  private:
   Run& run_at(std::size_t index) const noexcept { return *static_cast<Run*>(runs_[index]); }
+
+  bool was_found_last(const Key& key) const noexcept {
+    if (found_run_ >= runs_.size()) return false;
+    const Run& run = run_at(found_run_);
+    return run.begin <= found_at_ && found_at_ < run.end && run.keys[found_at_] == key;
+  }
 
   /// The index of the run that contains `key`, or into which it would be inserted.
   std::size_t run_of(const Key& key) const {
@@ -202,6 +213,9 @@ class OrderedTable {
   /// An empty run that is kept for reuse, or null. Owned.
   Run* spare_ = nullptr;
   std::size_t size_ = 0;
+  /// Where `find_or_insert` last found a row, which is often erased next. The row may have moved since.
+  std::size_t found_run_ = 0;
+  std::size_t found_at_ = 0;
 };
 
 }  // namespace peerq::storage
