@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "peerq/engine/rows/group_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
 
 namespace peerq::storage {
@@ -29,6 +30,20 @@ inline bool key_less(const engine::AgedRow::Key& a, const engine::AgedRow::Key& 
   const bool low = (a.base.ms == b.base.ms) & (a.sequence.value < b.sequence.value);
   const bool tie = (a.queue.value == b.queue.value) & ((a.base.ms < b.base.ms) | low);
   return (a.queue.value < b.queue.value) | tie;
+}
+
+// One field decides nearly every comparison of the following keys, so the test for that case predicts well.
+
+inline bool key_less(const engine::GroupKey& a, const engine::GroupKey& b) noexcept {
+  return a.queue == b.queue ? a.group < b.group : a < b;
+}
+
+inline bool key_less(const engine::GroupOrderRow::Key& a, const engine::GroupOrderRow::Key& b) noexcept {
+  return a.queue == b.queue && a.group != b.group ? a.group < b.group : a < b;
+}
+
+inline bool key_less(const engine::RankRow::Key& a, const engine::RankRow::Key& b) noexcept {
+  return a.queue == b.queue && a.level == b.level && a.turn != b.turn ? a.turn < b.turn : a < b;
 }
 
 /// The index of the first of `count` ascending keys that is not less than `key`; `count` if there is none.
