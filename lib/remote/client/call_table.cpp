@@ -9,6 +9,8 @@ namespace peerq::remote {
 
 namespace {
 
+constexpr std::size_t spare_nodes_max = 256;
+
 /// The memory that a send holds. Blocking sends are not counted, because the number of threads bounds them.
 std::uint64_t memory_of(const node::Request& request) {
   if (request.kind != node::Kind::send || request.holds_caller) return 0;
@@ -37,7 +39,7 @@ Error CallTable::check_capacity(const node::Request& request) const {
 }
 
 PendingCall& CallTable::add(std::shared_ptr<node::Request> request) {
-  PendingCall& call = calls_.try_emplace(calls_.end(), next_number_)->second;
+  PendingCall& call = append(next_number_);
   call.number = request->sent_number = next_number_++;
   call.sent_before = request->may_have_happened;
   call.bytes = memory_of(*request);
@@ -46,6 +48,14 @@ PendingCall& CallTable::add(std::shared_ptr<node::Request> request) {
   call.request = std::move(request);
   set_bytes(bytes_ + call.bytes);
   return call;
+}
+
+PendingCall& CallTable::append(std::uint64_t number) {
+  if (spare_nodes_.empty()) return calls_.try_emplace(calls_.end(), number)->second;
+  Calls::node_type spare = std::move(spare_nodes_.back());
+  spare_nodes_.pop_back();
+  spare.key() = number;
+  return calls_.insert(calls_.end(), std::move(spare))->second;
 }
 
 void CallTable::set_bytes(std::uint64_t bytes) noexcept {
@@ -66,7 +76,9 @@ PendingCall* CallTable::find(std::uint64_t number) noexcept {
 void CallTable::erase(const PendingCall& call) {
   set_bytes(bytes_ - call.bytes);
   if (call.is_send) --send_count_;
-  calls_.erase(locate(call.number));
+  Calls::node_type spare = calls_.extract(locate(call.number));
+  spare.mapped() = {};
+  if (spare_nodes_.size() < spare_nodes_max) spare_nodes_.push_back(std::move(spare));
 }
 
 void CallTable::fail(PendingCall& call, Error error, node::Done& done) {

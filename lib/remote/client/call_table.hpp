@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "node/completion.hpp"
 #include "node/node_budgets.hpp"
@@ -109,12 +110,15 @@ class CallTable {
   using Calls = std::map<std::uint64_t, PendingCall>;
 
   Calls::iterator locate(std::uint64_t number) noexcept;
+  PendingCall& append(std::uint64_t number);
   void set_bytes(std::uint64_t bytes) noexcept;
 
   const std::uint64_t bytes_max_;
   /// May be null.
   const node::SharedTotal total_;
   Calls calls_;
+  /// Map nodes for reuse. One thread adds calls and another erases them, which defeats the allocator's cache.
+  std::vector<Calls::node_type> spare_nodes_;
   /// The sum of `PendingCall::bytes`.
   std::uint64_t bytes_ = 0;
   std::size_t send_count_ = 0;
