@@ -26,16 +26,25 @@ void reinitialise(SendRequest& send) noexcept {
   fresh->payloads = std::move(payloads);
 }
 
+bool is_only_owner(const RequestPointer& request) noexcept {
+  if (request.use_count() != 1) return false;
+  // `use_count` orders nothing. Releasing a reference does: the former owners' accesses precede the reuse.
+  RequestPointer(request).reset();
+  return true;
+}
+
 }  // namespace
 
 std::shared_ptr<SendRequest> SendPool::take() {
-  auto send = std::static_pointer_cast<SendRequest>(take_used());
-  if (send != nullptr) {
-    reinitialise(*send);
-  } else {
-    send = std::make_shared<SendRequest>();
-  }
+  auto send = take_detached();
   send->pool = this;
+  return send;
+}
+
+std::shared_ptr<SendRequest> SendPool::take_detached() {
+  auto send = std::static_pointer_cast<SendRequest>(take_used());
+  if (send == nullptr) return std::make_shared<SendRequest>();
+  if (send->pool != nullptr) reinitialise(*send);  // Otherwise `recycle` has done it.
   return send;
 }
 
@@ -55,11 +64,23 @@ RequestPointer SendPool::take_used() {
 }
 
 void SendPool::put(RequestPointer& request) {
-  if (request->get<SendRequest>().payload_bytes > payload_bytes_max || request.use_count() != 1) return;
-  // `use_count` orders nothing. Releasing a reference does: the former owners' accesses precede the reuse.
-  RequestPointer(request).reset();
+  if (request->get<SendRequest>().payload_bytes > payload_bytes_max || !is_only_owner(request)) return;
   const std::unique_lock lock(returned_.mutex, std::try_to_lock);
   if (lock && returned_.requests.size() < returned_max) returned_.requests.push_back(std::move(request));
+}
+
+void SendPool::recycle(std::vector<RequestPointer>& requests) {
+  std::erase_if(requests, [](const RequestPointer& request) {
+    return request->kind != Kind::send || !is_only_owner(request) ||
+           request->get<SendRequest>().items.size() != 1;
+  });
+  for (const RequestPointer& request : requests) reinitialise(request->get<SendRequest>());
+  if (const std::unique_lock lock(returned_.mutex, std::try_to_lock); lock) {
+    for (RequestPointer& request : requests) {
+      if (returned_.requests.size() < returned_max) returned_.requests.push_back(std::move(request));
+    }
+  }
+  requests.clear();
 }
 
 }  // namespace peerq::node

@@ -26,6 +26,12 @@ class SendPool {
   /// Takes a completed request that came from `take`, if it can be kept and has no other owner.
   void put(RequestPointer& request);
 
+  /// For a server, which still needs a request after `on_done`: as `take`, but `Request::pool` is null.
+  std::shared_ptr<SendRequest> take_detached();
+  /// Empties `requests`, and keeps the single sends that have no other owner. They are reset at once, because
+  /// each holds its connection and a whole read buffer.
+  void recycle(std::vector<RequestPointer>& requests);
+
  private:
   /// The two sides are used by different threads, so each has its own cache line.
   struct alignas(64) List {

@@ -33,7 +33,8 @@ CallContext CallHandler::context(PrincipalId principal, bool is_forwarded) const
           .calendar = channel_->service().calendar(),
           .sealer = *channel_->config().sealer,
           .principal = principal,
-          .is_forwarded = is_forwarded};
+          .is_forwarded = is_forwarded,
+          .send_pool = channel_->context().send_pool.get()};
 }
 
 void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
@@ -141,13 +142,14 @@ void CallHandler::on_finished(node::Request& request) {
 
 void CallHandler::send_finished() {
   std::unique_lock lock(mutex_);
-  const auto requests = std::exchange(finished_, {});
+  auto requests = std::exchange(finished_, {});
   lock.unlock();
   std::vector<std::vector<SharedBytes>> frames;
   frames.reserve(requests.size());
   for (const auto& request : requests) frames.push_back(encode_answer(*request));
   (void)channel_->connection().send_all(frames);  // A failure is reported by the end of the connection.
   update_flow_control();
+  channel_->context().send_pool->recycle(requests);
 }
 
 /// Sends one answer at a time, as fast as the client reads, because it may have requested more messages than

@@ -8,6 +8,7 @@
 
 #include "catalog/reply_queues.hpp"
 #include "node/retries.hpp"
+#include "node/send_pool.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
@@ -80,7 +81,8 @@ class RequestMaker {
   }
 
   RequestPointer of(const engine::Send& command) {
-    auto request = std::make_shared<node::SendRequest>();
+    const bool is_pooled = context_.send_pool != nullptr && command.items.size() == 1;
+    auto request = is_pooled ? context_.send_pool->take_detached() : std::make_shared<node::SendRequest>();
     request->queue = command.queue;
     request->atomic = command.atomic;
     take(command.items, *request);

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "node/send_pool.hpp"
 #include "node/service.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/protocol.hpp"
@@ -58,6 +59,8 @@ struct ServerContext {
   const ServerConfig config;
   RefusalLog refusals;
   PeerInbox inbox;
+  /// One pool serves all connections, so its memory does not grow with their number.
+  const std::unique_ptr<node::SendPool> send_pool = std::make_unique<node::SendPool>();
   /// Set by `Server::retire`.
   std::atomic<bool> is_retired{false};
   /// `Service::is_outsider` as of the server's last poll.

@@ -59,5 +59,44 @@ TEST_CASE("send pool: it keeps no request that is shared or large, and only a li
   CHECK(requests[SendPool::returned_max] != nullptr);
 }
 
+RequestPointer detached_send(SendPool& pool, std::size_t items) {
+  auto send = pool.take_detached();
+  send->items.resize(items);
+  return send;
+}
+
+TEST_CASE("send pool: a recycled request releases its frame at once") {
+  SendPool pool;
+  const SharedBytes frame = SharedBytes::copy(as_bytes("frame"));
+  std::vector<RequestPointer> requests{detached_send(pool, 1)};
+  requests[0]->source = frame;
+  requests[0]->get<SendRequest>().payloads = {frame};
+  requests[0]->done = Request::ended;
+  pool.recycle(requests);
+  CHECK(requests.empty());
+  CHECK(frame.use_count() == 1);
+
+  const auto again = pool.take_detached();
+  CHECK(again->items.empty());
+  CHECK(again->items.capacity() == 1);
+  CHECK(again->pool == nullptr);
+  CHECK_FALSE(again->finished());
+}
+
+TEST_CASE("send pool: it recycles only unshared single sends, and only a limited number") {
+  SendPool pool;
+  const RequestPointer shared = detached_send(pool, 1);
+  std::vector<RequestPointer> requests{shared, detached_send(pool, 2), std::make_shared<SettleRequest>()};
+  pool.recycle(requests);
+  CHECK(shared->get<SendRequest>().items.size() == 1);
+  CHECK(pool.take_detached()->items.capacity() == 0);
+
+  while (requests.size() <= SendPool::returned_max) requests.push_back(detached_send(pool, 1));
+  pool.recycle(requests);
+  std::size_t kept = 0;
+  while (pool.take_detached()->items.capacity() != 0) ++kept;
+  CHECK(kept == SendPool::returned_max);
+}
+
 }  // namespace
 }  // namespace peerq::node
