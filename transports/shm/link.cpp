@@ -130,20 +130,23 @@ void Link::hear_news() {
 
 bool Link::read() {
   const std::uint64_t before = reader_->bytes_count();
+  Result<std::optional<SharedBytes>> frame = std::optional<SharedBytes>();
+  bool has_burst = false;
+  bool is_drained = false;
   while (is_closing_ || !is_paused_.load()) {
-    auto frame = reader_->next(frame_bytes_max_.load(std::memory_order_relaxed));
+    frame = reader_->next(frame_bytes_max_.load(std::memory_order_relaxed));
     if (reader_->take_writer_waits()) wire_->wake_other();
-    if (!frame) {
-      end(frame.error());
-      return true;
+    is_drained = frame && !*frame;
+    if (!frame || is_drained) break;
+    if (!drops_frames_.load(std::memory_order_relaxed)) {
+      if (!std::exchange(has_burst, true)) handler_->on_burst_begin();
+      handler_->on_frame(std::move(**frame));
     }
-    if (!*frame) {
-      if (is_alone_) end_after_other_side();
-      break;
-    }
-    if (!drops_frames_.load(std::memory_order_relaxed)) handler_->on_frame(std::move(**frame));
     if (reader_->bytes_count() - before > turn_bytes_max) break;
   }
+  if (has_burst) handler_->on_burst_end();
+  if (!frame) end(frame.error());
+  if (is_drained && is_alone_) end_after_other_side();
   return is_ended_ || reader_->bytes_count() != before;
 }
 
