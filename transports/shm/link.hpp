@@ -25,6 +25,9 @@ class Link final : public port::Connection, public Source, public std::enable_sh
   std::shared_ptr<port::Connection> for_user();
 
   Result<void> send(std::span<const SharedBytes> parts) override { return outbox_.send(parts); }
+  Result<void> send_all(std::span<const std::vector<SharedBytes>> frames) override {
+    return outbox_.try_send_all(frames) ? Result<void>() : Connection::send_all(frames);
+  }
   std::size_t unsent_bytes() const noexcept override { return outbox_.unsent_bytes(); }
   void pause_reading() override { is_paused_.store(true); }
   void resume_reading() override;

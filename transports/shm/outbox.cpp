@@ -17,44 +17,82 @@ constexpr std::size_t favour_bytes_max = 256 * 1024;
 
 constexpr std::array<std::byte, port::frame_alignment> zeros{};
 
+std::size_t size_of(std::span<const SharedBytes> parts) noexcept {
+  std::size_t size = 0;
+  for (const SharedBytes& part : parts) size += part.size();
+  return size;
+}
+
+constexpr std::size_t padded(std::size_t size) noexcept { return size + port::padding_of(size); }
+
 }  // namespace
 
 Result<void> Outbox::send(std::span<const SharedBytes> parts) {
-  std::size_t size = 0;
-  for (const SharedBytes& part : parts) size += part.size();
+  const std::size_t size = size_of(parts);
   if (size == 0) return Error(errc::invalid_argument, "cannot send an empty frame");
-  Progress progress{.left = size + port::padding_of(size)};
 
   Lock lock(mutex_);
   if (is_closed_) return errc::closed;
-  // What a frame that found no room left behind may already be more than the limit.
-  if (progress.left + unsent_bytes() > limits_.unsent_bytes_max ||
-      size > std::numeric_limits<std::uint32_t>::max()) {
+  if (!is_within_limits(size)) {
     fail(errc::slow_consumer);
     settle(lock);
     return errc::slow_consumer;
   }
+  write_or_queue(std::span(&parts, 1), lock);
+  return {};
+}
+
+bool Outbox::try_send_all(std::span<const std::vector<SharedBytes>> frames) {
+  std::size_t total = 0;
+  for (const auto& parts : frames) {
+    const std::size_t size = size_of(parts);
+    if (size == 0) return false;
+    total += padded(size);
+  }
+  Lock lock(mutex_);
+  if (is_closed_ || !is_within_limits(total)) return false;
+  write_or_queue(frames, lock);
+  return true;
+}
+
+bool Outbox::is_within_limits(std::size_t size) const noexcept {
+  // What a frame that found no room left behind may already be more than the limit.
+  return padded(size) + unsent_bytes() <= limits_.unsent_bytes_max &&
+         size <= std::numeric_limits<std::uint32_t>::max();
+}
+
+template <class Parts>
+void Outbox::write_or_queue(std::span<Parts> frames, Lock& lock) {
   if (pen_is_taken_ || !ring_ || !going_.empty() || !waiting_.empty()) {
-    waiting_.push_back({{parts.begin(), parts.end()}, size, progress});
-    unsent_ += progress.left;
-    was_above_low_ |= unsent_bytes() > limits_.unsent_bytes_low;
-    return {};
+    for (const auto& parts : frames) enqueue(waiting_, parts, {.left = padded(size_of(parts))});
+    return;
   }
   pen_is_taken_ = true;
   lock.unlock();
-  const Outcome outcome = write(parts, size, progress);
+  Outcome outcome = Outcome::written;
+  Progress progress;
+  for (; !frames.empty(); frames = frames.subspan(1)) {
+    const std::size_t size = size_of(frames.front());
+    progress = {.left = padded(size)};
+    outcome = write(frames.front(), size, progress);
+    if (outcome != Outcome::written) break;
+  }
   publish();
   lock.lock();
   if (outcome == Outcome::corrupt) fail(ring_index_error());
   if (outcome == Outcome::no_room) {
-    going_.push_back({{parts.begin(), parts.end()}, size, progress});
-    unsent_ += progress.left;
-    was_above_low_ |= unsent_bytes() > limits_.unsent_bytes_low;
+    enqueue(going_, frames.front(), progress);
+    for (const auto& parts : frames.subspan(1)) enqueue(going_, parts, {.left = padded(size_of(parts))});
   }
   write_waiting(lock);
   pen_is_taken_ = false;
   settle(lock);
-  return {};
+}
+
+void Outbox::enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress) {
+  queue.push_back({{parts.begin(), parts.end()}, size_of(parts), progress});
+  unsent_ += progress.left;
+  was_above_low_ |= unsent_bytes() > limits_.unsent_bytes_low;
 }
 
 Outbox::Outcome Outbox::write(std::span<const SharedBytes> parts, std::size_t size, Progress& progress) {

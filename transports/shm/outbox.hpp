@@ -34,6 +34,9 @@ class Outbox {
 
   /// As `Connection::send`. **Thread** any.
   Result<void> send(std::span<const SharedBytes> parts);
+  /// Sends the frames as one batch. Returns false, and does nothing, if `send` might refuse one of them.
+  /// **Thread** any.
+  [[nodiscard]] bool try_send_all(std::span<const std::vector<SharedBytes>> frames);
   /// **Thread** any.
   std::size_t unsent_bytes() const noexcept { return unsent_.load(std::memory_order_relaxed); }
   /// Takes no more frames. **Thread** any.
@@ -74,6 +77,11 @@ class Outbox {
   void publish();
 
   // Under the lock:
+  bool is_within_limits(std::size_t size) const noexcept;
+  /// Writes as much as fits unless other frames are ahead, and queues the rest. May unlock.
+  template <class Parts>
+  void write_or_queue(std::span<Parts> frames, Lock& lock);
+  void enqueue(std::deque<Frame>& queue, std::span<const SharedBytes> parts, Progress progress);
   void write_waiting(Lock& lock);
   void fail(Error why);
   /// Unlocks, after a look at what has changed.
