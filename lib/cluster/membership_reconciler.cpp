@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "peerq/engine/catalog/members.hpp"
+#include "peerq/engine/catalog/shard_changes.hpp"
 
 namespace peerq::node {
 namespace {
@@ -62,15 +63,9 @@ bool is_needed_by_shards(const port::Server& server, const engine::ShardMap& map
                          const ClusterMembers& members) {
   if (members.is_heard(server.id)) return map.names(server.id);
   if (is_replaced_in_place(server, members.desired())) return false;
+  const auto is_heard = [&members](PeerId peer) { return members.is_heard(peer); };
   return std::ranges::any_of(map.shards, [&](const engine::ShardPlace& shard) {
-    std::size_t voters = 0;
-    std::size_t able = 0;
-    for (const engine::ReplicaPlace& replica : shard.replicas) {
-      if (replica.stage == engine::ReplicaStage::joining) continue;
-      ++voters;
-      if (!replica.is_lost && members.is_heard(replica.peer)) ++able;
-    }
-    return shard.on(server.id) != nullptr && able <= voters / 2;
+    return shard.on(server.id) != nullptr && !engine::count_voters(shard, is_heard).has_majority();
   });
 }
 
@@ -115,27 +110,21 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
 Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& change,
                                                    const Servers& actual) const {
   if (!members_.is_heard(change.peer)) return {};
-  const auto votes = [](const engine::ReplicaPlace& replica) {
-    return replica.stage != engine::ReplicaStage::joining;
-  };
-  const auto remains = [&](const engine::ReplicaPlace& replica) {
-    if (!votes(replica) || replica.is_lost || replica.peer == change.peer) return false;
-    if (change.verb == MemberVerb::drain && members_.is_drained(replica.peer)) return false;
-    const port::Server* const server = find_server(actual, replica.peer);
-    return server != nullptr && members_.is_heard(replica.peer) &&
-           !is_replaced_in_place(*server, members_.desired());
+  const auto remains = [&](PeerId peer) {
+    if (peer == change.peer || (change.verb == MemberVerb::drain && members_.is_drained(peer))) return false;
+    const port::Server* const server = find_server(actual, peer);
+    return server != nullptr && members_.is_heard(peer) && !is_replaced_in_place(*server, members_.desired());
   };
   const auto map = catalog_.view.catalog().shards;
   for (const engine::ShardPlace& shard : map->shards) {
     const engine::ReplicaPlace* const own = shard.on(change.peer);
-    if (own == nullptr || own->is_lost || !votes(*own)) continue;
-    const auto voters = std::ranges::count_if(shard.replicas, votes);
-    const auto able = std::ranges::count_if(shard.replicas, remains);
-    if (able > voters / 2) continue;
+    if (own == nullptr || own->is_lost || own->stage == engine::ReplicaStage::joining) continue;
+    const engine::VoterCount voters = engine::count_voters(shard, remains);
+    if (voters.has_majority()) continue;
     return {errc::no_quorum,
             "while peer " + std::to_string(change.peer.value) + " is stopped, shard " +
-                std::to_string(shard.id.value) + " would have " + std::to_string(able) + " of its " +
-                std::to_string(voters) +
+                std::to_string(shard.id.value) + " would have " + std::to_string(voters.available) +
+                " of its " + std::to_string(voters.total) +
                 " replicas, which is not a majority; first restart the unreachable peers, end other "
                 "drains, wait for replicas to move, or add a peer"};
   }

@@ -36,6 +36,24 @@ inline Error validate(const ShardOptions& options) {
   return out_of_range("replicas_per_peer", options.replicas_per_peer, 1, limits::shards_max);
 }
 
+struct VoterCount {
+  std::size_t total = 0;
+  std::size_t available = 0;
+
+  bool has_majority() const noexcept { return available > total / 2; }
+};
+
+/// Counts the shard's voters. One is available if it is not lost and `is_up` accepts the id of its peer.
+VoterCount count_voters(const ShardPlace& shard, const auto& is_up) {
+  VoterCount voters;
+  for (const ReplicaPlace& replica : shard.replicas) {
+    if (replica.stage == ReplicaStage::joining) continue;
+    ++voters.total;
+    if (!replica.is_lost && is_up(replica.peer)) ++voters.available;
+  }
+  return voters;
+}
+
 namespace detail {
 
 /// Places a new shard on the reachable peers that have the fewest replicas.
@@ -111,15 +129,11 @@ inline Error gather_shards(const ChangeShards& change, ShardMap& map) {
 
 /// Whether so many of the shard's voters are lost or on unreachable peers that it cannot have a leader.
 inline bool lacks_majority(const ShardPlace& shard, std::span<const ShardHolder> holders) {
-  std::size_t voters = 0;
-  std::size_t available = 0;
-  for (const ReplicaPlace& replica : shard.replicas) {
-    if (replica.stage == ReplicaStage::joining) continue;
-    ++voters;
-    const auto holder = std::ranges::find(holders, replica.peer, &ShardHolder::peer);
-    if (!replica.is_lost && (holder == holders.end() || holder->is_reachable)) ++available;
-  }
-  return available <= voters / 2;
+  const auto is_reachable = [holders](PeerId peer) {
+    const auto holder = std::ranges::find(holders, peer, &ShardHolder::peer);
+    return holder == holders.end() || holder->is_reachable;
+  };
+  return !count_voters(shard, is_reachable).has_majority();
 }
 
 }  // namespace detail
