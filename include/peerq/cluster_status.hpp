@@ -67,7 +67,7 @@ struct ReplicaSummary {
   std::uint64_t id = 0;
   std::uint64_t peer = 0;
   ReplicaStage stage = ReplicaStage::member;
-  /// Its files are missing or unreadable. A new replica takes its place.
+  /// Its files are missing or unreadable, or it has failed. A new replica takes its place.
   bool is_lost = false;
   /// The size of what it has yet to receive. This and the rest are empty while the shard has no leader.
   std::optional<std::uint64_t> lag_bytes = {};

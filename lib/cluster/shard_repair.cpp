@@ -84,8 +84,9 @@ void ShardRepair::give_up(const Error& error) {
   shard_.stop(error);
   replica_.raft.repair.has_failed = true;
   replica_.raft.repair.lost_through.reset();
-  services_.context.observer->log(
-      LogLevel::error, replica_.name + " shard: the rebuild failed: " + error.text() + "; replace this peer");
+  const char* const advice = services_.context.is_spread() ? "" : "; replace this peer";
+  services_.context.observer->log(LogLevel::error,
+                                  replica_.name + " shard: the rebuild failed: " + error.text() + advice);
 }
 
 }  // namespace peerq::node

@@ -33,6 +33,16 @@ void rebuild_catalog(ShardRunner& catalog) {
                  "the catalog log is as old as the data log");
 }
 
+/// Whether this is a failed replica of a spread shard that the shard map lists as lost.
+bool awaits_replacement(ShardRunner& shard) {
+  const Context& context = shard.services.context;
+  if (!context.is_spread() || !shard.replica.is_beyond_repair()) return false;
+  const engine::ShardPlace* const place = shard.view.place();
+  const engine::ReplicaPlace* const own =
+      place != nullptr ? place->find(ReplicaId(context.self.value)) : nullptr;
+  return own != nullptr && own->is_lost;
+}
+
 }  // namespace
 
 port::Standing StatusExchange::own_report() const {
@@ -171,6 +181,8 @@ bool StatusExchange::detect_old_copy(const port::Standing& report) {
 void StatusExchange::on_report_while_stopped(PeerId from, const port::Standing& report) {
   health_.take_view(report);
   if (report.term == Term(0)) return;  // an answer itself, or from an older leader
+  // The planner keeps a lost replica for as long as it answers its leader.
+  if (awaits_replacement(shard_)) return;
   context_.send(
       from, {replica_.id, port::Standing{.entry_version = context_.entry_versions.newest,
                                          .is_full = shard_.services.storage.is_full_or_stalled(context_.now),

@@ -50,6 +50,7 @@ Role NodeView::own_role() const {
   role.is_receiving = raft.repair.is_receiving;
   role.lacks_space = context_.now < raft.repair.lacks_space_until;
   role.needs_quarantine = replica_.repair_phase() == RepairPhase::quarantine;
+  role.is_beyond_repair = replica_.is_beyond_repair();
   return role;
 }
 

@@ -172,6 +172,10 @@ class Replica {
   /// barrier.
   bool may_read_for(const Request& request) const noexcept;
   RepairPhase repair_phase() const noexcept;
+  /// Whether a replicated shard has stopped, and neither a rebuild nor an upgrade is going to help it.
+  bool is_beyond_repair() const noexcept {
+    return is_stopped() && stopped != errc::version_mismatch && repair_phase() == RepairPhase::none;
+  }
   /// The last entry that this peer may have acknowledged to a leader.
   LogIndex promised_through() const {
     return std::max(group->last(), raft.repair.lost_through.value_or(LogIndex()));

@@ -44,6 +44,8 @@ struct Role {
   bool is_receiving = false;
   bool lacks_space = false;
   bool needs_quarantine = false;
+  /// See `Replica::is_beyond_repair`.
+  bool is_beyond_repair = false;
 
   bool is_stopped() const noexcept { return stopped != errc::ok; }
   friend bool operator==(const Role&, const Role&) = default;

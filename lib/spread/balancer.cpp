@@ -33,6 +33,16 @@ std::string describe(const engine::ChangeShards& step, const engine::ShardPlace&
   return fmt::format("moving a replica from peer {} to peer {}", source->peer.value, step.peer.value);
 }
 
+/// A leader that has lost its majority still reports until it steps down. Replacing a failed replica then
+/// would discard a vote that a restart of its peer could bring back.
+bool reaches_majority(const port::ShardView& shard) {
+  const auto answers = [](const port::ReplicaView& replica) {
+    return replica.votes && replica.reachability == port::Reachability::reachable;
+  };
+  return 2 * std::ranges::count_if(shard.replicas, answers) >
+         std::ranges::count_if(shard.replicas, &port::ReplicaView::votes);
+}
+
 }  // namespace
 
 /// A single node has nothing to plan but the retirement of shards.
@@ -152,7 +162,7 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
   }
   std::map<ShardId, PlannedShard> reports;
   for (const port::ShardView& shard : shards) {
-    if (shard.leader == PeerId()) continue;
+    if (shard.leader == PeerId() || !reaches_majority(shard)) continue;
     const History& history = history_[shard.id];
     const double shares = history.load / std::max(mean_load, mean_load_min) +
                           static_cast<double>(shard.bytes) / std::max(mean_bytes, mean_bytes_min);

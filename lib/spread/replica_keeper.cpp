@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <chrono>
+#include <cstddef>
 #include <utility>
 
 #include "node/certain_task.hpp"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr auto keeper_retry_pause = std::chrono::seconds(2);
 constexpr auto stop_poll = std::chrono::milliseconds(10);
+/// How many failed replicas of one shard a peer reports as lost until it is restarted.
+constexpr std::size_t failed_replicas_max = 3;
 /// Stands for the listing of the stores in `busy_`.
 constexpr ShardId listing = catalog_shard;
 
@@ -78,10 +81,7 @@ void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
   if (own == nullptr || busy_.contains(place.id)) return;
   const port::ReplicaName name{place.id, own->id};
   if (const RunningReplica running = replicas_->find(place.id); running.node != nullptr) {
-    // Its files were put back. `keep` would also end a move, so that has to finish first.
-    if (running.name == name && own->is_lost && own->stage == engine::ReplicaStage::member)
-      report(
-          {.verb = engine::ShardVerb::keep, .shard = place.id, .version = place.version, .replica = own->id});
+    if (running.name == name) poll_running(place, *own, *running.node);
     return;
   }
   const auto failure = failures_.find(name);
@@ -92,6 +92,33 @@ void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
   } else if (!own->is_lost && dependencies_.network != nullptr) {
     report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own->id});
   }
+}
+
+void ReplicaKeeper::poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
+                                 node::LocalNode& replica) {
+  if (dependencies_.network != nullptr) poll_after(keeper_retry_pause);  // nothing else signals a failure
+  if (replica.board()->get(data_shard)->role.is_beyond_repair) {
+    if (!own.is_lost && admit_replacement({place.id, own.id}))
+      report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own.id});
+  } else if (own.is_lost && own.stage == engine::ReplicaStage::member) {
+    // It has opened again. `keep` would also end a move, so that has to finish first.
+    report({.verb = engine::ShardVerb::keep, .shard = place.id, .version = place.version, .replica = own.id});
+  }
+}
+
+/// Records the failure, and returns whether to report it. The new replica may be placed on this peer again,
+/// so without a limit a broken disk would have the shard copied for ever.
+bool ReplicaKeeper::admit_replacement(port::ReplicaName name) {
+  std::set<ReplicaId>& failed = failed_replicas_[name.shard];
+  const bool is_new = failed.insert(name.replica).second;
+  const bool is_admitted = failed.size() <= failed_replicas_max;
+  if (is_new) {
+    const char* const outcome = is_admitted ? " has failed; reporting it as lost"
+                                            : " has failed like its predecessors and is not replaced; "
+                                              "check the disk, then restart or replace this peer";
+    dependencies_.core->observer().log(LogLevel::error, text_of(name) + outcome);
+  }
+  return is_admitted;
 }
 
 /// Submits the change unless an earlier one may be in flight. Later polls repeat it until the map shows it.

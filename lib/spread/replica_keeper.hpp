@@ -38,6 +38,9 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   };
 
   void poll_shard(const engine::ShardPlace& place);
+  void poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
+                    node::LocalNode& replica);
+  bool admit_replacement(port::ReplicaName name);
   void report(const engine::ChangeShards& change);
   void start(const engine::ShardPlace& place, port::ReplicaName name);
   Error run(port::ReplicaName name, std::shared_ptr<port::Store> store,
@@ -63,6 +66,8 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   std::set<port::ReplicaName> stored_;
   bool is_listed_ = false;
   std::map<port::ReplicaName, Failure> failures_;
+  /// The replicas of each shard that have failed while running, since this peer started.
+  std::map<ShardId, std::set<ReplicaId>> failed_replicas_;
   /// When the last report about each shard's replica expires.
   std::map<ShardId, SteadyTime> report_deadlines_;
   bool is_poll_due_ = false;

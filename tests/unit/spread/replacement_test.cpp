@@ -1,4 +1,4 @@
-// The replicas of a peer that is being replaced.
+// The replicas of a peer that is being replaced, and the replacement of replicas that have failed.
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators_range.hpp>
@@ -7,7 +7,10 @@
 #include <cstddef>
 #include <string>
 
+#include "api/node_state.hpp"
+#include "integration/spread/spread.hpp"
 #include "peerq/testkit/cluster.hpp"
+#include "spread/shard_router.hpp"
 
 namespace peerq::test {
 
@@ -31,6 +34,39 @@ struct Replacement {
   testkit::SimCluster cluster{{.peers = 4, .founders = 3, .full_stack = true, .spread = true}};
   std::size_t leader = 0;
   std::size_t replaced = 0;
+};
+
+/// Three peers with one shard, which holds ten messages.
+struct FailingReplicas {
+  FailingReplicas() {
+    for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+    Node& first = cluster.node(cluster.leader().value());
+    send_all(first.create_queue("jobs", spread_over(1)).value(), one_per_group(10));
+    cluster.scheduler().run_for(10s);
+    leader = shard().leader - 1;
+    follower = (leader + 1) % 3;
+  }
+
+  ShardSummary shard() { return cluster.node(leader).cluster_status().value().shards.at(0); }
+  Queue queue_at(std::size_t peer) { return cluster.node(peer).open_queue("jobs").value(); }
+  spread::RunningReplica replica_on(std::size_t peer) {
+    const auto service = detail::Access::state(cluster.node(peer))->service();
+    return dynamic_cast<const spread::ShardRouter&>(*service).replicas().all().at(0);
+  }
+  ReplicaId id_on(std::size_t peer) { return replica_on(peer).name.replica; }
+  void stop(std::size_t peer, errc why = errc::node_failed) {
+    replica_on(peer).node->report_damage(data_shard, Error(why, "by a test"));
+  }
+  void check_whole() {
+    const ShardSummary summary = shard();
+    CHECK(summary.replicas.size() == 3);
+    for (const ReplicaSummary& replica : summary.replicas)
+      CHECK((!replica.is_lost && replica.reachable == true && replica.problem == PeerProblem::none));
+  }
+
+  testkit::SimCluster cluster{{.peers = 3, .founders = 3, .full_stack = true, .spread = true}};
+  std::size_t leader = 0;
+  std::size_t follower = 0;
 };
 
 }  // namespace
@@ -65,6 +101,53 @@ TEST_CASE(
   }
   for (const std::string& line : test.cluster.observer(test.leader).lines(LogLevel::info))
     CHECK_THAT(line, !Catch::Matchers::ContainsSubstring("removing its replica"));
+}
+
+TEST_CASE("a replica whose log cannot be synced is replaced") {
+  FailingReplicas test;
+  const port::ReplicaName failed = test.replica_on(test.follower).name;
+  test.cluster.replica_disk(test.follower, failed)->fail_next_sync();
+  REQUIRE(test.queue_at(test.leader).send("last"));
+  test.cluster.scheduler().run_for(1min);
+  CHECK(test.id_on(test.follower) != failed.replica);
+  test.check_whole();
+  CHECK(drain_bodies(test.queue_at(test.follower)).size() == 11);
+}
+
+TEST_CASE("a peer has at most three failed replicas of a shard replaced") {
+  FailingReplicas test;
+  for (int failures = 1; failures <= 4; ++failures) {
+    CAPTURE(failures);
+    const ReplicaId failed = test.id_on(test.follower);
+    test.stop(test.follower);
+    test.cluster.scheduler().run_for(1min);
+    CHECK((test.id_on(test.follower) != failed) == (failures <= 3));
+  }
+}
+
+TEST_CASE("a replica that can be rebuilt or needs an upgrade is not replaced") {
+  FailingReplicas test;
+  const ReplicaId stopped = test.id_on(test.follower);
+  test.stop(test.follower, GENERATE(errc::corrupt, errc::version_mismatch));
+  test.cluster.scheduler().run_for(1min);
+  CHECK(test.id_on(test.follower) == stopped);
+}
+
+TEST_CASE("failed replicas that a majority needs are kept, and count as down for a drain") {
+  FailingReplicas test;
+  const ReplicaId kept = test.id_on(test.follower);
+  test.stop(test.follower);
+  test.stop((test.follower + 1) % 3);
+  test.cluster.scheduler().run_for(1min);
+  CHECK_FALSE(test.shard().is_moving());
+  CHECK(test.cluster.node(test.leader).drain_peer(test.leader + 1).error() == errc::no_quorum);
+
+  test.cluster.kill(test.follower);
+  REQUIRE(test.cluster.start(test.follower));
+  test.cluster.scheduler().run_for(1min);
+  CHECK(test.id_on(test.follower) == kept);
+  test.check_whole();
+  CHECK(drain_bodies(test.queue_at(test.leader)).size() == 10);
 }
 
 }  // namespace peerq::test

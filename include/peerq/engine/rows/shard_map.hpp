@@ -24,7 +24,7 @@ struct ReplicaPlace {
   ReplicaId id;
   PeerId peer;
   ReplicaStage stage = ReplicaStage::member;
-  /// Its peer has reported that its files are missing or cannot be opened.
+  /// Its peer has reported that its files are missing or cannot be opened, or that it has failed.
   bool is_lost = false;
 
   bool stays() const noexcept { return stage != ReplicaStage::leaving; }
