@@ -57,6 +57,7 @@ if(PEERQ_BUILD_TESTS)
   peerq_example_test("recommender reports a missing file" recommender ".*cannot read no/such/file,.*"
     STATUS 1 ARGUMENTS recommender.peerq no/such/file)
   peerq_example_test("cluster" cluster "30 jobs done, although one of three peers was lost")
+  peerq_example_test("spread" spread "4 shards on 4 peers")
   peerq_example_test("standalone" standalone "16 jobs done, 1 dead-lettered, 0 left")
   peerq_example_test("demo loses nothing" demo "lost 0" RUNS 1 ARGUMENTS --records 10000)
   peerq_example_test("demo refuses wrong arguments" demo ".*Value 5 not in range.*" STATUS 2 RUNS 1
