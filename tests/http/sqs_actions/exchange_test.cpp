@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "http/sqs/actions/actions.hpp"
+#include "http/sqs/actions/errors.hpp"
 #include "http/support/served_node.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/eventually.hpp"
@@ -320,6 +321,15 @@ TEST_CASE("a move task covers all parts of a dead-letter queue (S84)", "[sqs]") 
   shared.call("StartMessageMoveTask", arn);
   REQUIRE(eventually([&] { return task().at("Status") == "COMPLETED"; }));
   CHECK(source.statistics().value().ready == 400);
+}
+
+TEST_CASE("sqs: a limit on pending calls throttles a batch entry, and a full queue does not") {
+  const auto code_of_entry = [](errc code) {
+    const Json entry = peerq::http::sqs::failed_entry("0", peerq::http::sqs::to_message_error(Error(code)));
+    return entry.at("Code").get<std::string>();
+  };
+  CHECK(code_of_entry(errc::limit_exceeded) == "RequestThrottled");
+  CHECK(code_of_entry(errc::queue_full) == "OverLimit");
 }
 
 }  // namespace peerq::test::sqs_actions

@@ -41,4 +41,10 @@ SqsError to_sqs_error(const Error& error) {
   return {sqs_code_of(error.code), error.detail.empty() ? std::string(text_of(error.code)) : error.detail};
 }
 
+SqsError to_message_error(const Error& error) {
+  SqsError refusal = to_sqs_error(error);
+  if (error == errc::limit_exceeded) refusal.code = ErrorCode::request_throttled;
+  return refusal;
+}
+
 }  // namespace peerq::http::sqs

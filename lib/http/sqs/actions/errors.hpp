@@ -14,6 +14,9 @@ using MaybeError = std::optional<SqsError>;
 
 /// Chooses a 5xx error only where repeating the request can help.
 SqsError to_sqs_error(const Error& error);
+/// The same for a send, receive or settlement, or one of its entries. Their limit is on the calls in
+/// progress, so the client is told to back off and try again.
+SqsError to_message_error(const Error& error);
 
 inline SqsError invalid_parameter(std::string message) {
   return {ErrorCode::invalid_parameter_value, std::move(message)};

@@ -29,10 +29,7 @@ bool retry_with_new_handle(const MessageCallPointer& call) {
 
 void fail_message_call(const MessageCallPointer& call, const Error& error) {
   if (error == errc::queue_deleted && retry_with_new_handle(call)) return;
-  SqsError refusal = to_sqs_error(error);
-  // Here the limit is on the calls in progress, so the client should back off and try again.
-  if (error == errc::limit_exceeded) refusal.code = ErrorCode::request_throttled;
-  call->finish(failure(std::move(refusal)));
+  call->finish(failure(to_message_error(error)));
 }
 
 void finish_entries(MessageCall& call, std::vector<SqsResult<nlohmann::json>> results) {

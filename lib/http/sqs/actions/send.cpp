@@ -101,7 +101,7 @@ void add_send_results(const std::vector<Result<Sent>>& sent, bool fifo,
     if (!result) continue;
     const Result<Sent>& one = *next++;
     if (!one) {
-      result = to_sqs_error(one.error());
+      result = to_message_error(one.error());
       continue;
     }
     (*result)["MessageId"] = message_id_text(one->id);

@@ -28,13 +28,13 @@ bool failed_or_retried(const MessageCallPointer& call, const Result<std::vector<
 SqsResult<nlohmann::json> delete_result(const Result<Deleted>& deleted, bool fifo) {
   // In a standard queue, SQS accepts the receipt of an earlier receive and may keep the message.
   if (deleted || (!fifo && deleted.error() == errc::stale_receipt)) return nlohmann::json();
-  return to_sqs_error(deleted.error());
+  return to_message_error(deleted.error());
 }
 
 SqsResult<nlohmann::json> visibility_result(const Result<Extended>& extended, Milliseconds wanted) {
   // The message is visible already, as when an earlier one of its FIFO group has taken it along (S44).
   if (wanted == Milliseconds(0) && extended.error() == errc::lease_expired) return nlohmann::json();
-  if (!extended) return to_sqs_error(extended.error());
+  if (!extended) return to_message_error(extended.error());
   if (extended->granted >= wanted) return nlohmann::json();
   return invalid_parameter(fmt::format(
       "VisibilityTimeout exceeds the total time for which a message can be in flight; it becomes visible in "
