@@ -29,7 +29,8 @@ class StoredShards {
   /// **Errors** corrupt, version_mismatch, data_dir_unsupported.
   static Result<StoredShards> read_catalog(const std::string& directory);
   /// Also chooses among the replicas. For a recovery, it verifies each of them in full.
-  /// **Errors** as above; corrupt: one is damaged or of another cluster.
+  /// **Errors** as above; corrupt: one is damaged or of another cluster; data_dir_unsupported: one cannot be
+  /// read.
   static Result<StoredShards> read(const std::string& directory, bool is_recovery = false);
 
   /// The peer whose directory this is, or was copied.

@@ -191,6 +191,26 @@ TEST_CASE("a recovery refuses a damaged replica, and says how to continue withou
         std::vector<std::string>(has_copy ? 1U : 0U, body));
 }
 
+TEST_CASE("a recovery does not report an unreadable replica as corrupt (S84)", "[backup]") {
+  Clustered cluster(1, 1, "inproc");
+  cluster.open();
+  REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send("intact"));
+  cluster.close(0);
+  const std::string data = cluster.directory_of(0);
+  const std::string file = data + "/shards/4-1/state/data.mdb";
+  const std::string saved = cluster.directory().inside("saved");
+  std::filesystem::rename(file, saved);
+  std::filesystem::create_symlink("data.mdb", file);  // unlike a file mode, a loop also stops the superuser
+
+  const Error refused = recover_from_lost_majority(data, {.allow_missing_shards = true}).error();
+  CHECK(refused == errc::data_dir_unsupported);
+  CHECK_THAT(refused.detail, ContainsSubstring(file) && !ContainsSubstring("out of the data directory"));
+  std::filesystem::rename(saved, file);
+  REQUIRE(recover_from_lost_majority(data));
+  REQUIRE(cluster.open(0));
+  CHECK(drain_bodies(cluster.node(0).open_queue("jobs").value()) == std::vector<std::string>{"intact"});
+}
+
 TEST_CASE("after a recovery from shards of different ages, a dead letter is stored once (S41, S84)",
           "[backup]") {
   Clustered cluster(1, 1, "inproc");
