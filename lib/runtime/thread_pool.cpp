@@ -5,6 +5,7 @@
 #include <deque>
 #include <list>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <system_error>
 #include <thread>
@@ -41,7 +42,7 @@ class ElasticPool final : public ThreadPool {
   void stop() override {
     std::unique_lock lock(mutex_);
     is_stopped_ = true;
-    for (Worker* worker : sleeping_) worker->wake.notify_one();
+    for (Worker* worker : sleeping_) worker->wake->notify_one();
     all_ended_.wait(lock, [this] { return workers_.empty(); });
     const auto dropped = std::tuple(std::exchange(short_tasks_, {}), std::exchange(blocking_tasks_, {}),
                                     std::exchange(timers_, {}));
@@ -61,7 +62,8 @@ class ElasticPool final : public ThreadPool {
 
   struct Worker {
     std::thread thread;
-    std::condition_variable wake;
+    /// Shared, because it is notified without the lock, and the worker may end meanwhile.
+    std::shared_ptr<std::condition_variable> wake = std::make_shared<std::condition_variable>();
     bool is_woken = false;
     /// While it sleeps.
     Clock::time_point wakes_at;
@@ -84,24 +86,27 @@ class ElasticPool final : public ThreadPool {
     };
     const bool has_work = can_run_short() || !blocking_tasks_.empty();
     const bool is_needed = has_work || (!timers_.empty() && std::ranges::none_of(sleeping_, covers_timer));
-    Error error;
-    if (is_needed && searching_ == 0 && !is_stopped_) error = find_searcher();
+    if (!is_needed || searching_ != 0 || is_stopped_) return lock.unlock();
+    ++searching_;
+    if (!sleeping_.empty()) return wake_worker(lock);
+    const Error error = start_worker();
     lock.unlock();
     if (error.code != errc::ok && observer_ != nullptr)
       observer_->log(LogLevel::warning, "the work of spread shards is delayed: " + error.detail);
   }
 
+  /// Unlocks first: on a busy machine the worker preempts this thread, and would block on the mutex.
+  void wake_worker(Lock& lock) {
+    sleeping_.back()->is_woken = true;
+    const auto wake = sleeping_.back()->wake;
+    sleeping_.pop_back();
+    lock.unlock();
+    wake->notify_one();
+  }
+
   /// If no thread can be started, the work waits for a running one or for the next attempt. Only the first
   /// such error is returned.
-  Error find_searcher() {
-    ++searching_;
-    if (!sleeping_.empty()) {
-      Worker& worker = *sleeping_.back();
-      sleeping_.pop_back();
-      worker.is_woken = true;
-      worker.wake.notify_one();
-      return {};
-    }
+  Error start_worker() {
     const auto worker = workers_.emplace(workers_.end());
     try {
       worker->thread = os::start_thread("peerq-shard", [this, worker] { run(worker); });
@@ -163,7 +168,7 @@ class ElasticPool final : public ThreadPool {
     worker.is_woken = false;
     sleeping_.push_back(&worker);
     --searching_;
-    if (worker.wake.wait_until(lock, until, [&] { return worker.is_woken || is_stopped_; }) &&
+    if (worker.wake->wait_until(lock, until, [&] { return worker.is_woken || is_stopped_; }) &&
         worker.is_woken)
       return;
     std::erase(sleeping_, &worker);
