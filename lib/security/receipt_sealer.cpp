@@ -37,7 +37,9 @@ const unsigned char* raw(const char* text) noexcept { return reinterpret_cast<co
 
 /// What a seal is made of.
 std::string sealed_bytes(const port::ReceiptParts& parts) {
-  std::string bytes(1, format_now);
+  std::string bytes;
+  bytes.reserve(raw_size);
+  bytes += format_now;
   engine::RowWriter writer(bytes);
   layout(writer, parts);
   PEERQ_ASSERT(bytes.size() == sealed_size);

@@ -22,11 +22,12 @@ using Deliveries = std::vector<Delivery>;
 Milliseconds longest(Milliseconds time) { return std::min(time, limits::expiry_max); }
 
 /// The shared lease of each FIFO group in one receive.
-using GroupLeases = std::map<std::pair<QueueId, std::string>, std::shared_ptr<GroupLease>>;
+using GroupLeases = std::map<std::pair<QueueId, std::string_view>, std::shared_ptr<GroupLease>>;
 
-std::shared_ptr<GroupLease> lease_of(const QueueHandle& queue, const engine::Grant& grant,
+/// `group_id` must stay valid while `leases` is used.
+std::shared_ptr<GroupLease> lease_of(const QueueHandle& queue, std::string_view group_id,
                                      GroupLeases& leases) {
-  auto& lease = leases[{queue.id, grant.group_id}];
+  auto& lease = leases[{queue.id, group_id}];
   if (lease == nullptr) lease = std::make_shared<GroupLease>();
   return lease;
 }
@@ -50,8 +51,8 @@ Result<Delivery> make_delivery(const HandlePointer& queue, const ReceiveRequest&
   state->seal = request.seal_of(index);
   state->receive_count = grant.receive_count;
   state->first_sent = grant.first_sent;
-  if (queue->fifo && !request.erase) state->group_lease = lease_of(*queue, grant, leases);
   state->group_id = std::move(grant.group_id);
+  if (queue->fifo && !request.erase) state->group_lease = lease_of(*queue, state->group_id, leases);
   state->priority = grant.priority;
   const SteadyTime deadline =
       request.stamped_at + std::chrono::nanoseconds(grant.deadline - request.stamped_lease);
