@@ -1,6 +1,7 @@
 // What shards cost and gain without a throttle: on one node, on three peers, and per peer as a cluster grows.
 
 #include <algorithm>
+#include <initializer_list>
 #include <string>
 #include <thread>
 
@@ -33,14 +34,19 @@ std::vector<Queue> two_fifo_queues(Node& node, std::uint32_t shards) {
 
 /// Too few workers leave the processors idle and too many slow a shard down, so each side gets the number
 /// that suits it.
-double best_fifo_rate(const std::vector<Queue>& queues) {
+double best_rate(const std::vector<Queue>& queues, std::initializer_list<std::size_t> workers_per_handle,
+                 const WorkloadOptions& options) {
   double best = 0;
-  for (const std::size_t workers_per_queue : {4U, 8U, 16U}) {
+  for (const std::size_t workers : workers_per_handle) {
     std::vector<Queue> handles;
-    for (const Queue& queue : queues) handles.insert(handles.end(), workers_per_queue, queue);
-    best = std::max(best, short_run(handles, {.batch = 128, .body_bytes = 100, .groups = 2'000}));
+    for (const Queue& queue : queues) handles.insert(handles.end(), workers, queue);
+    best = std::max(best, short_run(handles, options));
   }
   return best;
+}
+
+double best_fifo_rate(const std::vector<Queue>& queues) {
+  return best_rate(queues, {4, 8, 16}, {.batch = 128, .body_bytes = 100, .groups = 2'000});
 }
 
 struct Cost {
@@ -140,16 +146,19 @@ void run_no_regression(Session& session) {
   std::vector<Queue> shared;
   while (shared.size() < workers)
     shared.push_back(client.open_queue(shared_names[shared.size() % queues]).value());
-  const auto compare = [&](const char* name, const std::vector<Queue>& spread) {
+  const auto compare = [&](const char* name, const std::vector<Queue>& spread,
+                           std::initializer_list<std::size_t> loads) {
     Rounds rounds(Kind::rate);
     while (rounds.count() < session.settings().scaled(3, 5)) {
-      const double rate = short_run(spread, {.batch = 32});
-      rounds.add(rate, short_run(shared, {.batch = 32}));
+      const double rate = best_rate(spread, loads, {.batch = 32});
+      rounds.add(rate, best_rate(shared, loads, {.batch = 32}));
     }
     session.report(scale_case(name, "messages/s", "shared queues", 0.85), rounds);
   };
-  compare("no-regression/6-shards", group.open_everywhere(spread_names, workers));
-  compare("no-regression/6-shards-at-leaders", open_at_leaders(group, spread_names, workers));
+  const auto everywhere = group.open_everywhere(spread_names, workers);
+  compare("no-regression/6-shards", everywhere, {1});
+  compare("no-regression/6-shards-at-leaders", open_at_leaders(group, spread_names, workers), {1});
+  compare("no-regression/6-shards-at-peak", everywhere, {1, 3, 6});
 }
 
 /// Two cores carry nine peers only at the lower rate.
