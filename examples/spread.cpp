@@ -54,6 +54,7 @@ int main() try {
   for (const char* name : {"a", "b", "c"})
     starting.push_back(std::async(std::launch::async, open_peer, name));
   std::vector<peerq::Node> peers;
+  peers.reserve(starting.size());
   for (auto& peer : starting) peers.push_back(peer.get());
   peerq::Node& node = peers.front();
 
