@@ -5,14 +5,12 @@
 #include <chrono>
 #include <future>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
+#include "integration/support/burst_trace.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/recorder.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
@@ -21,63 +19,7 @@
 namespace peerq::test {
 namespace {
 
-/// Records its frames as text, each burst in brackets, and the end as a full stop. The frame "p" pauses
-/// reading, and "x" cancels the connection.
-class BurstTrace final : public port::ConnectionHandler {
- public:
-  void dial(port::Transport& transport, const std::string& address) {
-    const std::lock_guard lock(mutex_);
-    connection_ = transport.dial(address, {}, {std::shared_ptr<void>(), this});
-  }
-  void resume() { connection_->resume_reading(); }
-  bool becomes(std::string_view expected) {
-    return eventually([&] {
-      const std::lock_guard lock(mutex_);
-      return text_ == expected;
-    });
-  }
-
-  void on_open() override {}
-  void on_burst_begin() override { add("["); }
-  void on_frame(SharedBytes frame) override {
-    const std::string_view text = as_text(frame.bytes());
-    add(text);
-    if (text == "p") connection_->pause_reading();
-    if (text == "x") connection_->cancel();
-  }
-  void on_burst_end() override { add("]"); }
-  void on_end(const Error&) override { add("."); }
-
- private:
-  void add(std::string_view text) {
-    const std::lock_guard lock(mutex_);
-    text_ += text;
-  }
-
-  std::mutex mutex_;
-  std::shared_ptr<port::Connection> connection_;
-  std::string text_;
-};
-
-/// A connection from `sender` to `trace`, which outlives the transport.
-struct TracedConnection {
-  TracedConnection() {
-    trace.dial(*transport, host.address());
-    sender = host.accepted(0).connection;
-  }
-  /// Sends the texts as frames, with one call.
-  Result<void> send_all(const std::vector<std::string>& texts) const {
-    std::vector<std::vector<SharedBytes>> frames;
-    frames.reserve(texts.size());
-    for (const std::string& text : texts) frames.push_back({SharedBytes::copy(as_bytes(text))});
-    return sender->send_all(frames);
-  }
-
-  BurstTrace trace;
-  const std::shared_ptr<port::Transport> transport = make_tcp_transport({.first_byte_time = {}});
-  RecordingHost host{*transport, "tcp://127.0.0.1:0"};
-  std::shared_ptr<port::Connection> sender;
-};
+TracedConnection traced_tcp() { return {make_tcp_transport({.first_byte_time = {}}), "tcp://127.0.0.1:0"}; }
 
 /// Holds the next log commit, as a slow disk would.
 struct CommitHolder final : Observer {
@@ -91,7 +33,7 @@ struct CommitHolder final : Observer {
 };
 
 TEST_CASE("tcp threads: frames that are sent together arrive as one burst") {
-  TracedConnection traced;
+  TracedConnection traced = traced_tcp();
   REQUIRE(traced.send_all({"a", "b", "c"}));
   CHECK(traced.trace.becomes("[abc]"));
   CHECK(traced.send_all({}));
@@ -104,7 +46,7 @@ TEST_CASE("tcp threads: frames that are sent together arrive as one burst") {
 }
 
 TEST_CASE("tcp threads: a burst ends when its handler pauses or cancels the connection") {
-  TracedConnection traced;
+  TracedConnection traced = traced_tcp();
   REQUIRE(traced.send_all({"a", "p", "b", "x", "c"}));
   REQUIRE(traced.trace.becomes("[ap]"));
   traced.trace.resume();
