@@ -288,7 +288,7 @@ void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<
   examples(promote, {"peerq cluster promote tls://d.example:7400"});
 
   auto* remove =
-      add_change(cluster, "remove", "Remove a peer permanently", common, wanted,
+      add_change(cluster, "remove", "Remove a peer permanently; stop it afterwards", common, wanted,
                  [&common](QueueService& service, PeerRequest& of) { remove_member(service, of, common); });
   add_peer_option(*remove, wanted);
   add_wait(*remove, wanted);
