@@ -2,7 +2,6 @@
 // when its load falls.
 
 #include <fmt/format.h>
-#include <unistd.h>
 
 #include <exception>
 
@@ -33,9 +32,7 @@ void run_scale_suite(Session& session) {
   std::size_t failures = 0;
   for (const Entry& entry : entries) {
     try {
-      if (!session.begins(entry.name)) continue;
-      ::sync();  // Pending writes of the previous case would delay this one's commits.
-      entry.run(session);
+      if (session.begins(entry.name)) entry.run(session);
     } catch (const std::exception& error) {
       fmt::print(stderr, "bench: {} failed: {}\n", entry.name, error.what());
       ++failures;
