@@ -20,6 +20,8 @@ constexpr auto part_patience = std::chrono::seconds(3);
 constexpr auto watch_time = std::chrono::seconds(20);
 /// A watch is delayed by this for each miss of its part beyond the second, up to the tenth.
 constexpr auto miss_pause = std::chrono::milliseconds(10);
+/// How long a probe's empty answer also serves other receives whose wait ends.
+constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
 
 /// Whether the error concerns only the part, so that the others can still serve the receive.
 bool is_of_part(const Error& error) {
@@ -188,6 +190,7 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
   // part.
   const bool skips_silent = finds_attempt && whole.origin.session == SessionId();
   receive->has_probed = !finds_attempt;
+  receive->ticket_at_probe = last_ticket_;
   std::vector<Source> sources;
   Requests questions;
   for (const QueuePointer& queue : receive->queues) {
@@ -226,6 +229,8 @@ void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Sourc
       continue;
     }
     part.may_have = count != 0;
+    part.probed_at = routes_->timers().now();
+    part.empty_for_ticket = error == errc::ok && count == 0 ? receive->ticket_at_probe : 0;
     if (count == 0) receive->passed.push_back(sources[i].id());
     if (count != 0 && receive->has_probed)
       receive->first.push_back(sources[i]);  // whatever others find meanwhile
@@ -246,9 +251,7 @@ void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
       routes_->timers().at(until, while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
                              const ReceivePointer late = weak.lock();
                              self.update([&](Actions& next) {
-                               if (late == nullptr || !late->timer) return;
-                               self.stop_waiting(*late);
-                               self.advance(late, next);
+                               if (late != nullptr && late->timer) self.end_wait(late, next);
                              });
                            }));
   for (const QueuePointer& queue : receive->queues) {
@@ -256,6 +259,21 @@ void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
     for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number)
       maybe_watch(source, actions);
   }
+}
+
+/// Waits that began together also end together. If each asked every part, that would delay the deliveries.
+void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
+  stop_waiting(*receive);
+  const SteadyTime now = routes_->timers().now();
+  for (const QueuePointer& queue : receive->queues) {
+    for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number) {
+      const Part& part = source.part();
+      const bool was_empty =
+          receive->ticket <= part.empty_for_ticket && now < part.probed_at + probe_reuse_time;
+      if (was_empty && !part.may_have && !part.is_unreachable) receive->passed.push_back(source.id());
+    }
+  }
+  advance(receive, actions);
 }
 
 void PartReceiver::stop_waiting(Receive& receive) {

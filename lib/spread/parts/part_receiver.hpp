@@ -53,6 +53,9 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
     std::size_t tries = 0;
     /// How often in a row it has had nothing, or has failed.
     unsigned misses = 0;
+    /// When its last probe ended. If that found it empty, this holds for the receives up to the ticket.
+    SteadyTime probed_at = {};
+    std::uint64_t empty_for_ticket = 0;
   };
   struct Queue {
     QueueId id;
@@ -88,6 +91,8 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
     std::vector<QueueId> passed = {};
     Error failure = {};
     bool has_probed = false;
+    /// The newest ticket of all receives when its last probe began.
+    std::uint64_t ticket_at_probe = 0;
     /// The receive that a part is working on.
     RequestPointer trying = nullptr;
     /// Set while it waits.
@@ -109,6 +114,7 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
   void probed(const ReceivePointer& receive, const std::vector<Source>& sources, const Requests& ended,
               Actions& actions);
   void wait(const ReceivePointer& receive, Actions& actions);
+  void end_wait(const ReceivePointer& receive, Actions& actions);
   void stop_waiting(Receive& receive);
   void finish(const ReceivePointer& receive, Error error, Actions& actions);
   void maybe_watch(const Source& source, Actions& actions);

@@ -23,6 +23,13 @@ struct TwoParts : VirtualSpreadNode {
     return receive;
   }
 
+  std::shared_ptr<node::ReceiveRequest> start_waiting(Milliseconds wait) const {
+    auto receive = make_receive();
+    receive->wait_until = service().clock().steady() + wait;
+    service().submit(receive);
+    return receive;
+  }
+
   const Queue queue = create_spread("jobs", {.partitions = 2});
 };
 
@@ -41,6 +48,29 @@ TEST_CASE("a revocation ends a receive that waits for several parts") {
   test.simulation.run_for(100ms);
   REQUIRE(receive->finished());
   CHECK(receive->error == errc::permission_denied);
+}
+
+TEST_CASE("waits that end together share one question to each part (S84)") {
+  TwoParts test;
+  const auto first = test.start_waiting(1s);
+  const auto close_behind = test.start_waiting(1100ms);
+  const auto much_later = test.start_waiting(2s);
+  test.simulation.run_for(1050ms);
+  REQUIRE(first->finished());
+  // From now on, a receive that asks this part cannot finish.
+  test.executors.at(1)->set_paused(true);
+  const auto begun_after_question = test.start_waiting(50ms);
+  test.simulation.run_for(1500ms);
+  CHECK(close_behind->finished());
+  CHECK_FALSE(much_later->finished());
+  CHECK_FALSE(begun_after_question->finished());
+  test.executors.at(1)->set_paused(false);
+  test.simulation.run_for(100ms);
+  for (const auto& receive : {first, close_behind, much_later, begun_after_question}) {
+    REQUIRE(receive->finished());
+    CHECK(receive->error == errc::ok);
+    CHECK(receive->reply.grants.empty());
+  }
 }
 
 TEST_CASE("a receive of a session stays with a slow part, while another one moves on (S18)") {
