@@ -26,8 +26,7 @@ Result<ClosedStore> open_closed_store(ClosedStoreOptions options, DiskSpace& spa
   auto found =
       inspect_store(options.directory, {.check = true, .damages_max = 1, .look = std::move(options.look)});
   if (!found) return std::move(found).error();
-  if (found->damages.count() != 0)
-    return Error(errc::corrupt, options.name + ": " + found->damages.first().front().what);
+  if (found->damages.count() != 0) return found->damages.to_error(options.name);
   if (!found->identity) return Error(errc::corrupt, options.name + ": the directory's identity is missing");
   auto log = LmdbLog::open({.folder = DataDirectory(options.directory).log_folder(),
                             .map_size = found->log_bytes + 2 * found->journal_bytes + map_headroom,

@@ -29,8 +29,8 @@ struct ClosedStoreOptions {
 };
 
 /// `space` must outlive the log.
-/// **Errors** corrupt: a file is corrupt or the identity is missing; storage_full; node_failed; those of
-/// `inspect_store`.
+/// **Errors** corrupt: a file is corrupt or the identity is missing; data_dir_unsupported: a file cannot be
+/// read; storage_full; node_failed; those of `inspect_store`.
 Result<ClosedStore> open_closed_store(ClosedStoreOptions options, DiskSpace& space);
 
 }  // namespace peerq::storage

@@ -114,6 +114,7 @@ Result<std::uint64_t> peer_id_of(const std::string& directory) {
   }
   const auto found = storage::inspect_store(directory, {});
   if (!found) return found.error();
+  if (!found->identity && found->damages.has_unreadable()) return found->damages.to_error(directory);
   if (!found->identity || found->identity->identity.peer == PeerId())
     return Error(errc::corrupt, directory + ": the peer id cannot be read; replace this peer");
   return found->identity->identity.peer.value;

@@ -15,7 +15,6 @@
 #include "storage/bootstrap_id.hpp"
 #include "storage/closed_store.hpp"
 #include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
 #include "storage/shards/replica_directories.hpp"
@@ -39,21 +38,11 @@ Result<void> create_empty_replica(const std::string& path, const port::Identity&
   return store ? Result<void>() : store.error();
 }
 
-/// An inspection lists an unreadable file as damage, although its contents may be intact.
-Result<void> check_readable(const std::string& path) {
-  for (const char* file : {"/log/data.mdb", "/log/journal", "/state/data.mdb"}) {
-    if (const auto start = storage::read_short_file(path + file); !start) return start.error();
-  }
-  return {};
-}
-
 /// A recovery never skips a replica by itself: it may be the newest, and only lack permissions.
 Result<storage::InspectedStore> inspect_replica(const std::string& path, bool is_recovery) {
-  if (auto readable = check_readable(path); !readable) return std::move(readable).error();
   auto found = storage::inspect_store(path, {.check = is_recovery, .damages_max = 1});
   if (found && found->damages.count() == 0) return found;
-  Error error =
-      found ? Error(errc::corrupt, path + ": " + found->damages.first().front().what) : found.error();
+  Error error = found ? found->damages.to_error(path) : found.error();
   if (is_recovery && error == errc::corrupt)
     error.detail += ". To recover without this replica, move " + path + " out of the data directory";
   return error;

@@ -132,7 +132,11 @@ class Attempt {
 
   Result<void> add_error(const char* name, const Error& error) {
     if (error == errc::limit_exceeded) return error;  // a fault of this process, not of the file
-    out_.damages.add({name, 0, error.detail});
+    if (error == errc::node_failed || error == errc::data_dir_unsupported) {
+      out_.damages.add_unreadable({name, 0, error.detail});
+    } else {
+      out_.damages.add({name, 0, error.detail});
+    }
     return {};
   }
 

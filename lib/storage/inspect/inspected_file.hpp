@@ -85,6 +85,8 @@ class InspectedFile {
   std::uint64_t pages_damaged() const noexcept { return pages_damaged_; }
 
   void damaged(std::uint64_t page, std::string_view what) const {
+    if (what == page_io_fault)
+      return damages_->add_unreadable({name_, page * meta_.page_size, std::string(what)});
     damages_->add({name_, page * meta_.page_size, std::string(what)});
   }
 

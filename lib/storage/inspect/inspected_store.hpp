@@ -34,9 +34,15 @@ class Damages {
     ++count_;
     if (first_.size() < kept_max_) first_.push_back(std::move(damage));
   }
+  /// For a read that the system refused or failed. The contents may be intact.
+  void add_unreadable(Damage damage) {
+    if (!unreadable_) unreadable_ = damage.what;
+    add(std::move(damage));
+  }
   /// `folder` is put before the path of each finding.
   void add(const Damages& others, const std::string& folder = {}) {
     count_ += others.count_;
+    if (!unreadable_) unreadable_ = others.unreadable_;
     for (const Damage& one : others.first_) {
       if (first_.size() < kept_max_) first_.push_back({folder + one.file, one.offset, one.what});
     }
@@ -44,11 +50,20 @@ class Damages {
   std::uint64_t count() const noexcept { return count_; }
   const std::vector<Damage>& first() const noexcept { return first_; }
   std::size_t kept_max() const noexcept { return kept_max_; }
+  bool has_unreadable() const noexcept { return unreadable_.has_value(); }
+  /// The error for the store called `name`; a finding must have been kept. It is data_dir_unsupported if any
+  /// read failed, because that can cause the other findings, and otherwise corrupt.
+  Error to_error(const std::string& name) const {
+    if (unreadable_) return {errc::data_dir_unsupported, name + ": " + *unreadable_};
+    return {errc::corrupt, name + ": " + first_.front().what};
+  }
 
  private:
   std::size_t kept_max_;
   std::uint64_t count_ = 0;
   std::vector<Damage> first_;
+  /// Describes the first read that failed.
+  std::optional<std::string> unreadable_;
 };
 
 struct InspectedShard {
@@ -101,7 +116,7 @@ struct InspectStoreOptions {
   port::Look look = {};
 };
 
-/// Corruption is reported in the result, not as an error.
+/// Corruption and unreadable data files are reported in the result, not as an error.
 /// **Errors** data_dir_unsupported: neither a data directory nor a backup; data_dir_locked: a running node
 /// changes the files too often for a consistent read; those of `options.look`.
 Result<InspectedStore> inspect_store(const std::string& directory, InspectStoreOptions options);

@@ -7,6 +7,14 @@
 
 namespace peerq::storage {
 
+namespace {
+
+const char* fault_of_failed_read(const Error& error) {
+  return error == errc::corrupt ? "cannot be read" : page_io_fault;
+}
+
+}  // namespace
+
 TableReader::TableReader(const PageFile& file, const PageMeta& meta, const PageTree& tree,
                          DamagedPage damaged)
     : file_(&file), meta_(meta), tree_(tree), damaged_(std::move(damaged)), levels_(tree.depth) {}
@@ -25,7 +33,7 @@ bool TableReader::descend(std::uint64_t number, std::optional<Bytes> low, std::o
   next.high = high;
   const auto got = file_->read(number * meta_.page_size, next.bytes);
   bytes_read_ += meta_.page_size;
-  const char* fault = got ? fault_of(next, number) : "cannot be read";
+  const char* fault = got ? fault_of(next, number) : fault_of_failed_read(got.error());
   if (fault == nullptr) return true;
   damaged_(number, fault);
   rows_.reset();
@@ -92,15 +100,16 @@ bool TableReader::read_large(const PageView& page, std::size_t at) {
     return false;
   };
   large_.resize(std::min(size, meta_.page_size));
-  if (!file_->read(offset, large_)) return report("cannot be read");
+  if (const auto got = file_->read(offset, large_); !got) return report(fault_of_failed_read(got.error()));
   if (!PageView(large_.data(), meta_.page_size)
            .starts_overflow(number, page.large_count(at), meta_.last_page))
     return report("has the header of a different page");
   if (size > meta_.page_size) {
     if (offset + size > file_->size()) return report("cannot be read");
     large_.resize(size);
-    if (!file_->read(offset + meta_.page_size, std::span(large_).subspan(meta_.page_size)))
-      return report("cannot be read");
+    if (const auto got = file_->read(offset + meta_.page_size, std::span(large_).subspan(meta_.page_size));
+        !got)
+      return report(fault_of_failed_read(got.error()));
   }
   bytes_read_ += size;
   return true;

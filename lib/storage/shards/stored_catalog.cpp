@@ -152,8 +152,7 @@ class CatalogReader {
 Result<StoredCatalog> read_stored_catalog(const std::string& directory, port::EntryDecoder& decoder) {
   const auto found = inspect_store(directory, {.damages_max = 1});
   if (!found) return found.error();
-  if (found->damages.count() != 0)
-    return Error(errc::corrupt, directory + ": " + found->damages.first().front().what);
+  if (found->damages.count() != 0) return found->damages.to_error(directory);
   if (!found->identity) return Error(errc::corrupt, directory + ": the directory's identity is missing");
   StoredCatalog out{found->identity->identity};
   if (!found->identity->journal) return out;  // a format from before spread shards

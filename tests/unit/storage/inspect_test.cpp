@@ -2,8 +2,10 @@
 // tests/integration/faults/bit_flips.cpp.
 
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
 
+#include "storage/closed_store.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/inspect/inspected_store.hpp"
@@ -31,6 +33,25 @@ TEST_CASE("a log that has lost the directory's identity is found damaged") {
   REQUIRE(found->damages.count() == 1);
   CHECK(found->damages.first()[0].what == "the directory's identity is missing");
   CHECK(StoreDriver(directory).open().error() == errc::corrupt);
+}
+
+TEST_CASE("a closed store is corrupt if a file is missing, but not if it is unreadable") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch / "data";
+  REQUIRE(StoreDriver(directory).open());
+  const std::string name = GENERATE(as<std::string>(), "/log/data.mdb", "/log/journal", "/state/data.mdb");
+  const std::filesystem::path file = directory + name;
+  CAPTURE(name);
+  storage::SystemFileSystem files;
+  storage::DiskSpace space{{}, files};
+  const auto refusal = [&]() -> Error {
+    return storage::open_closed_store({.directory = directory, .name = directory}, space).error();
+  };
+  REQUIRE(std::filesystem::remove(file));
+  CHECK(refusal() == errc::corrupt);
+  std::filesystem::create_symlink(file.filename(), file);  // a loop also stops the superuser
+  CHECK(refusal() == errc::data_dir_unsupported);
+  CHECK(storage::inspect_store(directory, {}).value().damages.count() == 1);
 }
 
 }  // namespace peerq::test
