@@ -23,8 +23,10 @@ Result<std::optional<DirectoryIdentity>> empty_journal(LmdbLog& log, DiskSpace& 
 }  // namespace
 
 Result<ClosedStore> open_closed_store(ClosedStoreOptions options, DiskSpace& space) {
-  auto found =
-      inspect_store(options.directory, {.check = true, .damages_max = 1, .look = std::move(options.look)});
+  auto found = options.verified
+                   ? Result<InspectedStore>(std::move(*options.verified))
+                   : inspect_store(options.directory,
+                                   {.check = true, .damages_max = 1, .look = std::move(options.look)});
   if (!found) return std::move(found).error();
   if (found->damages.count() != 0) return found->damages.to_error(options.name);
   if (!found->identity) return Error(errc::corrupt, options.name + ": the directory's identity is missing");

@@ -3,6 +3,7 @@
 // log for writing.
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "storage/disk/disk_space.hpp"
@@ -26,6 +27,8 @@ struct ClosedStoreOptions {
   port::Look look = {};
   /// Kept alive until the log is closed; used for the directory lock.
   std::shared_ptr<void> keep_alive = {};
+  /// The result of a full inspection, if the files have not changed since. It is then not repeated.
+  std::optional<InspectedStore> verified = {};
 };
 
 /// `space` must outlive the log.

@@ -48,7 +48,7 @@ Result<storage::InspectedStore> inspect_replica(const std::string& path, bool is
   return error;
 }
 
-/// Verifies the replica, and gives it its new identity and epoch in one commit. Returns its size.
+/// Verifies the replica if needed, and gives it its new identity and epoch in one commit. Returns its size.
 Result<std::uint64_t> renew_replica(storage::ClosedStoreOptions options, const port::Identity& identity,
                                     const port::Server& self) {
   storage::SystemFileSystem file_system;
@@ -122,6 +122,7 @@ Result<void> StoredShards::choose_replica(Shard& shard, const std::vector<port::
     best = rank;
     shard.replica = name.replica;
     shard.is_complete = std::get<0>(rank);
+    if (is_recovery) shard.verified = *found;
   }
   return {};
 }
@@ -164,9 +165,11 @@ Result<std::optional<engine::ChangeShards>> StoredShards::gather(ClusterId clust
     if (auto made = shard.replica ? Result<void>() : create_empty_replica(path_of(name), identity, self);
         !made)
       return std::move(made).error();
-    const auto bytes =
-        renew_replica({.directory = path_of(former), .name = storage::replica_path(former), .look = report},
-                      identity, self);
+    const auto bytes = renew_replica({.directory = path_of(former),
+                                      .name = storage::replica_path(former),
+                                      .look = report,
+                                      .verified = std::exchange(shard.verified, std::nullopt)},
+                                     identity, self);
     if (!bytes) return bytes.error();
     verified += *bytes;
     if (auto renamed = storage::rename_replica(directory_, former, name); !renamed)

@@ -9,6 +9,7 @@
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/rows/shard_map.hpp"
 #include "peerq/port/replica_stores.hpp"
+#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::detail {
 
@@ -23,6 +24,8 @@ class StoredShards {
     std::optional<ReplicaId> replica = {};
     /// That replica has data, and is neither joining the shard nor removed from it.
     bool is_complete = false;
+    /// Set if that replica has been verified in full, until `gather` changes it.
+    std::optional<storage::InspectedStore> verified = {};
   };
 
   /// Reads the catalog alone, so no shard has a replica yet. It works for a backup too.
