@@ -96,7 +96,6 @@ void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
 
 void ReplicaKeeper::poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
                                  node::LocalNode& replica) {
-  if (dependencies_.network != nullptr) poll_after(keeper_retry_pause);  // nothing else signals a failure
   if (replica.board()->get(data_shard)->role.is_beyond_repair) {
     if (!own.is_lost && admit_replacement({place.id, own.id}))
       report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own.id});
@@ -169,6 +168,7 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
   replica.node = std::move(*made);
   replica.node->set_front(front_);
   if (replica.network != nullptr) replica.node->set_forwarder(route);
+  watch_for_failure(*replica.node->board());
   route->set_replica(replica.node);
   auto recovered = replica.node->recover();
   if (recovered) return replicas_->add(replica), Error();
@@ -176,6 +176,17 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
   executor->stop();
   replica.node->shut();
   return std::move(recovered).error();
+}
+
+/// The poll is delayed, so that a process that exits after a failed write keeps its replica.
+/// **Thread** the helper lane, before the replica starts.
+void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
+  board.observe([weak = weak_from_this(), &board] {
+    if (!board.get(data_shard)->role.is_beyond_repair) return;
+    if (const auto keeper = weak.lock()) {
+      keeper->timers_.after(keeper_retry_pause, while_alive(*keeper, &ReplicaKeeper::poll));
+    }
+  });
 }
 
 void ReplicaKeeper::started(port::ReplicaName name, const Error& error) {

@@ -45,6 +45,7 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
   void start(const engine::ShardPlace& place, port::ReplicaName name);
   Error run(port::ReplicaName name, std::shared_ptr<port::Store> store,
             const std::shared_ptr<ShardRoute>& route);
+  void watch_for_failure(node::StatusBoard& board);
   void started(port::ReplicaName name, const Error& error);
   void stop_replica(const RunningReplica& replica);
   void await_stopped(const RunningReplica& replica);
