@@ -119,14 +119,17 @@ Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& 
   for (const engine::ShardPlace& shard : map->shards) {
     const engine::ReplicaPlace* const own = shard.on(change.peer);
     if (own == nullptr || own->is_lost || own->stage == engine::ReplicaStage::joining) continue;
-    const engine::VoterCount voters = engine::count_voters(shard, remains);
+    const auto can_vote = [&](PeerId peer) {
+      return remains(peer) && !catalog_.services.board.is_replica_stopped(shard.on(peer)->id);
+    };
+    const engine::VoterCount voters = engine::count_voters(shard, can_vote);
     if (voters.has_majority()) continue;
     return {errc::no_quorum,
             "while peer " + std::to_string(change.peer.value) + " is stopped, shard " +
                 std::to_string(shard.id.value) + " would have " + std::to_string(voters.available) +
                 " of its " + std::to_string(voters.total) +
                 " replicas, which is not a majority; first restart the unreachable peers, end other "
-                "drains, wait for replicas to move, or add a peer"};
+                "drains, wait for replicas to move or be rebuilt, or add a peer"};
   }
   return {};
 }

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -181,9 +182,21 @@ class StatusBoard {
     return statuses_;
   }
 
+  /// On the root's leader: the stopped replicas of spread shards on all peers, as of the planner's last
+  /// round.
+  void set_stopped_replicas(std::set<ReplicaId> replicas) {
+    const std::lock_guard lock(mutex_);
+    stopped_replicas_ = std::move(replicas);
+  }
+  bool is_replica_stopped(ReplicaId replica) const {
+    const std::lock_guard lock(mutex_);
+    return stopped_replicas_.contains(replica);
+  }
+
  private:
   mutable std::mutex mutex_;
   Statuses statuses_;
+  std::set<ReplicaId> stopped_replicas_;
   std::function<void()> observer_;
   std::atomic<std::uint64_t> version_{1};
 };

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -43,6 +44,20 @@ bool reaches_majority(const port::ShardView& shard) {
          std::ranges::count_if(shard.replicas, &port::ReplicaView::votes);
 }
 
+/// The replicas that answer their leader but take no part in Raft, as during a rebuild.
+std::set<ReplicaId> stopped_replicas_in(const std::vector<port::ShardView>& shards) {
+  std::set<ReplicaId> stopped;
+  for (const port::ShardView& shard : shards) {
+    for (const port::ReplicaView& replica : shard.replicas) {
+      if (replica.problem == port::PeerProblem::shard_stopped ||
+          replica.problem == port::PeerProblem::old_copy ||
+          replica.problem == port::PeerProblem::version_too_old)
+        stopped.insert(replica.place.id);
+    }
+  }
+  return stopped;
+}
+
 }  // namespace
 
 /// A single node has nothing to plan but the retirement of shards.
@@ -76,6 +91,7 @@ void Balancer::begin_round() {
 void Balancer::decide(const port::Answer& status) {
   const auto catalog = routes_->catalog();
   const engine::ShardMap& map = *catalog->shards;
+  core_->board()->set_stopped_replicas(stopped_replicas_in(status.shards->shards));
   track_full_disks(status);
   const auto peers = planned_peers(*status.cluster, *catalog);
   const auto reports = planned_shards(status.shards->shards);
@@ -183,6 +199,7 @@ void Balancer::forget() {
   reached_at_.clear();
   full_since_.clear();
   history_.clear();
+  core_->board()->set_stopped_replicas({});
 }
 
 void Balancer::end_round() {

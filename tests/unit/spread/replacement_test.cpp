@@ -150,4 +150,22 @@ TEST_CASE("failed replicas that a majority needs are kept, and count as down for
   CHECK(drain_bodies(test.queue_at(test.leader)).size() == 10);
 }
 
+TEST_CASE("a replica counts as down for a drain until it is rebuilt") {
+  FailingReplicas test;
+  Node& admin = test.cluster.node(test.leader);
+  const std::size_t healthy = (test.follower + 1) % 3;
+  test.cluster.set_links({.damages = 1});  // no snapshot arrives intact
+  test.stop(test.follower, errc::corrupt);
+  test.cluster.scheduler().run_for(20s);
+  REQUIRE(test.cluster.observer(test.follower).times(NodeEvent::shard_rebuilt) == 0);
+  const Error refused = admin.drain_peer(healthy + 1).error();
+  CHECK(refused == errc::no_quorum);
+  CHECK_THAT(refused.detail, Catch::Matchers::ContainsSubstring("1 of its 3 replicas"));
+
+  test.cluster.set_links({});
+  test.cluster.scheduler().run_for(1min);
+  test.check_whole();
+  CHECK(admin.drain_peer(healthy + 1));
+}
+
 }  // namespace peerq::test
