@@ -168,4 +168,33 @@ TEST_CASE("a replica counts as down for a drain until it is rebuilt") {
   CHECK(admin.drain_peer(healthy + 1));
 }
 
+TEST_CASE("a replica whose rebuild fails is replaced") {
+  FailingReplicas test;
+  auto& scheduler = test.cluster.scheduler();
+  const port::ReplicaName failed = test.replica_on(test.follower).name;
+  const auto disk = [&] { return test.cluster.replica_disk(test.follower, failed); };
+  const auto generation = [&] { return disk()->log().state(data_shard).value().snapshot.generation; };
+  const auto before = generation();
+  // Corrupts the received snapshot during the sync of the log record that names it.
+  bool is_damaged = false;
+  const auto damage_snapshot = [&] {
+    if (!is_damaged && disk() != nullptr && generation() != before)
+      is_damaged = disk()->damage_tables(data_shard).has_value();
+  };
+  disk()->set_log_sync({50ms, 50ms});
+  for (auto delay = 0ms; delay < 30s; delay += 20ms) scheduler.at(scheduler.now() + delay, damage_snapshot);
+  test.stop(test.follower, errc::corrupt);
+  scheduler.run_for(90s);
+
+  REQUIRE(is_damaged);
+  const auto errors = test.cluster.observer(test.follower).lines(LogLevel::error);
+  const auto is_failure = [](const std::string& line) {
+    return line.find("the rebuild failed") != std::string::npos;
+  };
+  CHECK(std::ranges::count_if(errors, is_failure) == 1);
+  CHECK(test.id_on(test.follower) != failed.replica);
+  test.check_whole();
+  CHECK(drain_bodies(test.queue_at(test.follower)).size() == 10);
+}
+
 }  // namespace peerq::test
