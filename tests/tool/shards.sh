@@ -93,6 +93,8 @@ three_peers_with_shards() {
 
 moves() {
   three_peers_with_shards
+  address="shm://$work/[abc]"
+  soon 0 "^4  *$address .* $address, $address, $address\$" at a cluster status
   expect 2 '--holds-shards requires --learner' at a cluster add "shm://$work/d" --holds-shards
   expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards
   join d

@@ -28,15 +28,24 @@ std::string replica_health(const ReplicaSummary& replica) {
   return replica.is_lost ? "lost" : health_text(replica.reachable, replica.problem);
 }
 
+/// The peer's address, or its id if that does not identify it: on a single node, after its removal, or while
+/// it is being replaced at the same address.
+std::string peer_label(const ClusterStatus& status, std::uint64_t id) {
+  const auto peer = std::ranges::find(status.peers, id, &PeerStatus::id);
+  const bool is_unique = peer != status.peers.end() &&
+                         std::ranges::count(status.peers, peer->address, &PeerStatus::address) == 1;
+  return is_unique ? peer->address : std::to_string(id);
+}
+
 /// The replica's peer, and in parentheses whatever is unusual.
-std::string replica_text(const ReplicaSummary& replica) {
+std::string replica_text(const ClusterStatus& status, const ReplicaSummary& replica) {
   std::vector<std::string> notes;
   if (replica.stage != ReplicaStage::member) notes.emplace_back(replica_stage_text(replica.stage));
   if (std::string health = replica_health(replica); health != "ok" && health != "unknown")
     notes.push_back(std::move(health));
   if (replica.lag_bytes.value_or(0) != 0) notes.push_back(rounded_size(*replica.lag_bytes) + " behind");
-  if (notes.empty()) return std::to_string(replica.peer);
-  return fmt::format("{} ({})", replica.peer, fmt::join(notes, ", "));
+  if (notes.empty()) return peer_label(status, replica.peer);
+  return fmt::format("{} ({})", peer_label(status, replica.peer), fmt::join(notes, ", "));
 }
 
 /// Empty if the shard is not moving.
@@ -60,13 +69,14 @@ std::string move_text(const ShardSummary& shard) {
   return fmt::format("moving from {} to {}{}", peers(from), peers(to), left);
 }
 
-Json shard_text_row(const ShardSummary& shard) {
+Json shard_text_row(const ClusterStatus& status, const ShardSummary& shard) {
   std::vector<std::string> replicas(shard.replicas.size());
-  std::ranges::transform(shard.replicas, replicas.begin(), replica_text);
+  std::ranges::transform(shard.replicas, replicas.begin(),
+                         [&status](const ReplicaSummary& replica) { return replica_text(status, replica); });
   const auto if_led = [&shard](const Json& value) { return shard.leader != 0 ? value : Json("-"); };
   const char* const activity = shard.is_idle ? "idle" : "active";
   return {{"shard", shard.id},
-          {"leader", if_led(shard.leader)},
+          {"leader", if_led(peer_label(status, shard.leader))},
           {"state", shard.leader != 0 ? activity : "no leader"},
           {"queues", shard.queues},
           {"size", if_led(rounded_size(shard.bytes))},
@@ -143,7 +153,8 @@ Json shards_json(const ClusterStatus& status) {
 void print_shards(const Common& common, const ClusterStatus& status) {
   if (common.json || status.shards.empty()) return;
   std::vector<Json> rows(status.shards.size());
-  std::ranges::transform(status.shards, rows.begin(), shard_text_row);
+  std::ranges::transform(status.shards, rows.begin(),
+                         [&status](const ShardSummary& shard) { return shard_text_row(status, shard); });
   say(common, "");
   print(common, rows);
   say(common, "");
