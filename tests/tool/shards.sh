@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tests the commands for spread queues and their shards. Usage: shards.sh PEERQ STEP
 # steps: placement settings single_node inspection moves leaderless shard_backup shard_export fifo_export
-# steps: part_limits append_to_parts
+# steps: part_limits append_to_parts scale_out
 . "$(dirname "$0")/common.sh"
 
 placement() {
@@ -104,6 +104,19 @@ moves() {
   soon 0 '"move":"moving from peer [0-9]* to peer [0-9][^]]*"state":"joining"' at a --json cluster status
   expect 0 'drain' at a cluster drain "shm://$work/b" --wait 60s
   expect 0 '/b","role":"voter","state":"drained",.*"leaders":0,' at a --json cluster status
+  for name in a b c d; do stop_peer KILL $name; done
+}
+
+# The new peer's share is three of the twelve replicas, which takes two rounds of moves.
+scale_out() {
+  three_peers_with_shards
+  join d
+  expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards --wait 60s
+  [ ! -s errors ] || fail "a finished change has a warning: $(cat errors)"
+  at a cluster status >placed || true
+  expect 0 '/d  *learner .* 3  *[0-3]$' cat placed
+  soon 0 'has joined, but replicas may still move' \
+    at a cluster add "shm://$work/d" --learner --holds-shards --wait 1ms
   for name in a b c d; do stop_peer KILL $name; done
 }
 

@@ -26,6 +26,8 @@ struct PeerRequest {
   std::int64_t wait_ms = 0;
   bool learner = false;
   bool holds_shards = false;
+  /// The change adds a peer to which replicas may move.
+  bool rebalances = false;
   bool ends_drain = false;
   bool allow_missing_shards = false;
   /// The peers to be removed, promoted and drained, as they were before the change.
@@ -208,6 +210,29 @@ class StatusWatch {
   std::optional<Connected> server_;
 };
 
+/// The leader plans a few moves each second, and only to full members. The status does not show whether more
+/// will follow, so this waits for several rounds without a move. It never fails, because the peer has joined.
+void wait_for_rebalancing(const Common& common, StatusWatch& watch,
+                          std::chrono::steady_clock::time_point until) {
+  using std::chrono::steady_clock;
+  constexpr auto quiet_time = std::chrono::seconds(3);
+  auto quiet_at = steady_clock::now() + quiet_time;
+  std::string text;
+  while (steady_clock::now() < until) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    const auto status = watch.status();
+    text = status ? fmt::format("{}", fmt::join(shard_moves(*status), "; ")) : std::string();
+    if (!text.empty()) quiet_at = steady_clock::now() + quiet_time;
+    if (steady_clock::now() >= quiet_at) {
+      if (status && status->has_quorum) return;
+      break;
+    }
+    show_progress(text.empty() ? "checking for replicas to move" : text.c_str());
+  }
+  if (text.empty()) text = "replicas may still move to it";
+  warn(common, "the peer has joined, but " + text + "; see peerq cluster status");
+}
+
 void wait_until_done(const Common& common, const PeerRequest& wanted) {
   StatusWatch watch(common);
   using std::chrono::steady_clock;
@@ -215,7 +240,10 @@ void wait_until_done(const Common& common, const PeerRequest& wanted) {
   while (wanted.wait_ms > 0) {
     // There may be no answer during an election.
     const auto status = watch.status();
-    if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) break;
+    if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) {
+      if (wanted.rebalances && status && !status->shards.empty()) wait_for_rebalancing(common, watch, until);
+      break;
+    }
     if (!status && status.error().code == errc::peer_rejected) throw Failure{status.error()};
     std::string text = "no answer";
     if (status) text = text_of_changes(*status);
@@ -265,7 +293,8 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
 void add_members(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerRequest>& wanted) {
   auto* add = add_change(
       cluster, "add", "Add a peer. Start it before or afterwards, with --peer naming existing members",
-      common, wanted, [](QueueService& service, const PeerRequest& of) {
+      common, wanted, [](QueueService& service, PeerRequest& of) {
+        of.rebalances = !of.learner || of.holds_shards;
         need(service.add_peer(of.address, {.votes = !of.learner, .holds_shards = of.holds_shards}));
       });
   add->add_option("address", wanted->address, "The new peer's address")->required();
