@@ -111,6 +111,7 @@ moves() {
 scale_out() {
   three_peers_with_shards
   join d
+  soon 0 ' info .*a new peer is waiting to join' cat a.log
   expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards --wait 60s
   [ ! -s errors ] || fail "a finished change has a warning: $(cat errors)"
   at a cluster status >placed || true

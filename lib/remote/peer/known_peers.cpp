@@ -60,6 +60,11 @@ bool KnownPeers::has(PeerId peer) const {
   return look_up(peer) != nullptr;
 }
 
+bool KnownPeers::was_removed(PeerId peer) const {
+  const std::lock_guard lock(mutex_);
+  return removed_.contains(peer);
+}
+
 void KnownPeers::set_login_result(PeerId peer, LoginResult result) {
   const std::lock_guard lock(mutex_);
   if (result == LoginResult::none) {

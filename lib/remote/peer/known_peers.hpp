@@ -32,6 +32,8 @@ class KnownPeers {
   std::vector<port::Server> all() const;
   std::optional<port::Server> find(PeerId peer) const;
   bool has(PeerId peer) const;
+  /// Whether `set_committed` has dropped the peer.
+  bool was_removed(PeerId peer) const;
 
   /// The result of this peer's login at another one; none while there is no connection.
   enum class LoginResult : std::uint8_t { none, accepted, rejected };

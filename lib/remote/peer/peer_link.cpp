@@ -20,6 +20,8 @@ constexpr milliseconds redial_max{1'000};
 /// A peer that is rejected repeatedly may have been removed, and slows down to keep logs short.
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
+/// The other peer may learn of the cluster or of a new member a moment late. These attempts take 1 to 2 s.
+constexpr unsigned unlogged_refusals_max = 7;
 /// A connection that lasted this long resets the count of failures.
 constexpr milliseconds stable_link_time{1'000};
 constexpr milliseconds ping_interval{500};
@@ -222,6 +224,7 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime) 
 void PeerLink::on_end(std::uint64_t id, const Error& why) {
   std::shared_ptr<port::Connection> connection;
   bool is_new = false;
+  bool is_removal = false;
   {
     const std::lock_guard lock(mutex_);
     if (id != link_id_ || stage_ == Stage::closed) return;
@@ -230,6 +233,9 @@ void PeerLink::on_end(std::uint64_t id, const Error& why) {
     failures_ = was_stable ? 0 : failures_ + 1;
     const unsigned doublings = std::min(failures_ == 0 ? 0 : failures_ - 1, 6U);
     const bool is_refusal = why.code == errc::peer_rejected;
+    // After the login, a peer is refused only because it has been removed.
+    is_removal = is_refusal && stage_ == Stage::ready;
+    const bool is_early = is_refusal && why.detail.empty() && failures_ <= unlogged_refusals_max;
     const bool is_unwanted = is_refusal && failures_ > refused_failures_max;
     const std::chrono::nanoseconds pause =
         is_unwanted ? refused_redial_max : std::min(redial_min * (1U << doublings), redial_max);
@@ -242,12 +248,12 @@ void PeerLink::on_end(std::uint64_t id, const Error& why) {
     config_.authenticator->known().set_login_result(
         to_.id, is_refusal ? KnownPeers::LoginResult::rejected : KnownPeers::LoginResult::none);
     const errc kind = is_unreachable(why.code) ? errc::unreachable : why.code;
-    is_new = std::exchange(logged_error_, kind) != kind;
+    is_new = !is_early && std::exchange(logged_error_, kind) != kind;
     alarm_(dial_at_);
   }
   if (connection != nullptr) connection->cancel();
   if (!is_new) return;
-  log(LogLevel::warning,
+  log(is_removal ? LogLevel::info : LogLevel::warning,
       fmt::format("no connection: {}{}{}", name_of(why.code), why.detail.empty() ? "" : ": ", why.detail));
 }
 

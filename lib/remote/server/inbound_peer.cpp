@@ -16,6 +16,11 @@ constexpr auto admission_max = std::chrono::milliseconds(1'500);
 /// Well below any heartbeat interval that is of use on a network.
 constexpr auto partial_report_interval = std::chrono::milliseconds(10);
 
+Error removed_peer_error(PeerId peer) {
+  return {errc::peer_rejected,
+          "peer " + std::to_string(peer.value) + " is no longer a member of this cluster"};
+}
+
 }  // namespace
 
 bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
@@ -41,7 +46,8 @@ void InboundPeer::reject_other_cluster(ClusterId wanted) {
   if (!config().bootstrap->is_alone()) {
     return channel_->refuse({errc::peer_rejected,
                              "this peer has not joined a cluster yet, which is normal during bootstrap; if "
-                             "it persists, check that all members have the same list of peers"});
+                             "it persists, check that all members have the same list of peers"},
+                            RefusalKind::transient);
   }
   if (wanted != joining_cluster()) config().bootstrap->note_contacted();
   channel_->connection().close();
@@ -52,6 +58,16 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   const PeerAuthenticator* const authenticator = is_provisional() ? provisional_ : members;
   if (authenticator == nullptr)
     return channel_->refuse({errc::peer_rejected, "this server does not accept connections from peers"});
+  if (!authenticator->known().has(login.peer)) {
+    if (authenticator->rules().cluster == joining_cluster()) {
+      return channel_->refuse(
+          {errc::peer_rejected,
+           "a new peer is waiting to join, but its address has not been added to the cluster"},
+          RefusalKind::transient);
+    }
+    if (authenticator->known().was_removed(login.peer))
+      return channel_->refuse(removed_peer_error(login.peer), RefusalKind::transient);
+  }
   port::Connection& connection = channel_->connection();
   const auto peer = authenticator->identify(handshake, connection.peer(), login);
   if (!peer) return channel_->refuse(peer.error());
@@ -68,8 +84,7 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
 
 bool InboundPeer::check_membership() {
   if (config().peers->known().has(id_)) return true;
-  channel_->refuse(
-      {errc::peer_rejected, "peer " + std::to_string(id_.value) + " is no longer a member of this cluster"});
+  channel_->refuse(removed_peer_error(id_), RefusalKind::transient);
   return false;
 }
 

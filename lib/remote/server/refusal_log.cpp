@@ -13,6 +13,10 @@ namespace {
 constexpr std::uint32_t lines_max = 20;
 constexpr auto lines_interval = std::chrono::seconds(10);
 constexpr std::size_t text_max = 200;
+constexpr auto streak_warning_after = std::chrono::seconds(60);
+/// Longer than any pause between the dials of a rejected peer.
+constexpr auto streak_gap_max = std::chrono::seconds(30);
+constexpr std::size_t streaks_max = 64;
 
 /// Returns one line of printable ASCII that cannot end a quotation.
 std::string escaped(std::string_view text) {
@@ -26,13 +30,28 @@ std::string escaped(std::string_view text) {
 
 }  // namespace
 
-void RefusalLog::record(std::string_view address, std::string_view user, const Error& why) {
-  if (!may_write()) return;
+void RefusalLog::record(std::string_view address, std::string_view user, const Error& why, RefusalKind kind) {
+  std::optional<LogLevel> level = LogLevel::warning;
+  if (kind == RefusalKind::transient) level = note_transient(why.detail);
+  if (!level || !may_write()) return;
   std::string line = address.empty() ? "a client" : "client " + escaped(address);
   if (!user.empty()) line += fmt::format(", user \"{}\"", escaped(user));
   line += fmt::format(": {}", name_of(why.code));
   if (!why.detail.empty()) line += ": " + escaped(why.detail);
-  service_->observer().log(LogLevel::warning, line);
+  service_->observer().log(*level, line);
+}
+
+/// Returns the level at which to log the refusal, or nothing for an early repeat.
+std::optional<LogLevel> RefusalLog::note_transient(const std::string& detail) {
+  const SteadyTime now = service_->clock().steady();
+  const std::lock_guard lock(mutex_);
+  std::erase_if(streaks_, [now](const auto& one) { return one.second.last + streak_gap_max < now; });
+  if (streaks_.size() == streaks_max && !streaks_.contains(detail)) return LogLevel::warning;
+  const auto [streak, is_new] = streaks_.try_emplace(detail, Streak{now, now});
+  if (is_new) return LogLevel::info;
+  streak->second.last = now;
+  if (now < streak->second.first + streak_warning_after) return std::nullopt;
+  return LogLevel::warning;
 }
 
 bool RefusalLog::may_write() {

@@ -3,13 +3,20 @@
 // in are told only an error code.
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "node/service.hpp"
 
 namespace peerq::remote {
+
+/// A `transient` refusal is a normal part of bootstrap, a join or a removal. It is logged once as
+/// information, and as a warning only if it persists.
+enum class RefusalKind : std::uint8_t { fault, transient };
 
 /// Anyone who can reach the server can cause log lines. They are therefore rate-limited, the rest is counted,
 /// and text from a client is escaped and truncated.
@@ -19,11 +26,17 @@ class RefusalLog {
   explicit RefusalLog(std::shared_ptr<node::Service> service) noexcept : service_(std::move(service)) {}
 
   /// `address` and `user`, the name that the client has claimed, are empty if unknown.
-  void record(std::string_view address, std::string_view user, const Error& why);
+  void record(std::string_view address, std::string_view user, const Error& why, RefusalKind kind);
   /// To be called periodically. When an interval is over, logs how many lines were suppressed in it.
   void poll();
 
  private:
+  struct Streak {
+    SteadyTime first;
+    SteadyTime last;
+  };
+
+  std::optional<LogLevel> note_transient(const std::string& detail);
   bool may_write();
 
   const std::shared_ptr<node::Service> service_;
@@ -32,6 +45,8 @@ class RefusalLog {
   SteadyTime interval_start_;
   std::uint32_t written_ = 0;
   std::uint64_t suppressed_ = 0;
+  /// The recent transient refusals, by their detail.
+  std::map<std::string, Streak> streaks_;
 };
 
 }  // namespace peerq::remote

@@ -7,10 +7,10 @@ void ServerChannel::set_user(const std::string& user) {
   user_ = user;
 }
 
-void ServerChannel::refuse(Error error) {
+void ServerChannel::refuse(Error error, RefusalKind kind) {
   const Stage before = stage_.exchange(Stage::ended);
   if (before == Stage::ended) return;
-  log(before, error);
+  log(before, error, kind);
   if (before != Stage::ready && error.code != errc::version_mismatch) error.detail.clear();
   send(port::Refusal{std::move(error)});
   connection_->close();
@@ -29,11 +29,11 @@ void ServerChannel::on_end(const Error& why) {
 }
 
 /// The remote address is known only once the connection is open. Before that, the error names it.
-void ServerChannel::log(Stage stage, const Error& why) {
+void ServerChannel::log(Stage stage, const Error& why, RefusalKind kind) {
   std::unique_lock lock(user_mutex_);
   const std::string user = user_;
   lock.unlock();
-  context_->refusals.record(stage == Stage::connecting ? "" : connection_->peer().address, user, why);
+  context_->refusals.record(stage == Stage::connecting ? "" : connection_->peer().address, user, why, kind);
 }
 
 }  // namespace peerq::remote

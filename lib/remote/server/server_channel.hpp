@@ -41,14 +41,14 @@ class ServerChannel {
   }
   /// Logs the error, sends it to the client, and closes the connection. Before the login the client gets only
   /// the error's code, except for a version mismatch, whose detail is harmless.
-  void refuse(Error error);
+  void refuse(Error error, RefusalKind kind = RefusalKind::fault);
   /// Logs the error and cancels the connection, for a client that would not read a refusal.
   void drop(const Error& why);
   /// Logs the reason for the connection's end if it is unusual and nothing was logged before.
   void on_end(const Error& why);
 
  private:
-  void log(Stage stage, const Error& why);
+  void log(Stage stage, const Error& why, RefusalKind kind = RefusalKind::fault);
 
   const std::shared_ptr<ServerContext> context_;
   const std::shared_ptr<port::Connection> connection_;

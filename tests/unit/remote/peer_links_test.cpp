@@ -241,6 +241,38 @@ TEST_CASE("peers: one that has left finds out, though nobody tells it") {
   CHECK_FALSE(one->authenticator->known().is_outsider());
 }
 
+TEST_CASE("peers: a removed peer causes warnings only if it keeps running") {
+  PeerScene scene;
+  const auto one = scene.open(1);
+  const auto two = scene.open(2);
+  one->links->connect({PeerScene::servers({1, 2}), LogIndex(40)}, {});
+  two->links->connect({PeerScene::servers({1, 2}), LogIndex(40)}, {});
+  const auto rejections = [&](LogLevel level) {
+    const auto lines = scene.simulation.observer()->lines(level);
+    return std::ranges::count_if(
+        lines, [](const std::string& line) { return line.find("peer_rejected") != std::string::npos; });
+  };
+  scene.run_for(3s);
+  one->links->connect({PeerScene::servers({1}), LogIndex(50)}, {});
+  scene.run_for(55s);
+  CHECK(rejections(LogLevel::info) == 2);  // one on each side
+  CHECK(rejections(LogLevel::warning) == 0);
+  scene.run_for(20s);
+  CHECK(rejections(LogLevel::warning) > 0);
+}
+
+TEST_CASE("peers: a rejected peer warns once, after its first attempts") {
+  PeerScene scene;
+  const auto one = scene.open(1);
+  const auto two = scene.open(2);
+  two->links->connect(PeerScene::servers({1, 2}), {});
+  const std::string line = "peer 1 at inproc://peer1: no connection: peer_rejected";
+  scene.run_for(500ms);
+  CHECK(std::ranges::count(scene.warnings(), line) == 0);
+  scene.run_for(5s);
+  CHECK(std::ranges::count(scene.warnings(), line) == 1);
+}
+
 TEST_CASE("peers: two that have left find out, though they let each other in") {
   using LoginResult = remote::KnownPeers::LoginResult;
   remote::KnownPeers known;
