@@ -22,6 +22,8 @@ constexpr auto watch_time = std::chrono::seconds(20);
 constexpr auto miss_pause = std::chrono::milliseconds(10);
 /// How long a probe's empty answer also serves other receives whose wait ends.
 constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
+/// How much longer a receive waits for another one's probe before it asks the parts itself.
+constexpr auto probe_join_time = std::chrono::milliseconds(250);
 
 /// Whether the error concerns only the part, so that the others can still serve the receive.
 bool is_of_part(const Error& error) {
@@ -203,15 +205,18 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
       question->origin = {};
       question->deadline = std::min(whole.deadline, routes_->timers().now() + part_patience);
       sources.push_back(source);
+      if (!finds_attempt) queue->prober = receive;
     }
   }
   actions.emplace_back([self = shared_from_this(), receive, sources = std::move(sources),
                         questions = std::move(questions)]() mutable {
-    self->routes_->fan_out(
-        receive->request, std::move(questions),
-        [self, receive, sources = std::move(sources)](const Requests& ended) {
-          self->update([&](Actions& next) { self->probed(receive, sources, ended, next); });
-        });
+    self->routes_->fan_out(receive->request, std::move(questions),
+                           [self, receive, sources = std::move(sources)](const Requests& ended) {
+                             self->update([&](Actions& next) {
+                               self->probed(receive, sources, ended, next);
+                               self->release_joiners(receive, next);
+                             });
+                           });
   });
 }
 
@@ -246,18 +251,45 @@ void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
     return finish(receive, std::move(error), actions);
   receive->passed.clear();
   receive->failure = {};
-  const SteadyTime until = std::min(receive->request->wait_until, receive->request->deadline);
-  receive->timer =
-      routes_->timers().at(until, while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
-                             const ReceivePointer late = weak.lock();
-                             self.update([&](Actions& next) {
-                               if (late != nullptr && late->timer) self.end_wait(late, next);
-                             });
-                           }));
+  set_timer(receive, std::min(receive->request->wait_until, receive->request->deadline));
   for (const QueuePointer& queue : receive->queues) {
     queue->waiters.emplace(receive->ticket, receive);
     for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number)
       maybe_watch(source, actions);
+  }
+}
+
+void PartReceiver::set_timer(const ReceivePointer& receive, SteadyTime until) {
+  Task expire = while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
+    const ReceivePointer late = weak.lock();
+    self.update([&](Actions& next) {
+      if (late != nullptr && late->timer && !self.join_probe(late)) self.end_wait(late, next);
+    });
+  });
+  receive->timer = routes_->timers().at(until, std::move(expire));
+}
+
+/// Extends an expired wait, once, if a pending probe can answer for it and time remains for a probe of its
+/// own.
+bool PartReceiver::join_probe(const ReceivePointer& receive) {
+  const ReceivePointer prober = receive->queues.front()->prober.lock();
+  const SteadyTime until = routes_->timers().now() + probe_join_time;
+  if (receive->has_joined || prober == nullptr || prober->ticket_at_probe < receive->ticket ||
+      receive->request->deadline < until + part_patience)
+    return false;
+  receive->has_joined = true;
+  prober->joiners.emplace_back(receive);
+  set_timer(receive, until);
+  return true;
+}
+
+void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& actions) {
+  for (const QueuePointer& queue : prober->queues) {
+    if (queue->prober.lock() == prober) queue->prober.reset();
+  }
+  for (const std::weak_ptr<Receive>& weak : std::exchange(prober->joiners, {})) {
+    const ReceivePointer joiner = weak.lock();
+    if (joiner != nullptr && joiner->timer) end_wait(joiner, actions);
   }
 }
 

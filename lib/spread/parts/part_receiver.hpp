@@ -66,6 +66,8 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
     /// By ticket, so oldest first.
     std::map<std::uint64_t, ReceivePointer> waiters = {};
     SteadyTime used_at = {};
+    /// The receive that last began its final probe, until that has ended.
+    std::weak_ptr<Receive> prober = {};
   };
   using QueuePointer = std::shared_ptr<Queue>;
 
@@ -93,6 +95,9 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
     bool has_probed = false;
     /// The newest ticket of all receives when its last probe began.
     std::uint64_t ticket_at_probe = 0;
+    /// The receives whose waits were extended to the end of its probe.
+    std::vector<std::weak_ptr<Receive>> joiners = {};
+    bool has_joined = false;
     /// The receive that a part is working on.
     RequestPointer trying = nullptr;
     /// Set while it waits.
@@ -114,6 +119,9 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
   void probed(const ReceivePointer& receive, const std::vector<Source>& sources, const Requests& ended,
               Actions& actions);
   void wait(const ReceivePointer& receive, Actions& actions);
+  void set_timer(const ReceivePointer& receive, SteadyTime until);
+  bool join_probe(const ReceivePointer& receive);
+  void release_joiners(const ReceivePointer& prober, Actions& actions);
   void end_wait(const ReceivePointer& receive, Actions& actions);
   void stop_waiting(Receive& receive);
   void finish(const ReceivePointer& receive, Error error, Actions& actions);

@@ -73,6 +73,29 @@ TEST_CASE("waits that end together share one question to each part (S84)") {
   }
 }
 
+TEST_CASE("a wait that ends during another one's question shares the answer, unless that is slow (S84)") {
+  TwoParts test;
+  const bool is_slow = GENERATE(false, true);
+  const auto first = test.start_waiting(1s);
+  const auto second = test.start_waiting(1100ms);
+  test.simulation.run_for(900ms);
+  test.executors.at(1)->set_paused(true);
+  test.simulation.run_for(150ms);
+  // This part has answered the first receive. One that asks it again cannot finish.
+  test.executors.at(2)->set_paused(true);
+  test.simulation.run_for(is_slow ? 500ms : 100ms);
+  CHECK_FALSE(second->finished());
+  test.executors.at(1)->set_paused(false);
+  test.simulation.run_for(100ms);
+  CHECK(first->finished());
+  CHECK(second->finished() == !is_slow);
+  test.executors.at(2)->set_paused(false);
+  test.simulation.run_for(100ms);
+  REQUIRE(second->finished());
+  CHECK(second->error == errc::ok);
+  CHECK(second->reply.grants.empty());
+}
+
 TEST_CASE("a receive of a session stays with a slow part, while another one moves on (S18)") {
   TwoParts test;
   for (int group = 0; group < 16; ++group)
