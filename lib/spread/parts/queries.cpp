@@ -19,7 +19,7 @@ using Answers = std::vector<port::Answer>;
 /// A page's cursor has its part in the top bits of the message number, which no spread shard reaches.
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
-/// The parts of one redrive start within this time.
+/// Parts that started a redrive within this time are taken to run the same one, whatever its ids.
 constexpr auto redrive_start_spread = std::chrono::seconds(5);
 
 void add_counters(engine::QueueRow& total, const engine::QueueRow& part) {
@@ -84,15 +84,21 @@ void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) 
   total.ends = part.ends;
 }
 
-/// A part that the last redrive did not reach still has the row of an earlier one.
+/// A part that the last redrive did not reach still has the row of an earlier one. Each part numbers its
+/// redrives, so the ids agree however late a part starts, unless one has missed a redrive altogether.
 void merge_redrives(const Answers& parts, port::Answer& whole) {
   WallTime newest;
-  for (const port::Answer& part : parts)
-    newest = std::max(newest, part.redrive ? part.redrive->started : newest);
+  std::uint64_t newest_id = 0;
+  for (const port::Answer& part : parts) {
+    if (!part.redrive || part.redrive->started < newest) continue;
+    newest = part.redrive->started;
+    newest_id = part.redrive->id;
+  }
   std::optional<engine::RedriveRow> total;
   for (const port::Answer& part : parts) {
     const auto& row = part.redrive;
-    if (!row || (row->finished && row->started + redrive_start_spread < newest)) continue;
+    if (!row || (row->finished && row->id != newest_id && row->started + redrive_start_spread < newest))
+      continue;
     if (!total || row->started == newest) whole.configs = part.configs;
     if (!total) {
       total = row;

@@ -92,6 +92,19 @@ TEST_CASE("a retry completes a redrive that reached only one part, unless it has
   CHECK(test.moved() == (is_limited ? 5U : 40U));
 }
 
+TEST_CASE("a redrive's status counts a part that started much earlier, but no earlier redrive (S84)") {
+  RedrivenParts test;
+  const auto reported = [&test] { return test.dead.redrive_status().value().value().moved; };
+  const engine::Origin origin = test.first_call();
+  REQUIRE(test.redrive({}, origin, test.first_shard) == errc::ok);
+  test.simulation.run_for(5s);
+  REQUIRE(test.redrive({}, origin) == errc::ok);
+  CHECK(reported() == 40);
+  test.simulation.run_for(5s);
+  REQUIRE(test.redrive({}, engine::Origin{}, test.first_shard) == errc::ok);
+  CHECK(reported() == 0);
+}
+
 TEST_CASE("a redrive keeps its limit if the first attempt reaches a part during the retry (S18, S84)") {
   RedrivenParts test;
   const engine::Origin origin = test.first_call();
