@@ -1,5 +1,5 @@
 #pragma once
-// The memory in which the journal builds its frames.
+// The memory in which the journal builds and scans its frames.
 
 #include <cstddef>
 #include <optional>
@@ -10,13 +10,13 @@
 
 namespace peerq::storage {
 
-/// A direct write passes each physical page to the disk separately, unless they are contiguous. From the
+/// Direct I/O passes each physical page to the disk separately, unless they are contiguous. From the
 /// first large frame on, frames are therefore built in a huge page. **Thread** one at a time.
 class FrameBuffer {
  public:
   static constexpr std::size_t large_frame_min = std::size_t{16} << 10;
 
-  /// The next frame has this size without padding.
+  /// The next read, or the next frame without padding, has this size.
   void expect(std::size_t frame_size) noexcept {
     if (frame_size >= large_frame_min && !page_) page_.emplace();
   }

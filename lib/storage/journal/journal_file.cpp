@@ -52,8 +52,8 @@ Error JournalFile::failure(int code, std::string_view what) const {
   return {errc::node_failed, file_error(code, path_, what).detail};
 }
 
-Result<Bytes> JournalFile::read(std::uint64_t offset, std::size_t size, BlockBuffer& buffer) const {
-  const std::span<std::byte> out = buffer.take(size);
+Result<Bytes> JournalFile::read(std::uint64_t offset, std::span<std::byte> out) const {
+  const std::size_t size = out.size();
   std::size_t done = 0;
   while (done < size && done % journal_block == 0) {  // only the end of the file yields a partial block
     const ssize_t got =

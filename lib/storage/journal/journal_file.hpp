@@ -44,7 +44,7 @@ class BlockBuffer {
   std::size_t capacity_ = 0;
 };
 
-/// Offsets and sizes are multiples of `journal_block`, and bytes lie in a BlockBuffer. A forked child loses
+/// Offsets and sizes are multiples of `journal_block`, and bytes are aligned to it. A forked child loses
 /// the descriptor, so it cannot write. **Thread** any.
 class JournalFile {
  public:
@@ -55,9 +55,9 @@ class JournalFile {
 
   JournalFile(std::string path, Descriptor file);
 
-  /// Returns the whole blocks that were read, which are fewer than `size` at the end of the file.
+  /// Returns the whole blocks that were read, which do not fill `out` at the end of the file.
   /// **Errors** node_failed.
-  Result<Bytes> read(std::uint64_t offset, std::size_t size, BlockBuffer& buffer) const;
+  Result<Bytes> read(std::uint64_t offset, std::span<std::byte> out) const;
   /// **Errors** storage_full: a part may have been written; forked; node_failed.
   Result<void> write(std::uint64_t offset, Bytes bytes) const;
   /// Makes the contents and the size durable. **Errors** node_failed.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "peerq/base/plant.hpp"
+#include "storage/journal/frame_buffer.hpp"
 #include "storage/log/little_endian.hpp"
 
 namespace peerq::storage {
@@ -69,7 +70,9 @@ class JournalScanner {
   Result<Bytes> read(std::uint64_t offset, std::uint64_t size) {
     if (offset < window_offset_ || offset + size > window_offset_ + window_.size()) {
       read_ahead_ = std::min(2 * read_ahead_, journal_read_size);
-      auto got = file_->read(offset, std::max(size, read_ahead_), buffer_);
+      // Clearing a huge page would cost a short scan more than it saves.
+      if (read_ahead_ == journal_read_size) buffer_.expect(read_ahead_);
+      auto got = file_->read(offset, buffer_.take(std::max(size, read_ahead_)));
       if (!got) return got;
       window_ = *got;
       window_offset_ = offset;
@@ -144,7 +147,7 @@ class JournalScanner {
   const JournalScanOptions* options_;
   JournalScan scan_;
   FrameContents contents_;
-  BlockBuffer buffer_;
+  FrameBuffer buffer_;
   /// The part of the file that `buffer_` holds.
   Bytes window_;
   std::uint64_t window_offset_ = 0;
@@ -169,7 +172,7 @@ Result<std::vector<port::LogRecord>> read_journal_records(const JournalFile& fil
     ++count;
   }
   BlockBuffer buffer;
-  const auto blocks = file.read(begin, round_up_to_blocks(end_of(places[count - 1]) - begin), buffer);
+  const auto blocks = file.read(begin, buffer.take(round_up_to_blocks(end_of(places[count - 1]) - begin)));
   if (!blocks) return blocks.error();
   std::vector<port::LogRecord> records;
   for (const RecordPlace& place : places.first(count)) {

@@ -48,7 +48,7 @@ TEST_CASE("the journal's file falls back to the page cache when direct I/O is re
 
   const auto read = storage::JournalFile::open(path, storage::JournalFile::Mode::read).value();
   storage::BlockBuffer buffer;
-  CHECK(as_text(read->read(1, block.size(), buffer).value()) == block);
+  CHECK(as_text(read->read(1, buffer.take(block.size())).value()) == block);
 }
 
 }  // namespace peerq::test

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "os/huge_page.hpp"
 #include "storage/backup/backup_directory.hpp"
 #include "storage/inspect/inspected_store.hpp"
 #include "support/storage/journal_rig.hpp"
@@ -240,6 +241,23 @@ TEST_CASE(
   const auto scan = storage::scan_journal(*file, mark, storage::JournalIndex({}, block), {.visit = visit});
   REQUIRE(scan.error().code == errc::ok);
   CHECK(scan->index.state(data_shard).last == LogIndex(14));
+}
+
+TEST_CASE("journal: a long scan reads into a huge page") {
+  Journalled log(storage::journal_size_max);
+  const auto file =
+      storage::JournalFile::open(log.rig.journal_path(), storage::JournalFile::Mode::read).value();
+  const storage::JournalMark mark = log.rig.lmdb().identity().value()->journal.value();
+  log.append(8, 600'000);  // no read covers two of them, so each is at the start of the buffer
+  std::uintptr_t last_address = 1;
+  const auto visit = [&last_address](std::uint64_t, Bytes blocks) {
+    last_address = reinterpret_cast<std::uintptr_t>(blocks.data());
+    return Result<void>();
+  };
+  const auto scan = storage::scan_journal(*file, mark, storage::JournalIndex({}, block), {.visit = visit});
+  REQUIRE(scan.error().code == errc::ok);
+  CHECK(scan->index.state(data_shard).last == LogIndex(8));
+  CHECK(last_address % os::HugePage::size == 0);
 }
 
 TEST_CASE("journal: a torn last frame is discarded, and stays so if its missing sector turns up") {
