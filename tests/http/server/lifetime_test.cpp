@@ -107,4 +107,29 @@ TEST_CASE("server: workers run blocking tasks in parallel, survive exceptions an
   CHECK(log->has("thrown by the test"));
 }
 
+TEST_CASE("server: spare workers end, also under a light load, and start again when they are needed") {
+  // Each thread that has run one of the blocking tasks owns a copy until it ends.
+  const auto token = std::make_shared<int>();
+  http::WorkerPool pool("peerq-test", 4, std::make_shared<RecordedLog>(), std::chrono::milliseconds(50));
+  REQUIRE(pool.start());
+  for (const bool has_load : {false, true}) {
+    const auto all_running = std::make_shared<std::latch>(5);
+    for (int task = 0; task < 4; ++task) {
+      pool.post([&token, all_running] {
+        thread_local std::shared_ptr<int> held;
+        held = token;
+        all_running->arrive_and_wait();
+      });
+    }
+    all_running->arrive_and_wait();
+    CHECK(comes_true([&] {
+      if (has_load) pool.post([] {});
+      return token.use_count() <= 2;
+    }));
+    if (!has_load) CHECK(token.use_count() == 2);
+  }
+  pool.close();
+  CHECK(token.use_count() == 1);
+}
+
 }  // namespace peerq::test
