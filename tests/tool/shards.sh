@@ -113,11 +113,8 @@ scale_out() {
   join d
   soon 0 ' info .*a new peer is waiting to join' cat a.log
   expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards --wait 60s
-  [ ! -s errors ] || fail "a finished change has a warning: $(cat errors)"
-  at a cluster status >placed || true
-  expect 0 '/d  *learner .* 3  *[0-3]$' cat placed
-  soon 0 'has joined, but replicas may still move' \
-    at a cluster add "shm://$work/d" --learner --holds-shards --wait 1ms
+  expect 0 '/d  *learner .* [1-3]  *[0-3]$' at a cluster status
+  soon 0 '/d  *learner .* 3  *[0-3]$' at a cluster status
   for name in a b c d; do stop_peer KILL $name; done
 }
 

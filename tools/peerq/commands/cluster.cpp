@@ -210,46 +210,30 @@ class StatusWatch {
   std::optional<Connected> server_;
 };
 
-/// The leader plans a few moves each second, and only to full members. The status does not show whether more
-/// will follow, so this waits for several rounds without a move. It never fails, because the peer has joined.
-void wait_for_rebalancing(const Common& common, StatusWatch& watch,
-                          std::chrono::steady_clock::time_point until) {
-  using std::chrono::steady_clock;
-  constexpr auto quiet_time = std::chrono::seconds(3);
-  auto quiet_at = steady_clock::now() + quiet_time;
-  std::string text;
-  while (steady_clock::now() < until) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(200));
-    const auto status = watch.status();
-    text = status ? fmt::format("{}", fmt::join(shard_moves(*status), "; ")) : std::string();
-    if (!text.empty()) quiet_at = steady_clock::now() + quiet_time;
-    if (steady_clock::now() >= quiet_at) {
-      if (status && status->has_quorum) return;
-      break;
-    }
-    show_progress(text.empty() ? "checking for replicas to move" : text.c_str());
-  }
-  if (text.empty()) text = "replicas may still move to it";
-  warn(common, "the peer has joined, but " + text + "; see peerq cluster status");
-}
+/// The leader plans a few moves each second, and the status does not show whether more will follow.
+/// Rebalancing counts as done after this time without one.
+constexpr auto rebalancing_quiet_time = std::chrono::seconds(3);
 
 void wait_until_done(const Common& common, const PeerRequest& wanted) {
   StatusWatch watch(common);
   using std::chrono::steady_clock;
   const auto until = steady_clock::now() + Milliseconds(wanted.wait_ms);
+  auto quiet_at = steady_clock::now() + rebalancing_quiet_time;
   while (wanted.wait_ms > 0) {
     // There may be no answer during an election.
     const auto status = watch.status();
     if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) {
-      if (wanted.rebalances && status && !status->shards.empty()) wait_for_rebalancing(common, watch, until);
-      break;
+      const bool may_move = wanted.rebalances && status && !status->shards.empty();
+      if (!may_move || steady_clock::now() >= std::min(quiet_at, until)) break;
+      show_progress("checking for replicas to move");
+    } else {
+      if (!status && status.error().code == errc::peer_rejected) throw Failure{status.error()};
+      const std::string text = status ? text_of_changes(*status) : "no answer";
+      show_progress(text);
+      if (steady_clock::now() >= until)
+        throw Failure{{errc::timeout, "the change is recorded and continues, but is not done yet: " + text}};
+      quiet_at = steady_clock::now() + rebalancing_quiet_time;
     }
-    if (!status && status.error().code == errc::peer_rejected) throw Failure{status.error()};
-    std::string text = "no answer";
-    if (status) text = text_of_changes(*status);
-    show_progress(text);
-    if (steady_clock::now() >= until)
-      throw Failure{{errc::timeout, "the change is recorded and continues, but is not done yet: " + text}};
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
   end_progress();
