@@ -45,6 +45,9 @@ Result<storage::InspectedStore> inspect_replica(const std::string& path, bool is
   Error error = found ? found->damages.to_error(path) : found.error();
   if (is_recovery && error == errc::corrupt)
     error.detail += ". To recover without this replica, move " + path + " out of the data directory";
+  if (is_recovery && found && found->damages.has_unreadable())
+    error.detail +=
+        ". Check its permissions and the disk. If it stays unreadable, recover without this replica's folder";
   return error;
 }
 
