@@ -178,7 +178,8 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
   return std::move(recovered).error();
 }
 
-/// The poll is delayed, so that a process that exits after a failed write keeps its replica.
+/// The delay lets a process that exits after a failed write keep its replica, unless another event polls
+/// first.
 /// **Thread** the helper lane, before the replica starts.
 void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
   board.observe([weak = weak_from_this(), &board] {
