@@ -71,9 +71,7 @@ OpenCalls::Pointer OpenCalls::find(std::uint64_t number) const {
 }
 
 OpenCalls::Pointer OpenCalls::remove(std::uint64_t number) {
-  // The oldest call usually finishes first.
-  const bool is_oldest = !calls_.empty() && calls_.begin()->first == number;
-  const auto found = is_oldest ? calls_.begin() : calls_.find(number);
+  const auto found = calls_.find(number);
   if (found == calls_.end()) return nullptr;
   Call call = std::move(found->second);
   calls_.erase(found);
