@@ -130,12 +130,14 @@ class BackupWriter {
   Result<void> check() {
     std::uint64_t before = bytes_;
     for (const CopyInProgress& copy : copies_) {
-      const auto found = inspect_store(
-          copy.is_root() ? directory_ : directory_ + '/' + replica_path(copy.name),
-          {.check = true, .damages_max = 1, .look = [&](auto done, auto) { return look(before + done); }});
+      const std::string path = copy.is_root() ? directory_ : directory_ + '/' + replica_path(copy.name);
+      const auto found = inspect_store(path, {.check = true, .damages_max = 1, .look = [&](auto done, auto) {
+                                                return look(before + done);
+                                              }});
       if (!found) return found.error();
       before += copy.bytes();
       if (found->damages.count() == 0) continue;
+      if (found->damages.has_unreadable()) return found->damages.to_error("verifying the copy in " + path);
       const Damage& first = found->damages.first().front();
       return Error(errc::corrupt, fmt::format("the copy of {}{}, at byte {}: {}", copy.folder(), first.file,
                                               first.offset, first.what));

@@ -18,7 +18,8 @@ struct PinnedShard {
 
 /// Copies the stores into `target`, and releases each as soon as it can. One of them must be the root.
 /// Returns the manifest for `CopyTarget::finish_backup`.
-/// **Errors** those of the stores, of `BlockWriter` and of `options.look`; corrupt.
+/// **Errors** those of the stores, of `BlockWriter` and of `options.look`; corrupt; data_dir_unsupported:
+/// the copy cannot be read back.
 /// **Thread** blocks on the disk.
 Result<BackupManifest> write_backup_files(const CopyTarget& target, std::vector<PinnedShard> stores,
                                           port::CopyOptions options);

@@ -128,7 +128,11 @@ Result<CopiedFile> BlockWriter::finish(RateLimiter& limiter) {
 Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
   std::vector<bool> out(frozen.meta.last_page + 1, false);
   bool damaged = false;
-  TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](auto, auto) { damaged = true; });
+  bool unreadable = false;
+  TableReader lists(frozen.file, frozen.meta, frozen.meta.free, [&](std::uint64_t, std::string_view what) {
+    damaged = true;
+    unreadable = unreadable || what == page_io_fault;
+  });
   lists.keys_are_numbers();
   while (const auto row = lists.next()) {
     // A free list is a count followed by the page numbers.
@@ -140,6 +144,8 @@ Result<std::vector<bool>> free_pages(const FrozenFile& frozen) {
       if (number < out.size()) out[number] = true;
     }
   }
+  if (unreadable)
+    return Error(errc::node_failed, frozen.file.path() + ": a list of free pages " + page_io_fault);
   if (damaged) return Error(errc::corrupt, frozen.file.path() + ": a list of free pages is damaged");
   return out;
 }

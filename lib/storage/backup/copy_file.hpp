@@ -81,7 +81,7 @@ struct FrozenFile {
   std::shared_ptr<void> hold;
 };
 
-/// A bitmap of the free pages, indexed by page number. **Errors** corrupt.
+/// A bitmap of the free pages, indexed by page number. **Errors** corrupt, node_failed.
 Result<std::vector<bool>> free_pages(const FrozenFile& frozen);
 
 /// Fills the block that starts at `offset`. Free pages become zeros. **Errors** corrupt, node_failed.

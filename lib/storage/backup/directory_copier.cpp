@@ -192,7 +192,7 @@ class DirectoryCopier final : public port::StoreCopier {
     InspectedFile state_view(store.state.file, store.state.meta, "state/data.mdb", found.damages, progress);
     if (auto read = inspect_log(log_view, false, found); !read) return std::move(read).error();
     if (auto read = inspect_applied(state_view, found); !read) return std::move(read).error();
-    if (found.damages.count() != 0) return Error(errc::corrupt, found.damages.first().front().what);
+    if (found.damages.count() != 0) return found.damages.to_error("the source of the backup");
     if (found.identity) store.peer = found.identity->identity.peer;
     if (found.identity && found.identity->journal) {
       if (auto staged = stage_journal(store, staged_path, found); !staged || !*staged) return staged;

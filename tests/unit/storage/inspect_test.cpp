@@ -5,6 +5,8 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
 
+#include "peerq/port/store_copy.hpp"
+#include "storage/backup/copy_file.hpp"
 #include "storage/closed_store.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/system_file_system.hpp"
@@ -52,6 +54,34 @@ TEST_CASE("a closed store is corrupt if a file is missing, but not if it is unre
   std::filesystem::create_symlink(file.filename(), file);  // a loop also stops the superuser
   CHECK(refusal() == errc::data_dir_unsupported);
   CHECK(storage::inspect_store(directory, {}).value().damages.count() == 1);
+}
+
+TEST_CASE("a backup that cannot be read back is not reported as corrupt") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch / "data";
+  StoreDriver driver(directory);
+  REQUIRE(driver.open());
+  const std::filesystem::path file = scratch / "copy/state/data.mdb";
+  // The writer has the file open by then, so only the verification meets the loop.
+  const auto make_unreadable = [&file](std::uint64_t, std::uint64_t) -> Result<void> {
+    if (std::filesystem::remove(file)) std::filesystem::create_symlink(file.filename(), file);
+    return {};
+  };
+  const Error error = driver.store().copier()->copy(scratch / "copy", {.look = make_unreadable}).error();
+  CHECK(error == errc::data_dir_unsupported);
+  CHECK(error.detail.starts_with("verifying the copy in "));
+}
+
+TEST_CASE("a list of free pages that cannot be read is not reported as corrupt") {
+  const ScratchDirectory scratch;
+  std::filesystem::create_directory(scratch / "folder");  // it can be opened, but every read fails
+  storage::FrozenFile frozen{
+      .file = storage::PageFile::open(scratch / "folder").value(), .meta = {}, .meta_pages = {}, .hold = {}};
+  frozen.meta.page_size = 4096;
+  frozen.meta.last_page = 2;
+  frozen.meta.free.root = 2;
+  frozen.meta.free.depth = 1;
+  CHECK(storage::free_pages(frozen).error() == errc::node_failed);
 }
 
 }  // namespace peerq::test
