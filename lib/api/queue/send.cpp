@@ -7,6 +7,7 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
+#include "node/item_details.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -91,19 +92,20 @@ Result<Batch> make_batch(const QueueHandle& queue, std::span<const Message> mess
   return batch;
 }
 
-/// The error of a request that failed as a whole. An atomic batch fails with the code of one message.
-Error whole_error(const QueueHandle& queue, const node::Request& request) {
-  if (request.error.code != errc::queue_full) return request.error;
-  if (request.error.detail.empty()) return detail::full_error(queue);
-  if (!queue.divides_limits) return request.error;
+/// The error of a request, or of one part of it, that failed as a whole. An atomic batch fails with the code
+/// of one message.
+Error whole_error(const QueueHandle& queue, const Error& error) {
+  if (error.code != errc::queue_full) return error;
+  if (error.detail.empty()) return detail::full_error(queue);
+  if (!queue.divides_limits) return error;
   // A shard knows only its own share of the limits.
-  return {errc::queue_full, request.error.detail + " in this part, which is its share of the queue's limit"};
+  return {errc::queue_full, error.detail + " in this part, which is its share of the queue's limit"};
 }
 
 Result<Sent> single_result(const QueueHandle& queue, const node::Request& request) {
   const auto& send = request.get<SendRequest>();
   detail::note_options(queue, send);
-  if (request.error.code != errc::ok) return whole_error(queue, request);
+  if (request.error.code != errc::ok) return whole_error(queue, request.error);
   PEERQ_ASSERT(request.reply.items.size() == 1);
   return detail::sent_of(queue, send, 0, request.reply.items[0]);
 }
@@ -114,11 +116,18 @@ Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const Sen
   // If the only message of a request is too large, admission rejects the whole request.
   const bool alone = !send.atomic && send.items.size() == 1 && send.error.code == errc::message_too_large;
   if (alone) return std::vector<Result<Sent>>{send.error};
-  if (send.error.code != errc::ok) return whole_error(queue, send);
+  if (send.error.code != errc::ok) return whole_error(queue, send.error);
   std::vector<Result<Sent>> out;
   out.reserve(send.reply.items.size());
+  std::string_view details = send.error.detail;
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {
-    out.push_back(detail::sent_of(queue, send, i, send.reply.items[i]));
+    const engine::ItemReply& item = send.reply.items[i];
+    const std::string_view why = node::take_item_detail(details);
+    if (item.code == errc::ok || why.empty()) {
+      out.push_back(detail::sent_of(queue, send, i, item));
+    } else {
+      out.emplace_back(whole_error(queue, Error(item.code, std::string(why))));
+    }
   }
   return out;
 }

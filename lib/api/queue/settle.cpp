@@ -7,6 +7,7 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
+#include "node/item_details.hpp"
 
 namespace peerq {
 
@@ -149,8 +150,8 @@ MadeSettle done_request(const QueueHandle& queue, std::string_view receipt, std:
 // Results. `T` is `Deleted`, `Returned` or `Extended`.
 
 template <class T>
-Result<T> item_result(const engine::ItemReply& item) {
-  if (item.code != errc::ok) return item.code;
+Result<T> item_result(const engine::ItemReply& item, std::string_view why = {}) {
+  if (item.code != errc::ok) return Error(item.code, std::string(why));
   if constexpr (std::is_same_v<T, Deleted>) return Deleted{.already_gone = item.already_gone};
   if constexpr (std::is_same_v<T, Returned>) return Returned{.already_returned = item.already_returned};
   if constexpr (std::is_same_v<T, Extended>) return Extended{.granted = Milliseconds(item.granted_ms)};
@@ -184,7 +185,9 @@ Result<Results<T>> lease_results(const node::Request& request) {
   if (request.error.code != errc::ok) return request.error;
   Results<T> out;
   out.reserve(request.reply.items.size());
-  for (const auto& item : request.reply.items) out.push_back(item_result<T>(item));
+  std::string_view details = request.error.detail;
+  for (const auto& item : request.reply.items)
+    out.push_back(item_result<T>(item, node::take_item_detail(details)));
   return out;
 }
 
@@ -277,8 +280,9 @@ class ReceiptBatch {
                          results = std::move(results_)](node::Request& ended) mutable {
       if (ended.error.code != errc::ok) return answer(ended.error);
       auto item = ended.reply.items.begin();
+      std::string_view details = ended.error.detail;
       for (Result<T>& result : results) {
-        if (result) result = item_result<T>(*item++);
+        if (result) result = item_result<T>(*item++, node::take_item_detail(details));
       }
       answer(std::move(results));
     };

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "node/content_ids.hpp"
+#include "node/item_details.hpp"
 #include "node/retries.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"
@@ -73,9 +74,8 @@ Error check_deduplication(const engine::QueueConfig& queue, const node::Outgoing
 
 /// The caller gets a failed part's error for each of its items. The batch may be a retry, which only the
 /// caller knows.
-errc item_error(const node::Request& part) {
-  return part.origin.session != SessionId() ? node::result_of_both_attempts(part, part.error).code
-                                            : part.error.code;
+Error item_error(const node::Request& part) {
+  return part.origin.session != SessionId() ? node::result_of_both_attempts(part, part.error) : part.error;
 }
 
 void join_items(ShardRoutes& routes, const RequestPointer& whole, const Requests& parts,
@@ -87,16 +87,24 @@ void join_items(ShardRoutes& routes, const RequestPointer& whole, const Requests
     return routes.end(whole, (*failed)->error);
   whole->reply.items.resize(node::items_of(*whole));
   whole->stamped_at = SteadyTime::never();
+  std::vector<std::string> details;
   auto part = parts.begin();
   for (const auto& [number, own] : positions) {
     const node::Request& ended = **part++;
-    for (std::size_t i = 0; i < own.size(); ++i)
-      whole->reply.items[own[i]] =
-          ended.error == errc::ok ? ended.reply.items[i] : engine::ItemReply{.code = item_error(ended)};
+    if (ended.error != errc::ok) {
+      const Error error = item_error(ended);
+      details.resize(whole->reply.items.size());
+      for (const std::size_t position : own) {
+        whole->reply.items[position] = {.code = error.code};
+        details[position] = error.detail;
+      }
+      continue;
+    }
+    for (std::size_t i = 0; i < own.size(); ++i) whole->reply.items[own[i]] = ended.reply.items[i];
     // Extensions count from the earliest entry, so that no lease seems too long.
-    if (ended.error == errc::ok) whole->stamped_at = std::min(whole->stamped_at, ended.stamped_at);
+    whole->stamped_at = std::min(whole->stamped_at, ended.stamped_at);
   }
-  routes.end(whole);
+  routes.end(whole, Error(errc::ok, node::join_item_details(details)));
 }
 
 /// `add(part, position)` copies one item.

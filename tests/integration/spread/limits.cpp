@@ -66,4 +66,24 @@ TEST_CASE("content_based_deduplication is fixed only on several shards, and the 
   CHECK(error.detail.find("because the queue lies on several shards") != std::string::npos);
 }
 
+TEST_CASE("the messages of a failed part get the detail of its error (S80)", "[ways]") {
+  Opened opened;
+  const Queue queue =
+      opened.node.create_queue("jobs", spread_over(2, {.max_messages = 8, .overflow = Overflow::block}))
+          .value();
+  // In a session, a part takes all of its messages or none.
+  const Session session = opened.node.open_session().value();
+  std::vector<Message> batch = one_per_group(3);
+  batch.resize(8, {"x", {.group_id = "0"}});
+  const auto results = queue.in(session.request(1)).send(batch).value();
+  int refused = 0;
+  for (const auto& result : results) refused += result ? 0 : 1;
+  const std::string expected =
+      "the send can never fit: it needs room for " + std::to_string(refused) +
+      " at once, but the queue's max_messages is 4 in this part, which is its share of the queue's limit";
+  CHECK(refused < 8);
+  CHECK(results.front().error().detail == expected);
+  CHECK(results.back().error().detail == expected);
+}
+
 }  // namespace peerq::test
