@@ -47,8 +47,12 @@ void Quarantine::copied(const Result<std::string>& directory) {
                         "cannot copy the corrupt files before the rebuild; retrying in a minute: " +
                             directory.error().text());
   }
-  if (!directory->empty())
-    observer.log(LogLevel::warning, "the corrupt files were copied for inspection to " + *directory);
+  if (!directory->empty()) {
+    std::string line = "the corrupt files were copied for inspection to " + *directory;
+    if (context_.is_spread())
+      line += "; the copy is deleted with this replica, so move it elsewhere to keep it";
+    observer.log(LogLevel::warning, line);
+  }
   unanswered_ = shard_.view.led_together().size();
   for (const ShardId shard : shard_.view.led_together())
     shard_.ask(shard, note_quarantined, [this](bool) { --unanswered_; });

@@ -359,6 +359,7 @@ TEST_CASE("a replica with damaged files is rebuilt or replaced while the cluster
                        : log->count(LogLevel::info, "shard: rebuilt") == 1;
   }));
   CHECK(std::filesystem::exists(replica + "/damaged-1/BACKUP") == !is_unusable);
+  CHECK(log->count(LogLevel::warning, "the copy is deleted with this replica") == (is_unusable ? 0 : 1));
   REQUIRE(in_the_end([&] { return is_repaired(status()); }));
   cluster.abandon(2);
   CHECK(drain_bodies(queue) == std::vector<std::string>{body, "second"});
