@@ -14,7 +14,12 @@ void run_scale_suite(Session& session) {
     const char* name;
     void (*run)(Session&);
   };
-  constexpr Entry entries[] = {{"queues/spread", run_queues},
+  // The latency cases come first. After the large cases have freed their memory, a virtual machine may
+  // return it to its host, which stalls every sync for about 100 ms at a time.
+  constexpr Entry entries[] = {{"receive", run_receive},
+                               {"failure/busy", run_busy_failure},
+                               {"failure/idle", run_idle_failure},
+                               {"queues/spread", run_queues},
                                {"queues/shared", run_shared_control},
                                {"one-queue/standard", run_one_standard_queue},
                                {"one-queue/fifo", run_one_fifo_queue},
@@ -25,10 +30,7 @@ void run_scale_suite(Session& session) {
                                {"capacity", run_capacity},
                                {"size", run_size},
                                {"shrinking/node", run_node_shrinking},
-                               {"shrinking/cluster", run_cluster_shrinking},
-                               {"receive", run_receive},
-                               {"failure/busy", run_busy_failure},
-                               {"failure/idle", run_idle_failure}};
+                               {"shrinking/cluster", run_cluster_shrinking}};
   std::size_t failures = 0;
   for (const Entry& entry : entries) {
     try {
