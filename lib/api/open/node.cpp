@@ -103,7 +103,7 @@ void measure_host(const port::StoreOptions& options, HostEnvironment& environmen
   if (const auto facts = environment.file_system.facts(options.directory))
     out.disk.free_bytes = facts->free_bytes;
   out.disk.limit_bytes = options.max_disk_bytes;
-  out.memory.resident_bytes = os::resident_bytes();
+  if (const auto resident = os::resident_set()) out.memory.resident_bytes = resident->bytes;
   out.memory.budget_bytes = options.memory_budget;
   out.memory.unsaved_bytes = environment.memory->bytes.load();
 }

@@ -7,7 +7,7 @@ namespace peerq::storage {
 namespace {
 
 /// So many buffers are freed at a time, and about as many remain.
-constexpr std::size_t pages_per_round = 32;
+constexpr std::size_t pages_per_round = 8;
 constexpr MDB_dbi main_table_handle = 1;
 
 /// Puts the same rows into the main table each time. Each takes a page.

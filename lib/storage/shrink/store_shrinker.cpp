@@ -46,6 +46,7 @@ Result<port::ShrinkProgress> StoreShrinker::step_in_phase() {
 
 /// A checkpoint's dirty pages are only estimated, and branches and free lists come on top.
 void StoreShrinker::release_memory() const {
+  if (!follows_backlog_) return os::release_regrown_memory();
   release_page_buffers(*dependencies_.state, 2 * dependencies_.budget->limits().dirty_pages_max);
   release_page_buffers(*dependencies_.log, log_page_buffers_max);
   os::release_free_memory();
@@ -62,7 +63,7 @@ Result<port::ShrinkProgress> StoreShrinker::step() {
     file_.emplace(*dependencies_.log, *dependencies_.space, DataFile::log);
   } else {
     phase_ = Phase::done;
-    if (follows_backlog_) release_memory();
+    release_memory();
     return progress;
   }
   return port::ShrinkProgress::advanced;

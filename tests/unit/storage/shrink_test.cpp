@@ -3,10 +3,14 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include <string>
+#include <vector>
 
+#include "os/memory.hpp"
 #include "storage/disk/files.hpp"
 #include "storage/disk/truncation_lock.hpp"
 #include "storage/inspect/inspected_store.hpp"
+#include "support/net/process_facts.hpp"
+#include "support/sanitized.hpp"
 #include "support/storage/disk_usage.hpp"
 #include "support/storage/made_state.hpp"
 #include "support/storage/scratch_directory.hpp"
@@ -60,6 +64,21 @@ TEST_CASE("a shrink keeps the state row for row, and the records that are logged
   CHECK((text_of(test.driver.machine()) == state));
   test.require_shrunk_and_whole();
   CHECK(test.driver.drain().value() == sent);
+}
+
+TEST_CASE("a small shrink returns the free memory that was touched since the end of a backlog") {
+  constexpr std::size_t block_bytes = std::size_t{32} << 10;
+  DrainedStore test;
+  shrink(test.driver.store()).value();
+  os::release_free_memory();
+
+  std::vector<std::string> blocks(2'000, std::string(block_bytes, 'x'));
+  // The remaining blocks keep the allocator from returning the others by itself.
+  for (std::size_t i = 0; i < blocks.size(); i += 2) std::string().swap(blocks[i]);
+  const std::size_t before = size_in_status("RssAnon");
+  CHECK(shrink(test.driver.store()).value() == ShrinkProgress::done);
+  // The sanitizers have allocators of their own.
+  if (!is_sanitized) CHECK(size_in_status("RssAnon") + blocks.size() / 4 * block_bytes < before);
 }
 
 TEST_CASE("a shrink that was interrupted after any step is completed after the next open") {
