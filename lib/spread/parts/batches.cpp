@@ -75,7 +75,16 @@ Error check_deduplication(const engine::QueueConfig& queue, const node::Outgoing
 /// The caller gets a failed part's error for each of its items. The batch may be a retry, which only the
 /// caller knows.
 Error item_error(const node::Request& part) {
-  return part.origin.session != SessionId() ? node::result_of_both_attempts(part, part.error) : part.error;
+  const Error& error = part.error;
+  if (part.origin.session == SessionId()) return error;
+  const errc code = node::result_of_both_attempts(part, error).code;
+  if (code == error.code) return error;
+  const std::string why = error.detail.empty() ? "" : " (" + error.detail + ")";
+  return {
+      code,
+      fmt::format(
+          "this part of the batch failed with {}{}; if the call was retried, an earlier attempt may have taken effect",
+          name_of(error.code), why)};
 }
 
 void join_items(ShardRoutes& routes, const RequestPointer& whole, const Requests& parts,

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "integration/spread/spread.hpp"
 #include "peerq/testkit/cluster.hpp"
@@ -119,6 +120,30 @@ TEST_CASE("a move to a full disk is given up, and tried again after five minutes
   CHECK(replicas_after(4min) == 0);
   CHECK(replicas_after(1min) == 1);
   CHECK(node.cluster_status().value().is_settled());
+}
+
+TEST_CASE("the items of a part without a leader are told why they failed (S80)") {
+  SpreadSimCluster cluster;
+  Node& node = cluster.start_first(3);
+  const Queue queue = node.create_queue("jobs", spread_over(2, {.visibility_timeout = 1h})).value();
+  const Session session = node.open_session().value();
+  send_all(queue, one_per_group(10));
+  std::vector<Delivery> held;
+  while (held.size() < 10) held.push_back(queue.receive().value().at(0));
+  const auto silent = node.cluster_status().value().shards.at(0).id;
+  cluster.drop_messages(
+      [silent](std::size_t, std::size_t, const port::PeerWord& word) { return word.shard.value == silent; });
+  cluster.scheduler().run_for(20s);
+
+  const auto check_failure = [](const auto& results) {
+    const auto failed = std::ranges::find_if(results, [](const auto& result) { return !result; });
+    REQUIRE(failed != results.end());
+    CAPTURE(failed->error().detail);
+    CHECK(failed->error() == errc::outcome_unknown);
+    CHECK(failed->error().detail.starts_with("this part of the batch failed with no_quorum"));
+  };
+  check_failure(queue.in(session.request(1)).send(one_per_group(10)).value());
+  check_failure(queue.in(session.request(2)).erase(held).value());
 }
 
 TEST_CASE("schedules fire once in each part of a queue, also after a peer has failed (S79, S84)") {
