@@ -72,11 +72,11 @@ class PEERQ_API Node : public QueueService {
   /// It contains everything acknowledged before the call, except in `memory` queues and in `interval` queues
   /// whose home is not the leader. Spread shards are read from their leaders, each as of its own moment.
   /// `restore` turns the backup into a data directory.
-  /// **Errors** invalid_argument: `directory` is not empty; data_dir_unsupported; storage_full: the target
-  /// has no space, or the node's own files grew too much during the backup; corrupt: the copied data is
-  /// corrupt; not_supported: the cluster has no spread shards and this peer is not the active leader;
-  /// no_quorum: a shard has no leader, or keeps changing it; cancelled, closed, timeout, node_failed. After
-  /// an error the partial copy is removed.
+  /// **Errors** invalid_argument: `directory` is not empty; storage_full: the target has no space, or the
+  /// node's own files grew too much during the backup; corrupt: the copied data is corrupt; not_supported:
+  /// the cluster has no spread shards and this peer is not the active leader; no_quorum: a shard has no
+  /// leader, or keeps changing it; data_dir_unsupported, node_failed: a file cannot be read or written;
+  /// cancelled, closed, timeout. After an error the partial copy is removed.
   /// **Durable** on return. **Thread** blocks on disk I/O; do not call it from a handler.
   Result<BackupSummary> backup(const std::string& directory, const BackupOptions& options = {});
 

@@ -68,13 +68,13 @@ class StoreCopier {
   /// Writes a backup to `directory`, containing what is durable in all shards at one moment. Returns the
   /// number of bytes written. After an error, the partial copy is removed.
   /// **Errors** invalid_argument: the directory is not empty; storage_full: the target is full, or the store
-  /// has no space to retain the data being copied; corrupt; node_failed; any error from `look`.
-  /// **Durable** on return.
+  /// has no space to retain the data being copied; corrupt; data_dir_unsupported, node_failed: a file cannot
+  /// be read or written; any error from `look`. **Durable** on return.
   virtual Result<std::uint64_t> copy(const std::string& directory, CopyOptions options) = 0;
 
   /// Pins what is durable in all shards at one moment. The journal cannot be pinned, and is copied to a
   /// nameless file in `scratch_folder`, or in the store's own directory if that is empty.
-  /// **Errors** storage_full, data_dir_unsupported: the scratch file cannot be written; corrupt; node_failed.
+  /// **Errors** storage_full; data_dir_unsupported, node_failed: a file cannot be read or written; corrupt.
   virtual Result<std::unique_ptr<PinnedStore>> pin(const std::string& /*scratch_folder*/) {
     return errc::not_supported;
   }
