@@ -98,10 +98,7 @@ port::EntryType ShardRunner::apply_next() {
 
   engine::Effects& effects = replica.effects;
   PEERQ_ASSERT(entry.requests.empty() || effects.replies.size() == entry.requests.size());
-  if (replica.serves) {
-    ticker.has_more_due = effects.more_due;
-    for (const QueueId queue : effects.ready) receivers.wake(queue);
-  }
+  if (replica.serves) ticker.has_more_due = effects.more_due;
   for (std::size_t i = 0; i < entry.requests.size(); ++i) {
     const RequestPointer& request = entry.requests[i];
     if (request == nullptr) continue;
@@ -130,9 +127,14 @@ Result<void> ShardRunner::apply(const InFlightEntry& entry) {
   return applied;
 }
 
+/// Runs after the replies are delivered: a receive that found nothing starts to wait only then, and a later
+/// command of its own entry may have made a message ready.
 void ShardRunner::wake_after_entry() {
   const engine::Effects& effects = replica.effects;
-  for (const QueueId queue : effects.ready) watchers.wake(queue);
+  for (const QueueId queue : effects.ready) {
+    receivers.wake(queue);
+    watchers.wake(queue);
+  }
   for (const QueueId queue : effects.room) senders.wake(queue);
   for (const MessageId message : effects.outcomes) outcomes.wake(message);
   for (const QueueId queue : effects.deleted) {

@@ -1,6 +1,8 @@
 // Who is woken, in virtual time: as many receivers as can get something (S22).
 
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators_range.hpp>
 #include <random>
 #include <string>
 #include <vector>
@@ -104,6 +106,33 @@ TEST_CASE("receivers that take out at once are all served from one group, in one
   sim.run_for(1s);
   CHECK(served == 100);
   CHECK(sim.disk().facts().commits - before <= 4);
+}
+
+TEST_CASE("no receive waits beside a ready message, in any order of the calls in an entry (S22)") {
+  constexpr unsigned calls = 5;
+  const QueueType type = GENERATE(QueueType::standard, QueueType::fifo);
+  const unsigned sends_mask = GENERATE(range(0U, 1U << calls));
+  CAPTURE(type, sends_mask);
+  Simulation sim;
+  unsigned served = 0;
+  auto node = open_node(sim).value();
+  const auto queue = node.create_queue("q", {.type = type}).value();
+  // Every receive sees this message and is proposed, but only the first gets it.
+  queue.send("x", {.group_id = "first"}).value();
+  // The calls gather in one entry while this is committed.
+  node.create_queue("other").value().send_async("x", {}, [](const auto&) {});
+  unsigned sends = 0;
+  for (unsigned call = 0; call < calls; ++call) {
+    if (((sends_mask >> call) & 1U) != 0) {
+      queue.send_async("x", {.group_id = std::to_string(++sends)}, [](const auto&) {});
+    } else {
+      queue.receive_async({.wait = 1h},
+                          [&](const Received& got) { served += got && !got->empty() ? 1U : 0U; });
+    }
+  }
+  sim.run_for(1s);
+  CHECK(served == std::min(sends + 1, calls - sends));
+  REQUIRE(node.close());
 }
 
 TEST_CASE("what one receiver has no room for wakes the next one (S22)") {
