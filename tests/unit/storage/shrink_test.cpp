@@ -125,11 +125,17 @@ TEST_CASE("an inspection during a shrink finds no corruption") {
   DrainedStore test;
   test.driver.store().begin_shrink();
   int looks = 0;
+  bool is_done = false;
   const auto look = [&](std::uint64_t, std::uint64_t) {
-    if (++looks % 5 == 0) shrink_step(test.driver.store()).value();
+    if (++looks % 5 == 0) is_done = shrink_step(test.driver.store()).value() == ShrinkProgress::done;
     return Result<void>();
   };
-  const auto found = storage::inspect_store(test.directory, {.check = true, .look = look});
+  // An inspection gives up after 2 s of changes, which a slow machine can reach before the shrink ends.
+  Result<storage::InspectedStore> found = errc::data_dir_locked;
+  for (bool may_change = true; may_change && found.error() == errc::data_dir_locked;) {
+    may_change = !is_done;
+    found = storage::inspect_store(test.directory, {.check = true, .look = look});
+  }
   if (!found) FAIL(found.error().text());
   CHECK(found->damages.count() == 0);
   CHECK(continue_shrink(test.driver.store()).value() == ShrinkProgress::done);
