@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <string>
 #include <thread>
 #include <utility>
 
@@ -34,6 +35,8 @@ std::uint64_t offer_batch(const Queue& queue, Ledger& ledger, std::uint64_t coun
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const Error error = results ? (*results)[i].error() : results.error();
     if (error == errc::storage_full || error == errc::no_quorum) continue;
+    // A retry was refused. The message is not counted, although its first attempt may have stored it.
+    if (error == errc::outcome_unknown && error.detail.find("storage_full") != std::string::npos) continue;
     if (error != errc::ok) throw CannotMeasure(error.text());
     ledger.acknowledge(messages[i]);
     ++stored;
