@@ -189,6 +189,8 @@ void ShardRunner::deliver_settle(const std::shared_ptr<SettleRequest>& settle) {
 }
 
 void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive) {
+  // The promise hid messages from the watches, and the receive may have left some of them.
+  if (receive->promised.messages != 0) watchers.wake(receive->promised_on);
   receivers.release_promise(*receive);
   const auto& grants = receive->reply.grants;
   // Deleted messages cannot be given back, so a receive that is cancelled too late gets them (S69).

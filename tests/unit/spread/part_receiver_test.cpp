@@ -5,6 +5,7 @@
 #include <chrono>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "unit/spread/virtual_spread_node.hpp"
 
@@ -48,6 +49,32 @@ TEST_CASE("a revocation ends a receive that waits for several parts") {
   test.simulation.run_for(100ms);
   REQUIRE(receive->finished());
   CHECK(receive->error == errc::permission_denied);
+}
+
+TEST_CASE("what a shard's own waiter leaves wakes a receive that waits for several shards (S22, S27)") {
+  TwoParts test;
+  const Queue single = test.create_spread("single", {.partitions = 1});
+  const QueueId single_id = detail::Access::handle(single)->id;
+  // Both messages are promised to this receive, but only one fits.
+  const auto at_shard = test.make_receive();
+  at_shard->queue = single_id;
+  at_shard->max_messages = 2;
+  at_shard->max_bytes = 1;
+  const auto at_router = test.make_receive();
+  at_router->several.push_back({at_router->queue});
+  at_router->several.push_back({single_id});
+  for (const auto& receive : {at_shard, at_router}) {
+    receive->wait_until = test.service().clock().steady() + 15s;
+    test.service().submit(receive);
+  }
+  // With a delay, the messages become ready in one entry and are received in the next.
+  REQUIRE(single.send(std::vector<Message>(2, Message{"job", {.delay = 1s}})));
+  test.simulation.run_for(2s);
+  for (const auto& receive : {at_shard, at_router}) {
+    REQUIRE(receive->finished());
+    CHECK(receive->error == errc::ok);
+    CHECK(receive->reply.grants.size() == 1);
+  }
 }
 
 TEST_CASE("waits that end together share one question to each part (S84)") {
