@@ -80,11 +80,9 @@ Error item_error(const node::Request& part) {
   const errc code = node::result_of_both_attempts(part, error).code;
   if (code == error.code) return error;
   const std::string why = error.detail.empty() ? "" : " (" + error.detail + ")";
-  return {
-      code,
-      fmt::format(
-          "this part of the batch failed with {}{}; if the call was retried, an earlier attempt may have taken effect",
-          name_of(error.code), why)};
+  return {code, fmt::format("this part of the batch failed with {}{}; if the call was retried, "
+                            "an earlier attempt may have taken effect",
+                            name_of(error.code), why)};
 }
 
 void join_items(ShardRoutes& routes, const RequestPointer& whole, const Requests& parts,
