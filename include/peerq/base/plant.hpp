@@ -19,6 +19,9 @@
   X(journal_recycled_early, "frames are overwritten before their move is durable")                 \
   X(journal_stale_frame_accepted, "recovery takes an older frame for the next one")                \
   X(journal_gap_ignored, "a bad frame before a good one is taken for a torn tail")                 \
+  X(growth_not_budgeted, "only sends are charged to the disk budget")                              \
+  X(lease_time_stands_still, "lease time does not count the time that a node was closed")          \
+  X(exception_keeps_strand, "an exception leaves its strand or the log writer locked")             \
   X(lost_tombstone, "an erase of a row that exists below the delta is forgotten")                  \
   X(merge_drops_tombstones, "a merge of sorted runs drops tombstones that an older run needs")     \
   X(erased_mark_lost, "a new mark for an erased row is not stored beside older ones")              \
