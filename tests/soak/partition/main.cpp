@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "faults.hpp"
-#include "sandbox.hpp"
 #include "support/crash/process.hpp"
 #include "support/crash/soak_program.hpp"
+#include "support/sandbox.hpp"
 #include "trial.hpp"
 #include "waiting.hpp"
 #include "workload.hpp"
@@ -134,7 +134,7 @@ int run(int count, char** arguments) {
   Options options;
   add_options(program.options(), options);
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
-  enter_sandbox();
+  sandbox::enter_sandbox();
   catch_signals();
   Soak soak(program, options);
   try {

@@ -113,7 +113,8 @@ std::uint64_t Network::received_bytes(Host host) const {
   throw std::runtime_error("cannot read the interface counters of " + ip_of(host));
 }
 
-void Network::run(const NetworkNamespace& place, const std::string& tool, const std::string& script) const {
+void Network::run(const sandbox::NetworkNamespace& place, const std::string& tool,
+                  const std::string& script) const {
   const std::string file = directory_ + "/network.script";
   std::ofstream(file) << script;
   std::ofstream(directory_ + "/network.log", std::ios::app) << "# " << history::monotonic_us() << "\n"

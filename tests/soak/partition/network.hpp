@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "sandbox.hpp"
+#include "support/sandbox.hpp"
 
 namespace peerq::partition {
 
@@ -46,17 +46,17 @@ class Network {
 
  private:
   struct Interface {
-    const NetworkNamespace* place;
+    const sandbox::NetworkNamespace* place;
     std::string name;
   };
 
   void limit(const Interface& interface, unsigned megabits);
   /// Runs ip, nft or tc on a script.
-  void run(const NetworkNamespace& place, const std::string& tool, const std::string& script) const;
+  void run(const sandbox::NetworkNamespace& place, const std::string& tool, const std::string& script) const;
 
   const std::string directory_;
-  NetworkNamespace switch_;
-  std::deque<NetworkNamespace> hosts_;
+  sandbox::NetworkNamespace switch_;
+  std::deque<sandbox::NetworkNamespace> hosts_;
   std::vector<Interface> limited_;
 };
 

@@ -78,7 +78,7 @@ void check_history(Trial& trial, const std::string& directory) {
 TrialResult run_trial(const Fault& fault, const ClusterShape& shape, const std::string& directory,
                       crash::Random random) {
   std::filesystem::create_directory(directory);
-  std::optional<SmallDisk> small_disk;
+  std::optional<sandbox::SmallDisk> small_disk;
   if (fault.needs_small_disk) small_disk.emplace(Cluster::disk_of(directory, follower), small_disk_mebibytes);
   Network network(directory, shape.servers + 1 + Clients::host_count);
   Processes processes(network, directory);

@@ -11,8 +11,8 @@
 #include "cluster.hpp"
 #include "network.hpp"
 #include "processes.hpp"
-#include "sandbox.hpp"
 #include "support/crash/random.hpp"
+#include "support/sandbox.hpp"
 #include "waiting.hpp"
 
 namespace peerq::partition {
@@ -38,7 +38,7 @@ struct Trial {
   Cluster& cluster;
   Clients& clients;
   /// The follower's, if the fault asks for it.
-  const std::optional<SmallDisk>& small_disk;
+  const std::optional<sandbox::SmallDisk>& small_disk;
   crash::Random random;
   TrialResult& result;
   /// Added to the limit on gaps by a fault whose links cannot carry one log entry within that limit.

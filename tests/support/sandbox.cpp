@@ -1,4 +1,4 @@
-#include "sandbox.hpp"
+#include "support/sandbox.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -15,7 +15,7 @@
 #include <system_error>
 #include <utility>
 
-namespace peerq::partition {
+namespace peerq::sandbox {
 
 namespace {
 
@@ -97,13 +97,18 @@ SmallDisk::SmallDisk(std::string directory, std::uint64_t mebibytes) : directory
 SmallDisk::~SmallDisk() { ::umount2(directory_.c_str(), MNT_DETACH); }
 
 void SmallDisk::fill() const {
-  std::ofstream filler(directory_ + "/filler");
+  std::ofstream filler(directory_ + "/filler", std::ios::app);
   const std::string block(std::size_t{1} << 20, 'f');
   while (filler) filler << block;
   if (std::filesystem::space(directory_).available >= block.size())
     throw std::runtime_error("cannot fill " + directory_);
 }
 
+void SmallDisk::resize(std::uint64_t mebibytes) const {
+  const std::string options = fmt::format("size={}m", mebibytes);
+  checked(::mount("tmpfs", directory_.c_str(), "tmpfs", MS_REMOUNT, options.c_str()), "resize a tmpfs");
+}
+
 void SmallDisk::make_room() const { std::filesystem::remove(directory_ + "/filler"); }
 
-}  // namespace peerq::partition
+}  // namespace peerq::sandbox

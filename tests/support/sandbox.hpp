@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-namespace peerq::partition {
+namespace peerq::sandbox {
 
 /// Moves this process into new network and mount namespaces, by way of a user namespace if it lacks the
 /// privilege. The process must have one thread. Throws std::runtime_error with the cause.
@@ -40,9 +40,10 @@ class SmallDisk {
   /// Takes all free space with a file, until `make_room` removes it.
   void fill() const;
   void make_room() const;
+  void resize(std::uint64_t mebibytes) const;
 
  private:
   const std::string directory_;
 };
 
-}  // namespace peerq::partition
+}  // namespace peerq::sandbox
