@@ -22,8 +22,9 @@ if(NOT DEFINED BUILD_SHARED_LIBS)
 endif()
 configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/peerqConfig.cmake.in"
   "${PROJECT_BINARY_DIR}/peerqConfig.cmake" INSTALL_DESTINATION "${config_dir}")
+# Programs written against an earlier 0.x keep compiling, so a request for 0.1 accepts this version.
 write_basic_package_version_file("${PROJECT_BINARY_DIR}/peerqConfigVersion.cmake"
-  COMPATIBILITY SameMinorVersion)
+  COMPATIBILITY SameMajorVersion)
 install(FILES
   "${PROJECT_BINARY_DIR}/peerqConfig.cmake"
   "${PROJECT_BINARY_DIR}/peerqConfigVersion.cmake"

@@ -1,5 +1,5 @@
-# What the release promises: its data directories open whole, and programs written against it still compile.
-# golden/ holds what the release wrote; make_golden.sh writes it again.
+# What the releases promise: their stored data opens whole, and programs written against them still compile.
+# golden/ holds what the first release (fba3c0e) wrote, and golden/second/ what the second (c47ddd2) wrote.
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/program/*.cpp")
 add_executable(compatibility ${sources})
@@ -14,8 +14,23 @@ function(peerq_compatibility_test name)
   set_tests_properties("compatibility: ${name}" PROPERTIES LABELS packaging TIMEOUT 600 PROCESSORS 2)
 endfunction()
 
-peerq_compatibility_test("a node's directory of the release opens whole" node $<TARGET_FILE:compatibility>)
-peerq_compatibility_test("a cluster's directories of the release open whole"
-  cluster $<TARGET_FILE:compatibility>)
-peerq_compatibility_test("the examples of the release compile unchanged" examples "${CMAKE_CXX_COMPILER}"
-  "-I$<JOIN:$<REMOVE_DUPLICATES:$<TARGET_PROPERTY:compatibility,INCLUDE_DIRECTORIES>>,$<SEMICOLON>-I>")
+set(program $<TARGET_FILE:compatibility>)
+foreach(release first second)
+  peerq_compatibility_test("a node's directory of the ${release} release opens whole"
+    ${release} node ${program})
+  peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
+    ${release} cluster ${program})
+  peerq_compatibility_test("the examples of the ${release} release compile unchanged"
+    ${release} examples "${CMAKE_CXX_COMPILER}"
+    "-I$<JOIN:$<REMOVE_DUPLICATES:$<TARGET_PROPERTY:compatibility,INCLUDE_DIRECTORIES>>,$<SEMICOLON>-I>")
+endforeach()
+peerq_compatibility_test("a backup of the second release is restored whole" second backup ${program})
+
+if(PEERQ_BUILD_TOOLS)
+  add_library(compatibility_clock MODULE clock_preload.cpp program/wall_clock.cpp)
+  peerq_target(compatibility_clock)
+  target_link_libraries(compatibility_clock PRIVATE ${CMAKE_DL_LIBS})
+  add_dependencies(compatibility compatibility_clock peerq_peerq)
+  peerq_compatibility_test("an export of the second release is imported whole"
+    second export ${program} $<TARGET_FILE:peerq_peerq> $<TARGET_FILE:compatibility_clock>)
+endif()

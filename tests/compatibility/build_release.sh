@@ -1,13 +1,13 @@
 #!/bin/sh
-# Builds the released commit from git history, with program/ added to it as an example.
-# Usage: build_release.sh DIRECTORY
+# Builds a released commit from git history, with program/ added to it as an example.
+# Usage: build_release.sh fba3c0e|c47ddd2 DIRECTORY
 # Afterwards DIRECTORY holds the sources, and DIRECTORY/build/release/bin has peerq and example_compatibility.
 set -eu
-release=fba3c0e
+release=$1
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
-mkdir -p "$1"
-cd "$1"
+mkdir -p "$2"
+cd "$2"
 
 history() { git -c safe.directory="$root" -C "$root" "$@"; }
 
@@ -16,13 +16,14 @@ if [ ! -e "unpacked-$release" ]; then
     echo "the released commit $release is not in the git history of $root; use a full clone" >&2
     exit 1
   fi
-  history archive -o "$PWD/sources.tar" $release
+  history archive -o "$PWD/sources.tar" "$release"
   tar -xf sources.tar
   rm sources.tar
   : >"unpacked-$release"
 fi
 rm -rf examples/compatibility
 cp -pR "$here/program" examples/compatibility
+[ "$release" != fba3c0e ] || rm examples/compatibility/second_release.*
 
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$PWD"
 cmake --preset release -DPEERQ_BUILD_TESTS=OFF -DPEERQ_BUILD_BENCHMARKS=OFF

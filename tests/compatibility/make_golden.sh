@@ -1,29 +1,51 @@
 #!/bin/sh
-# Writes golden/ again with the released library. Needed only when program/ stores or prints something new;
-# never to make a failing test pass.
-# Usage: make_golden.sh [DIRECTORY]; the release is built in DIRECTORY, by default build/released.
+# Writes the golden files of a release with that release. Needed only when program/ stores or prints something
+# new; never to make a failing test pass.
+# Usage: make_golden.sh first|second [PROGRAMS]
+# PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
+# build/released.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
-released=$(realpath -m "${1:-$here/../../build/released}")
-"$here/build_release.sh" "$released"
-program=$released/build/release/bin/example_compatibility
+root=$(cd "$here/../.." && pwd)
+case ${1:-} in
+  first) commit=fba3c0e golden=$here/golden suffix='' names='node cluster' sources=examples ;;
+  second)
+    commit=c47ddd2 golden=$here/golden/second suffix=-second names='node cluster backup export'
+    sources='examples tools/demo'
+    ;;
+  *) echo "usage: make_golden.sh first|second [PROGRAMS]" >&2 && exit 2 ;;
+esac
+[ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"
+programs=$(realpath "${2:-$root/build/released/$commit/build/release/bin}")
+program=$programs/example_compatibility
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+cd "$work"
+mkdir -p "$golden" $names sources
 
 # pack NAME TAR_ARGUMENTS...
 pack() {
-  archive=$here/golden/$1.tar.gz
+  archive=$golden/$1.tar.gz
   shift
   tar -c -f "$archive" -I 'gzip -9n' --sparse --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner "$@"
 }
 
-for name in node cluster; do
-  mkdir "$work/$name"
-  (cd "$work/$name" && "$program" write $name)
-  cp -pR "$work/$name" "$work/copy"
-  (cd "$work/copy" && "$program" read $name) >"$work/$name/expected.txt"
-  rm -rf "$work/copy"
-  pack $name -C "$work/$name" .
+tool() { LD_PRELOAD=$work/clock.so "$programs/peerq" "$@"; }
+
+for name in node cluster; do (cd $name && "$program" write$suffix $name); done
+if [ "$1" = second ]; then
+  mv node/backup backup
+  "${CXX:-c++}" -std=c++20 -shared -fPIC -o clock.so "$here/clock_preload.cpp" "$here/program/wall_clock.cpp"
+  cp -pR node/node exported
+  tool --dir exported export --output export/export.jsonl
+fi
+for name in $names; do
+  cp -pR $name copy
+  [ $name != export ] || tool --dir copy/imported import copy/export.jsonl
+  (cd copy && "$program" read$suffix $name) >$name/expected.txt
+  rm -rf copy
+  pack $name -C $name .
 done
-pack examples -C "$released" --exclude=examples/compatibility examples
+git -C "$root" archive $commit $sources | tar -x -C sources
+pack examples -C sources $sources

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compares the processor time per message of this tree with that of the released commit, in alternating
+# Compares the processor time per message of this tree with that of the first release, in alternating
 # rounds. For each case it prints the round with the median ratio. See benchmarks/README.md.
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -11,10 +11,11 @@ rounds=5
 
 need build bench
 build release peerq_bench_message_cost
-released=$builds/released
+released=$builds/released/fba3c0e
 mkdir -p "$released/examples"
 cp -p "$root/benchmarks/programs/message_cost.cpp" "$released/examples"
-logged "$released.log" flock "$released.lock" "$root/tests/compatibility/build_release.sh" "$released"
+logged "$released.log" flock "$released.lock" \
+  "$root/tests/compatibility/build_release.sh" fba3c0e "$released"
 logged "$released.log" flock "$released.lock" cmake --build "$released/build/release" -t example_message_cost
 
 work=$(mktemp -d -p "${PEERQ_BENCH_DIR:-$builds}")

@@ -21,13 +21,16 @@ soak_options() {
   echo "$given"
 }
 
-# The programs that soak_upgrade starts: those of this tree, and those of the released commit.
-build_both_versions() {
+# The programs that soak_upgrade starts: those of this tree, and those of the released commits.
+build_all_versions() {
   build release peerq_peerq compatibility
-  echo "run: building the released commit" >&2
   export PEERQ_RELEASED="$builds/released"
-  logged "$PEERQ_RELEASED.log" flock "$PEERQ_RELEASED.lock" \
-    "$root/tests/compatibility/build_release.sh" "$PEERQ_RELEASED"
+  mkdir -p "$PEERQ_RELEASED"
+  for commit in fba3c0e c47ddd2; do
+    echo "run: building the released commit $commit" >&2
+    logged "$PEERQ_RELEASED/$commit.log" flock "$PEERQ_RELEASED/$commit.lock" \
+      "$root/tests/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"
+  done
 }
 
 run_soak() {
@@ -83,7 +86,7 @@ soak_only() {
   [ "$only" != fuzz ] || need clang
   [ "$only" != partition ] || need network
   build "$preset" "soak_$only" peerq_preloads
-  [ "$only" != upgrade ] || build_both_versions
+  [ "$only" != upgrade ] || build_all_versions
   options=$(soak_options "$options" "$(soak_amount "$only" $column)")
   exec "$root/tools/dev/soak_one.sh" "$(bin_dir "$preset")" "$only" $options
 }
@@ -147,7 +150,7 @@ soak_long() {
   build release peerq_soak peerq_preloads
   build plants peerq_soak peerq_preloads
   build fuzz soak_fuzz
-  build_both_versions
+  build_all_versions
   results=$(mktemp -d)
   {
     for name in $(soak_names); do

@@ -17,15 +17,8 @@
 
 namespace compatibility {
 
-namespace {
-
 using namespace peerq;
 using namespace std::chrono_literals;
-
-/// A Wednesday, at noon.
-constexpr auto written_at = std::chrono::sys_days(2025y / 1 / 15) + 12h;
-
-const std::vector<std::string> peer_names{"peer1", "peer2", "peer3"};
 
 std::vector<Node> open_peers(std::size_t count) {
   const auto transport = make_inproc_transport();
@@ -58,13 +51,12 @@ void wait_until_peers_agree(std::vector<Node>& peers) {
   });
 }
 
-/// A user who logs in with the key in the file `login.key`.
 void add_key_user(Node& node) {
   node.add_user("checkpointed.with_key", {.keys = {create_login_key("login.key").value()}}).value();
 }
 
-/// Interval queues are written a moment after they acknowledge.
-[[noreturn]] void exit_without_closing() {
+void exit_without_closing() {
+  // Interval queues are written a moment after they acknowledge.
   std::this_thread::sleep_for(1s);
   std::_Exit(0);
 }
@@ -77,16 +69,23 @@ void print_inspection(const std::string& directory) {
     fmt::print("  {}: checkpoint at {}, log up to {}\n", shard.name, shard.applied_index, shard.last_index);
 }
 
+void print_damage_count(const std::string& directory) {
+  fmt::print("damaged places after closing {}\n", inspect(directory, {.check = true}).value().damage_count);
+}
+
+void wait_for_overdue_work(Node& node, const std::string& prefix) {
+  const auto counters = [&](const char* name) {
+    return node.open_queue(prefix + name).value().statistics().value();
+  };
+  wait_until("the schedule has caught up", [&] { return counters("scheduled").sent >= 2; });
+  wait_until("old messages have expired", [&] { return counters("retention").ready == 0; });
+}
+
 void print_everything(Node& node) {
   const std::string address = "shm://" + std::filesystem::absolute("socket").string();
   const Server server = Server::start(node, {address}).value();
   for (const std::string prefix : {"checkpointed.", "logged."}) {
-    // What fell due during the hour is handled in the background.
-    const auto counters = [&](const char* name) {
-      return node.open_queue(prefix + name).value().statistics().value();
-    };
-    wait_until("the schedule has caught up", [&] { return counters("scheduled").sent >= 2; });
-    wait_until("old messages have expired", [&] { return counters("retention").ready == 0; });
+    wait_for_overdue_work(node, prefix);
     print_listing(node, prefix, written_at + 20min);
     print_behaviour(node, prefix);
     print_logins(address, prefix);
@@ -94,8 +93,6 @@ void print_everything(Node& node) {
   const Credentials with_key{.user = "checkpointed.with_key", .key_file = "login.key"};
   Client::connect({address}, {.credentials = with_key, .connect_timeout = 60s}).value().close().value();
 }
-
-}  // namespace
 
 void write_node() {
   set_wall_clock(written_at);
@@ -128,16 +125,16 @@ void write_cluster() {
 }
 
 void read_node() {
-  set_wall_clock(written_at + 1h);
+  set_wall_clock(read_at);
   print_inspection("node");
   Node node = Node::open({.data_dir = "node"}).value();
   print_everything(node);
   node.close(60s).value();
-  fmt::print("damaged places after closing {}\n", inspect("node", {.check = true}).value().damage_count);
+  print_damage_count("node");
 }
 
 void read_cluster() {
-  set_wall_clock(written_at + 1h);
+  set_wall_clock(read_at);
   for (const std::string& name : peer_names) print_inspection(name);
   const Inspection third = inspect(peer_names.back()).value();
   if (third.format != 4) throw std::runtime_error("the third peer has never installed a snapshot");
@@ -148,8 +145,7 @@ void read_cluster() {
   print_everything(peers.back());
   wait_until_peers_agree(peers);
   close_all(std::move(peers));
-  for (const std::string& name : peer_names)
-    fmt::print("damaged places after closing {}\n", inspect(name, {.check = true}).value().damage_count);
+  for (const std::string& name : peer_names) print_damage_count(name);
 }
 
 }  // namespace compatibility

@@ -1,5 +1,5 @@
-// The program of the compatibility tests. It is built against both the released and the current library, so
-// it uses only the public API of the release.
+// The program of the compatibility tests. It is built against each release and the current library, so
+// it uses only the public API of the first release, except in second_release.cpp.
 
 #include <fmt/format.h>
 
@@ -12,14 +12,19 @@
 #include "directories.hpp"
 #include "listing.hpp"
 #include "load.hpp"
+#if __has_include("second_release.hpp")
+#include "second_release.hpp"
+#endif
 
 namespace compatibility {
 
 namespace {
 
 constexpr const char* usage = R"(usage, in a working directory:
-  write node|cluster       write a golden directory
+  write node|cluster       write a golden directory of the first release
   read node|cluster        print its content and behaviour
+  write-second node|cluster, read-second node|cluster|backup|export
+                           the same for the second release
   tour PREFIX ADDRESS...   create the same content through a server, and print it
   load PREFIX ADDRESS...   keep servers busy until the file "stop" exists
 Clients log in as "admin" with the file admin.key, and trust authority.crt.
@@ -34,6 +39,9 @@ peerq::Client connect_as_admin(const std::vector<std::string>& addresses) {
 /// False for wrong usage.
 bool run_command(const std::vector<std::string>& words) {
   using Words = std::vector<std::string>;
+#if __has_include("second_release.hpp")
+  if (run_second_release(words)) return true;
+#endif
   if (words == Words{"write", "node"}) write_node();
   if (words == Words{"write", "cluster"}) write_cluster();
   if (words == Words{"read", "node"}) {

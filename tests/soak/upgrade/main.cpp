@@ -1,10 +1,11 @@
-// The release and this version together: the client of each against the server of the other, and rolling
+// Each release together with this version: the client of one against the server of the other, and rolling
 // upgrades of a cluster under load.
 
 #include <fmt/format.h>
 
 #include <filesystem>
 #include <stdexcept>
+#include <vector>
 
 #include "rolling_upgrade.hpp"
 #include "stage.hpp"
@@ -46,23 +47,30 @@ void run_tours(const std::string& directory, const Version& released, const Vers
   }
 }
 
+/// The programs that tests/compatibility/build_release.sh has built in `directory`/`commit`.
+Version released_version(const std::string& directory, const std::string& commit, bool is_first_release) {
+  const std::string programs =
+      (std::filesystem::absolute(directory) / commit / "build/release/bin/").string();
+  return {commit, programs + "peerq", programs + "example_compatibility", is_first_release};
+}
+
 int run(int count, char** arguments) {
-  crash::SoakProgram program(
-      "upgrade", "Runs the release and this version against each other, and upgrades a cluster under load.");
+  crash::SoakProgram program("upgrade",
+                             "Runs each release against this version, and upgrades its clusters under load.");
   std::uint64_t cycles = 1;
   std::string release_dir;
   program.options()
-      .add_option("--cycles", cycles, "how many clusters are upgraded")
+      .add_option("--cycles", cycles, "how many clusters of each release are upgraded")
       ->check(CLI::PositiveNumber);
   program.options()
       .add_option("--released", release_dir,
-                  "where tests/compatibility/build_release.sh has built the release")
+                  "where the releases are built, each in a folder named after its commit")
       ->envname("PEERQ_RELEASED")
       ->required()
       ->check(CLI::ExistingDirectory);
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
-  const std::string programs = std::filesystem::absolute(release_dir).string() + "/build/release/bin/";
-  const Version released{"released", programs + "peerq", programs + "example_compatibility"};
+  const std::vector<Version> releases{released_version(release_dir, "fba3c0e", true),
+                                      released_version(release_dir, "c47ddd2", false)};
   const Version current{"current", test::program_dir() + "peerq", test::program_dir() + "compatibility"};
 
   crash::ScratchDirectory scratch("upgrade", crash::ScratchDirectory::Where::disk);
@@ -71,13 +79,16 @@ int run(int count, char** arguments) {
   std::uint64_t done = 0;
   std::uint64_t violations = 0;
   try {
-    run_tours(scratch.path(), released, current, tours);
+    for (const Version& released : releases) run_tours(scratch.path(), released, current, tours);
     for (; done < cycles && violations == 0; ++done) {
-      program.progress(fmt::format("{} cycles", done));
-      const Stage stage(scratch.path() + "/cluster");
-      run_rolling_upgrade(stage, released, current, program.seed() + done, counts);
-      violations = counts.failed + counts.lost + counts.duplicates + counts.reordered;
-      if (violations == 0) std::filesystem::remove_all(stage.directory());
+      for (const Version& released : releases) {
+        program.progress(fmt::format("{} cycles, now from {}", done, released.name));
+        const Stage stage(scratch.path() + "/cluster_" + released.name);
+        run_rolling_upgrade(stage, released, current, program.seed() + done, counts);
+        violations = counts.failed + counts.lost + counts.duplicates + counts.reordered;
+        if (violations != 0) break;
+        std::filesystem::remove_all(stage.directory());
+      }
     }
   } catch (const std::exception& error) {
     program.say(fmt::format("upgrade: {}", error.what()));

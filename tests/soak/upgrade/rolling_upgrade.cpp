@@ -38,8 +38,7 @@ std::string name_of_peer(std::size_t peer) { return fmt::format("peer{}", peer +
 /// The cluster, and what its operator does to it.
 class Cluster {
  public:
-  Cluster(const Stage& stage, const Version& version, Counts& counts)
-      : stage_(stage), released_(version), counts_(counts) {
+  Cluster(const Stage& stage, const Version& version, Counts& counts) : stage_(stage), counts_(counts) {
     for (std::size_t peer = 0; peer < peer_count; ++peer)
       addresses_.push_back("tcp://127.0.0.1:" + test::free_port());
     for (std::size_t peer = 0; peer < peer_count; ++peer) launch(peer, version);
@@ -135,7 +134,7 @@ class Cluster {
     command.insert(command.end(), {"--peer", fmt::to_string(fmt::join(addresses_, ",")), "--cluster-key-file",
                                    "cluster.key"});
     processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command),
-                                &version == &released_ ? &counts_.released_aborts : nullptr);
+                                version.is_first_release ? &counts_.released_aborts : nullptr);
   }
 
   PeerStatus status_of(std::size_t peer) {
@@ -146,7 +145,6 @@ class Cluster {
   }
 
   const Stage& stage_;
-  const Version& released_;
   Counts& counts_;
   std::vector<std::string> addresses_;
   std::array<std::optional<SupervisedPeer>, peer_count> processes_;
@@ -165,11 +163,12 @@ void add_summary(const std::string& output, Counts& counts) {
   }
 }
 
-/// Lets each peer lead under load, and then compares the peers while the clients are frozen.
-void exercise(Cluster& cluster, const std::list<Child>& clients, bool has_old_peer = true) {
+/// Lets each peer lead under load, and then compares the peers while the clients are frozen. `oldest` is the
+/// oldest version in the cluster.
+void exercise(Cluster& cluster, const std::list<Child>& clients, const Version& oldest) {
   for (std::size_t peer = 0; peer < peer_count; ++peer) {
     cluster.lead_with(peer);
-    for (std::size_t asked = 0; has_old_peer && asked < peer_count; ++asked)
+    for (std::size_t asked = 0; oldest.is_first_release && asked < peer_count; ++asked)
       check_that_spread_is_refused(cluster.connect(asked));
     std::this_thread::sleep_for(time_per_leader);
   }
@@ -203,27 +202,37 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
     command.insert(command.end(), cluster.addresses().begin(), cluster.addresses().end());
     clients.emplace_back(stage.directory(), version->name + "_client", std::move(command));
   }
-  exercise(cluster, clients);
+  exercise(cluster, clients, released);
+  // If the release has spread queues, one holds messages during each step. They are checked through `peer`.
+  const bool has_spread_queue = !released.is_first_release;
+  const auto renew_spread_queue = [&](std::size_t peer) {
+    if (!has_spread_queue) return;
+    check_spread_queue(cluster.connect(peer));
+    fill_spread_queue(cluster.connect(peer));
+  };
+  if (has_spread_queue) fill_spread_queue(cluster.connect(first));
 
   // The first peer is upgraded with a snapshot of the release, and then sends one to a peer of the release.
   restart_behind(cluster, first, current, third);
   ++counts.upgraded_peers;
   restart_behind(cluster, second, released, first);
   counts.snapshots += 2;
-  exercise(cluster, clients);
+  exercise(cluster, clients, released);
+  for (const std::size_t peer : order) renew_spread_queue(peer);
 
   // The others are taken down while they lead.
   for (const std::size_t peer : {second, third}) {
     cluster.lead_with(peer);
     cluster.take_down(peer);
-    check_that_spread_is_refused(cluster.connect(first));
+    if (!has_spread_queue) check_that_spread_is_refused(cluster.connect(first));
     cluster.bring_up(peer, current);
     ++counts.upgraded_peers;
-    exercise(cluster, clients, peer != third);
+    exercise(cluster, clients, peer == third ? current : released);
+    renew_spread_queue(peer);
   }
 
-  // A spread queue works now, and keeps its messages through a rolling restart.
-  fill_spread_queue(cluster.connect(first));
+  // A spread queue works after either upgrade, and keeps its messages through a rolling restart.
+  if (!has_spread_queue) fill_spread_queue(cluster.connect(first));
   for (const std::size_t peer : order) {
     cluster.take_down(peer);
     cluster.bring_up(peer, current);

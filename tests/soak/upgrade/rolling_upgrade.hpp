@@ -13,7 +13,7 @@ struct Counts {
   std::uint64_t upgraded_peers = 0;
   /// Installed from a leader of the other version.
   std::uint64_t snapshots = 0;
-  /// Restarts of peers of the release after its known abort (`SupervisedPeer`).
+  /// Restarts of peers of the first release after its known abort (`SupervisedPeer`).
   std::atomic<std::uint64_t> released_aborts = 0;
   std::uint64_t calls = 0;
   /// Queue changes and revokes that were made again after `outcome_unknown`.

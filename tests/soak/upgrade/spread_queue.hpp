@@ -1,15 +1,15 @@
 #pragma once
-// A spread queue before and after the last peer is upgraded. All functions throw on a violation.
+// A spread queue during and after an upgrade. All functions throw on a violation.
 
 #include "peerq/client.hpp"
 
 namespace peerq::upgrade {
 
-/// While a member has not run this version, spread queues and their settings must get `not_supported`.
+/// While a member runs the first release, spread queues and their settings must get `not_supported`.
 void check_that_spread_is_refused(Client client);
-/// Waits until the queue can be created on several shards, and sends numbers to its groups.
+/// Waits until the queue exists on several shards, and sends numbers to its groups.
 void fill_spread_queue(Client client);
-/// Each number must be delivered once, and each group in order.
+/// Each number must be delivered once, and each group in order. Empties the queue.
 void check_spread_queue(Client client);
 
 }  // namespace peerq::upgrade

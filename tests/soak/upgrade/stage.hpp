@@ -16,6 +16,8 @@ struct Version {
   std::string tool;
   /// tests/compatibility/program.
   std::string client;
+  /// It has no spread queues, and has a known abort (`SupervisedPeer`).
+  bool is_first_release = false;
 };
 
 using test::Child;

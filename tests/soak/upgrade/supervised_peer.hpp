@@ -1,8 +1,8 @@
 #pragma once
 // A peer process under a supervisor, as systemd would run it.
 //
-// The release aborts when a receive is cancelled whose message bodies are only on disk, which a peer that
-// stops or a change of leader can cause. The supervisor restarts a peer of the release after that one
+// The first release aborts when a receive is cancelled whose message bodies are only on disk, which a peer
+// that stops or a change of leader can cause. The supervisor restarts a peer of that release after that one
 // assertion. Any other end of a process is an error.
 
 #include <atomic>
@@ -15,7 +15,7 @@ namespace peerq::upgrade {
 
 class SupervisedPeer {
  public:
-  /// `known_aborts` counts the restarts. Null: the peer is of this version, and is never restarted.
+  /// `known_aborts` counts the restarts. Null: the peer is of a later version, and is never restarted.
   SupervisedPeer(const std::string& directory, const std::string& name, std::vector<std::string> command,
                  std::atomic<std::uint64_t>* known_aborts);
   SupervisedPeer(const SupervisedPeer&) = delete;
