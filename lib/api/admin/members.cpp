@@ -21,8 +21,8 @@ namespace {
 
 using engine::MemberVerb;
 
-/// An address without a scheme uses TLS if a member of the cluster does. Version 0.1.0 stored addresses as
-/// they were typed, so a spelling that a member has is kept.
+/// An address without a scheme uses TLS if a member of the cluster does. The first release stored addresses
+/// as they were typed, so a spelling that a member has is kept.
 Result<std::string> member_address(QueueService& service, std::string_view typed) {
   std::string plain = detail::input::standard_address(typed, false);
   std::string secure = detail::input::standard_address(typed, true);
