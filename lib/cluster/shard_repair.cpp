@@ -43,7 +43,6 @@ bool ShardRepair::poll() {
 }
 
 bool ShardRepair::install() {
-  replica_.drop_waiting_checkpoint();
   const port::SnapshotMeta snapshot = *replica_.raft.installing;
   auto installed = services_.context.store->take_over(replica_.id, snapshot);
   receiver_.reset();

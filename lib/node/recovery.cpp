@@ -37,11 +37,19 @@ Result<void> replay_record(Replica& replica, const port::LogRecord& record) {
   return view ? replica.apply(entry, &*view) : view.error();
 }
 
-/// A long log must not outgrow the memory budget. The log keeps its records until the node runs.
+/// A long log should not outgrow the memory budget. The log keeps its records until the node runs. If the
+/// disk is full, the rest stays in memory: only a node that opens can delete messages.
 Result<void> save_while_replaying(port::Store& store, Replica& replica, Runners shards) {
   port::StateMachine& machine = *replica.machine;
-  if (!machine.checkpoint_due() || !machine.freeze(machine.applied())) return {};
-  if (auto written = machine.write_checkpoint(); !written) return written;
+  if (replica.unsaved.is_pressed || !machine.checkpoint_due() || !machine.freeze(machine.applied()))
+    return {};
+  auto written = machine.write_checkpoint();
+  if (written.error() == errc::storage_full && !PEERQ_PLANTED(growth_not_budgeted)) {
+    machine.thaw();
+    replica.unsaved.is_pressed = true;
+    return {};
+  }
+  if (!written) return written;
   if (auto finished = machine.finish_checkpoint(); !finished) return std::move(finished).error();
   for (const ShardRunner* shard : shards) {
     if (shard->replica.persistence == Persistence::memory) continue;

@@ -18,6 +18,9 @@ bool Batcher::may_propose() const {
   if (replica_.persistence == Persistence::memory) return true;
   if (services_.writer.is_retrying() || replica_.machine->over_budget()) return false;
   if (replica_.has_too_much_unapplied()) return false;
+  // Timers wait while the rest of the log is kept for a purge, but its rows must be reclaimed.
+  if (services_.storage.awaits_purge() && intake_.pending.empty() && !replica_.machine->next_due().more)
+    return false;
   if (replica_.persistence == Persistence::interval)
     return !replica_.is_opening() && !replica_.unsaved.holds_entries;
   const port::Consensus* group = replica_.group;

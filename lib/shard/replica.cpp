@@ -83,12 +83,6 @@ void Replica::trim_log(LogIndex index) {
   drive([&](auto& update) { replicator->trim(services_.context.now, up_to, update); });
 }
 
-void Replica::drop_waiting_checkpoint() {
-  if (std::exchange(unsaved.retry_at, SteadyTime::never()) == SteadyTime::never()) return;
-  services_.tables.checkpoint = TableLock::Checkpoint::none;
-  services_.context.life.wake_all();
-}
-
 void Replica::carry_out(port::ReplicatorUpdate&& update) {
   Context& context = services_.context;
   bool has_news = false;
@@ -177,7 +171,32 @@ RepairPhase Replica::repair_phase() const noexcept {
 }
 
 Error Replica::check_room(std::size_t bytes) const {
-  return persistence == Persistence::memory ? Error() : services_.storage.check_room(bytes);
+  if (persistence == Persistence::memory) return {};
+  if (Error error = services_.storage.check_room(bytes); error != errc::ok) return error;
+  if (!lacks_majority_with_space()) return {};
+  return {errc::storage_full, "the disks of too many other peers are full"};
+}
+
+Error Replica::check_budget(Growth growth, std::uint64_t amount) const {
+  return persistence == Persistence::memory ? Error() : services_.storage.check(growth, amount);
+}
+
+/// New data would then use up the reserves of followers without which nothing can be deleted.
+bool Replica::lacks_majority_with_space() const {
+  const auto is_full = [](const auto& report) {
+    return report.second.status.problem == port::PeerProblem::disk_full;
+  };
+  const auto& reports = raft.peers.reports;
+  if (group == nullptr || !serves || std::ranges::none_of(reports, is_full)) return false;
+  std::size_t voters = 0;
+  std::size_t with_space = 0;
+  for (const port::Server& member : group->members()) {
+    if (member.role != port::ServerRole::voter) continue;
+    const auto report = reports.find(member.id);
+    ++voters;
+    if (member.id == services_.context.self || report == reports.end() || !is_full(*report)) ++with_space;
+  }
+  return with_space <= voters / 2;
 }
 
 }  // namespace peerq::node

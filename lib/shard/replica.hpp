@@ -46,8 +46,6 @@ struct Unsaved {
   bool is_pressed = false;
   /// An interval shard takes no entries, because its checkpoint is due and its log must catch up.
   bool holds_entries = false;
-  /// Set while a frozen checkpoint waits for space.
-  SteadyTime retry_at = SteadyTime::never();
 };
 
 /// The entry at which peers compare the digests of their states (I12).
@@ -152,8 +150,6 @@ class Replica {
   bool transfer_leadership(PeerId target);
   /// Removes the records up to `index`, which the last checkpoint must hold.
   void trim_log(LogIndex index);
-  /// Gives up the checkpoint that waits for space, if this shard has one.
-  void drop_waiting_checkpoint();
 
   /// Whether the next entry is committed and nothing holds it back.
   bool can_apply() const;
@@ -187,8 +183,11 @@ class Replica {
   bool reclaim_yields() const {
     return services_.tables.checkpoint != TableLock::Checkpoint::none && machine->small_checkpoint_due();
   }
-  /// As `StorageMonitor::check_room`; a memory shard always has room.
+  /// As `StorageMonitor::check_room`, and a majority of the voters must have space too. A memory shard always
+  /// has room.
   Error check_room(std::size_t bytes) const;
+  /// As `StorageMonitor::check`; a memory shard always has room.
+  Error check_budget(Growth growth, std::uint64_t amount = 0) const;
 
   const ShardId id;
   const Persistence persistence;
@@ -222,6 +221,7 @@ class Replica {
 
  private:
   void carry_out(port::ReplicatorUpdate&& update);
+  bool lacks_majority_with_space() const;
 
   ShardServices services_;
   std::unique_ptr<port::EntryDecoder> decoder_;

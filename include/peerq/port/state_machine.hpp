@@ -77,12 +77,15 @@ class StateMachine {
   virtual bool freeze(LogIndex durable) = 0;
   /// Writes the frozen delta.
   /// **Durable** on return.
-  /// **Errors** storage_full: nothing was changed, and it may be retried; corrupt; node_failed.
+  /// **Errors** storage_full: nothing was changed; retry it or call `thaw`; corrupt; node_failed.
   /// **Thread** `Lane::checkpoint`; blocks on the disk.
   virtual Result<void> write_checkpoint() = 0;
   /// Switches this shard to the written state. Returns the index up to which the log may be trimmed, with its
   /// metadata.
   virtual Result<engine::Checkpoint> finish_checkpoint() = 0;
+  /// Gives up a checkpoint that found no space. Its changes go into the next one, in which later deletes can
+  /// cancel them.
+  virtual void thaw() {}
 
   /// A snapshot of the last checkpoint, in chunks of about `chunk_bytes`. The disk keeps that state as long
   /// as the stream lives. Must not be called while any shard's tables are being written.

@@ -62,14 +62,20 @@ struct StoreOptions {
   bool has_only_data = false;
 };
 
-/// The bytes on disk, and whether new messages fit (S54).
+/// The bytes on disk, and what the disk budget has left for each kind of growth (S54).
 struct StoreUsage {
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
-  /// False once only the reserve is left. Sends then fail with `storage_full`; other operations continue.
+  /// False once only the reserve is left. Sends then fail with `storage_full`.
   bool accepts_sends = true;
   /// The most bytes of new messages that fit now.
   std::uint64_t send_room = std::numeric_limits<std::uint64_t>::max();
+  /// The most bytes of notes on stored data that fit now, such as the reasons of nacks. At least `send_room`.
+  std::uint64_t note_room = std::numeric_limits<std::uint64_t>::max();
+  /// The most leases that a queue may have. Limited only if the disk lacks the space that was kept for them.
+  std::uint64_t lease_room = std::numeric_limits<std::uint64_t>::max();
+  /// The log has only the space left that a purge needs, until a checkpoint trims it.
+  bool is_log_exhausted = false;
 };
 
 /// The figures from which a node decides when to shrink its store.
@@ -108,8 +114,8 @@ class StateReceiver {
 /// strand, and the strands of different shards may run concurrently.
 ///
 /// The shards share the tables on disk, so the caller keeps one exclusive *table lock*. It holds it from
-/// `freeze` to `finish_checkpoint` (except while a frozen delta waits for disk space), and during
-/// `StateReceiver::put` and `finish`, `strip`, `shrink`, `take_over` and `StateMachine::stream`.
+/// `freeze` to `finish_checkpoint` or `thaw`, and during `StateReceiver::put` and `finish`, `strip`,
+/// `shrink`, `take_over` and `StateMachine::stream`.
 class Store {
  public:
   virtual ~Store() = default;

@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "peerq/base/plant.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -40,16 +42,11 @@ void Checkpointer::take_pressure() {
 
 void Checkpointer::start_due() {
   const Context& context = services_.context;
-  if (context.life.abandoned || context.life.has_failed()) return replica_.drop_waiting_checkpoint();
-  if (is_disabled_) return;
-  if (replica_.unsaved.retry_at <= context.now) {
-    if (services_.tables.try_lock(replica_.id)) write();
-    return;
-  }
+  if (is_disabled_ || is_writing_ || context.life.abandoned || context.life.has_failed()) return;
   // Tables that a snapshot is about to replace are not worth saving.
-  if (replica_.is_stopped() || replica_.raft.installing) return;
+  if (replica_.is_stopped() || replica_.raft.installing) return end_postponement();
+  if (retry_at_ ? *retry_at_ > context.now && !saves_all_ : !is_due()) return;
   const CheckpointState running = services_.tables.checkpoint;
-  if (is_writing_ || running == CheckpointState::waits_for_space || !is_due()) return;
   is_waiting_ = true;
   running == CheckpointState::none ? start() : services_.tables.wait(replica_.id);
 }
@@ -66,12 +63,13 @@ void Checkpointer::start() {
     tables.wait(replica_.id);
   unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);
   if (unsaved.holds_entries) return;
-  if (tables.checkpoint != CheckpointState::none) return tables.unlock(false);  // it has just found no space
   is_waiting_ = false;
   unsaved.log_bytes = replica_.log.bytes().value();  // these belong to the next checkpoint
   unsaved.changes_access = false;
   frozen_at_ = replica_.machine->applied();
-  replica_.machine->freeze(replica_.durable) ? write() : tables.unlock(false);
+  if (replica_.machine->freeze(replica_.durable)) return write();
+  tables.unlock(false);
+  end_postponement();
 }
 
 /// If the shard is not due, it is not examined again until it changes.
@@ -92,7 +90,6 @@ bool Checkpointer::is_due() {
 }
 
 void Checkpointer::write() {
-  replica_.unsaved.retry_at = SteadyTime::never();
   services_.tables.checkpoint = CheckpointState::writing;
   is_writing_ = true;
   services_.context.life.wake_all();  // resumes an interval shard that has paused for the lock
@@ -102,10 +99,8 @@ void Checkpointer::write() {
       [this](const Result<void>& result) {
         is_writing_ = false;
         written(result);
-        const bool retries = replica_.unsaved.retry_at != SteadyTime::never();
-        services_.tables.checkpoint = retries ? CheckpointState::waits_for_space : CheckpointState::none;
+        services_.tables.checkpoint = CheckpointState::none;
         services_.tables.unlock(true);
-        if (retries) services_.storage.note_full();
       });
 }
 
@@ -113,11 +108,7 @@ void Checkpointer::written(const Result<void>& result) {
   Context& context = services_.context;
   StorageMonitor& storage = services_.storage;
   if (!result) context.observer->event(NodeEvent::checkpoint_failed, replica_.name, 1);
-  if (result.error() == errc::storage_full && !context.life.is_closing()) {
-    replica_.unsaved.retry_at = context.now + checkpoint_retry;  // the delta stays frozen
-    return;
-  }
-  if (result.error() == errc::storage_full) return disable();
+  if (result.error() == errc::storage_full) return postpone();
   if (result.error() == errc::node_failed) return context.fail_node(result.error());
   if (!result) return shard_.stop(result.error());
 
@@ -132,7 +123,22 @@ void Checkpointer::written(const Result<void>& result) {
   take_pressure();
   if (std::exchange(replica_.unsaved.is_pressed, false) || saves_all_ || !storage.accepts_sends())
     services_.writer.hurry();
-  storage.refresh();
+  retry_at_ ? end_postponement() : storage.refresh();
+}
+
+void Checkpointer::postpone() {
+  if (!retry_at_) ++services_.tables.postponed;
+  retry_at_ = services_.context.now + checkpoint_retry;
+  services_.storage.refresh();
+  if (services_.context.life.is_closing()) disable();
+  if (PEERQ_PLANTED(growth_not_budgeted)) return disable();
+  if (!replica_.is_stopped()) replica_.machine->thaw();
+}
+
+void Checkpointer::end_postponement() {
+  if (!std::exchange(retry_at_, std::nullopt)) return;
+  --services_.tables.postponed;
+  services_.storage.refresh();
 }
 
 }  // namespace peerq::node

@@ -2,7 +2,8 @@
 // Writes a shard's state to its tables, and then trims the log.
 //
 // A checkpoint freezes the delta (strand), writes it (checkpoint lane), and switches to it (strand). The log
-// is trimmed only after the state is durable.
+// is trimmed only after the state is durable. A checkpoint that finds no space is postponed: the shard goes
+// on with its changes in memory, so that deletes and purges can make the next attempt fit.
 
 #include <cstdint>
 #include <optional>
@@ -23,8 +24,8 @@ class Checkpointer {
   /// Starts a checkpoint if one is due.
   void poll();
   SteadyTime next_deadline() const noexcept {
-    const SteadyTime at = replica_.unsaved.retry_at;
-    return at > services_.context.now ? at : SteadyTime::never();  // otherwise it waits for the lock
+    // Once the time has passed, it waits for the lock.
+    return retry_at_ && *retry_at_ > services_.context.now ? *retry_at_ : SteadyTime::never();
   }
 
   /// For closing: from now on any unsaved change is due.
@@ -40,6 +41,8 @@ class Checkpointer {
   void start();
   void write();
   void written(const Result<void>& result);
+  void postpone();
+  void end_postponement();
   void take_pressure();
 
   ShardRunner& shard_;
@@ -48,6 +51,8 @@ class Checkpointer {
   SnapshotSender* sender_;
   /// The last entry at which the delta was frozen, or was found to be empty.
   std::optional<LogIndex> frozen_at_;
+  /// Set from a checkpoint that found no space until one succeeds: the time of the next attempt.
+  std::optional<SteadyTime> retry_at_;
   /// `StorageMonitor::shortages` as it was last seen.
   std::uint64_t shortages_ = 0;
   bool saves_all_ = false;

@@ -1,5 +1,6 @@
 #include "node/disk/storage_monitor.hpp"
 
+#include <algorithm>
 #include <string>
 
 namespace peerq::node {
@@ -7,6 +8,10 @@ namespace {
 
 /// A commit that takes this many election timeouts means that the disk is stalled.
 constexpr int stall_timeouts = 5;
+/// A session and its stored replies count as this many leases.
+constexpr std::uint64_t leases_per_session = 16;
+/// Sessions that outlive their clients must not lock out the one that comes to purge.
+constexpr std::uint64_t sessions_min = 64;
 
 }  // namespace
 
@@ -14,7 +19,10 @@ void StorageMonitor::refresh() {
   const std::lock_guard lock(measuring_);
   const auto usage = resources_.store->usage();
   send_room_.store(usage.send_room, std::memory_order_relaxed);
-  set_accepts_sends(usage.accepts_sends);
+  note_room_.store(usage.note_room, std::memory_order_relaxed);
+  lease_room_.store(usage.lease_room, std::memory_order_relaxed);
+  is_log_exhausted_.store(usage.is_log_exhausted, std::memory_order_relaxed);
+  set_accepts_sends(usage.accepts_sends && tables_.postponed == 0);
   const std::uint64_t surplus = resources_.store->surplus().bytes;
   surplus_.store(surplus);
   if (surplus <= awaited_surplus_.load()) return;
@@ -43,6 +51,34 @@ Error StorageMonitor::check_room(std::size_t bytes) {
   writer_.hurry();
   const std::string limit = resources_.store->capacity_limit();
   return {errc::storage_full, limit.empty() ? limit : "there is no room for more data: " + limit};
+}
+
+Error StorageMonitor::check(Growth growth, std::uint64_t amount) {
+  if (allows(growth, amount)) return {};
+  if (!writer_.is_retrying()) refresh();  // another program may have freed space
+  if (allows(growth, amount)) return {};
+  request_checkpoints();
+  writer_.hurry();
+  switch (growth) {
+    case Growth::notes: break;
+    case Growth::leases:
+      return {errc::storage_full, "no room for more leases; delete the messages in flight"};
+    case Growth::sessions: return {errc::storage_full, "no room for more sessions; close some clients"};
+    case Growth::entry: return {errc::storage_full, "the remaining space is kept for purging a queue"};
+  }
+  return errc::storage_full;
+}
+
+bool StorageMonitor::allows(Growth growth, std::uint64_t amount) const {
+  const std::uint64_t lease_room = lease_room_.load(std::memory_order_relaxed);
+  switch (growth) {
+    case Growth::notes:
+      return !is_retrying() && amount + pending_bytes() <= note_room_.load(std::memory_order_relaxed);
+    case Growth::leases: return amount <= lease_room;
+    case Growth::sessions: return amount <= std::max(lease_room / leases_per_session, sessions_min);
+    case Growth::entry: break;
+  }
+  return !awaits_purge();
 }
 
 void StorageMonitor::update_claim() {

@@ -21,7 +21,7 @@ namespace peerq::node {
 class TableLock {
  public:
   /// The state of the one checkpoint that a node has at a time.
-  enum class Checkpoint : std::uint8_t { none, writing, waits_for_space };
+  enum class Checkpoint : std::uint8_t { none, writing };
 
   TableLock(Lifecycle& life, std::size_t shards) : life_(life), slots_(shards) {}
 
@@ -45,6 +45,8 @@ class TableLock {
 
   /// Only the holder of the lock begins a checkpoint, and only its shard changes the state afterwards.
   std::atomic<Checkpoint> checkpoint{Checkpoint::none};
+  /// The number of shards whose last checkpoint found no space.
+  std::atomic<unsigned> postponed{0};
 
  private:
   struct Slot {

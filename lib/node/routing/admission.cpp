@@ -64,6 +64,38 @@ std::size_t size_of_results(const std::vector<SharedBytes>& results) {
   return bytes;
 }
 
+/// About what a note takes without its reason, or the rows of a held group or a redrive.
+constexpr std::size_t note_bytes = 256;
+
+/// The notes that a nack with a reason or a reject adds. The other rows of a message are budgeted when it is
+/// sent.
+std::size_t size_of_notes(const SettleRequest& settle) {
+  if (settle.verb != engine::Verb::nack && settle.verb != engine::Verb::reject) return 0;
+  std::size_t bytes = 0;
+  for (const engine::SettleItem& item : settle.items) {
+    if (settle.verb == engine::Verb::reject || !item.reason.empty())
+      bytes += note_bytes + std::min(item.reason.size(), limits::reason_size_max);
+  }
+  return bytes;
+}
+
+bool adds_note(const CommandRequest& command) {
+  const auto* change = std::get_if<engine::ChangeGroup>(&command.body);
+  if (change == nullptr) return std::holds_alternative<engine::StartRedrive>(command.body);
+  return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
+}
+
+/// The leases are counted only while the budget limits them.
+Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
+  if (receive.erase || !shard.services.storage.limits_leases()) return {};
+  std::uint64_t most = 0;
+  receive.visit_queues([&](QueueId queue) {
+    const auto facts = shard.replica.queues->facts(queue, shard.replica.stamper->peek());
+    if (facts) most = std::max(most, facts->counters.in_flight);
+  });
+  return shard.replica.check_budget(Growth::leases, most);
+}
+
 /// A transaction does not wait for capacity and overtakes no blocked send. A bad receipt is reported first
 /// (S60).
 Error check_overtaking(ShardRunner& shard, const TransactRequest& transact) {
@@ -160,11 +192,13 @@ std::optional<Error> Admission::dispatch(const RequestPointer& request) {
     request->answered = machine->remembers(request->origin);
     if (request->answered) return shard_.intake.push(request), std::nullopt;
   }
+  if (shard_.services.storage.awaits_purge() && request->kind != Kind::query &&
+      !holds<engine::Purge>(*request)) {
+    if (Error error = shard_.replica.check_budget(Growth::entry); error != errc::ok) return error;
+  }
   switch (request->kind) {
     case Kind::send: return admit_send(request);
-    case Kind::receive:
-      shard_.pacer.note_receive(request->queue, shard_.services.context.now);
-      return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
+    case Kind::receive: return admit_receive(request);
     case Kind::settle: return admit_settle(request);
     case Kind::transact: return admit_transact(request);
     case Kind::command: return admit_command(request);
@@ -189,14 +223,24 @@ std::optional<Error> Admission::admit_send(const RequestPointer& request) {
   return std::nullopt;
 }
 
+std::optional<Error> Admission::admit_receive(const RequestPointer& request) {
+  if (Error error = check_leases(shard_, request->get<ReceiveRequest>()); error != errc::ok) return error;
+  shard_.pacer.note_receive(request->queue, shard_.services.context.now);
+  return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
+}
+
 /// A result is stored (S77) and needs space like a message. A delete without one needs none (S54).
 std::optional<Error> Admission::admit_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const std::size_t results = size_of_results(settle.results);
   if (Error error = results > 0 ? shard_.replica.check_room(results) : Error(); error != errc::ok)
     return error;
+  const std::size_t notes = size_of_notes(settle);
+  if (Error error = notes > 0 ? shard_.replica.check_budget(Growth::notes, notes) : Error();
+      error != errc::ok)
+    return error;
   mark_outdated(shard_.replica.queues->receipt_epoch(settle.queue), settle.epochs, settle.items);
-  shard_.intake.push(request, command_bytes + 24 * settle.items.size() + results);
+  shard_.intake.push(request, command_bytes + 24 * settle.items.size() + results + notes);
   return std::nullopt;
 }
 
@@ -246,6 +290,9 @@ std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
     bytes += arrive->payload.size() + arrive->note.size();
     if (Error error = shard_.replica.check_room(bytes); error != errc::ok) return error;
+  } else if (adds_note(command)) {
+    bytes += note_bytes;
+    if (Error error = shard_.replica.check_budget(Growth::notes, bytes); error != errc::ok) return error;
   }
   shard_.intake.push(request, bytes);
   return std::nullopt;

@@ -72,7 +72,9 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
     if (const auto* known = shard_.view[data_shard].sessions.find(request->session))
       request->idle_ms = known->idle.count();
   }
-  if (request->verb != SessionVerb::open || !results.refuse(request, replica.check_room(0)))
+  // A client needs a session to purge, so a full disk alone is no reason to refuse one.
+  if (request->verb != SessionVerb::open ||
+      !results.refuse(request, replica.check_budget(Growth::sessions, shard_.sessions.size())))
     shard_.intake.push(request);
 }
 

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "peerq/base/errc.hpp"
+#include "peerq/base/plant.hpp"
 #include "storage/disk/system_file_system.hpp"
 
 namespace peerq::storage {
@@ -22,6 +23,15 @@ constexpr std::uint64_t capacity_max = std::uint64_t{1} << 40;
 constexpr std::uint64_t holes_divisor = 4;
 /// What a store claims for its folders, its lock files and the file system's extent blocks.
 constexpr std::uint64_t small_files_bytes = std::uint64_t{128} << 10;
+
+/// New data, notes and leases must leave the reserve divided by these.
+constexpr std::uint64_t data_divisor = 1;
+constexpr std::uint64_t notes_divisor = 2;
+constexpr std::uint64_t leases_divisor = 4;
+/// What `promised` counts for deltas that hold next to nothing, because they allocate rows in blocks.
+constexpr std::uint64_t empty_deltas_bytes = std::uint64_t{192} << 10;
+/// What the commits of a purge need in the LMDB log, given that the last one's pages are not reusable yet.
+constexpr std::uint64_t purge_log_pages = 48;
 
 /// About what new messages take in the log and the state together.
 constexpr std::uint64_t in_both_files(std::uint64_t bytes) noexcept { return 2 * bytes + bytes / 2; }
@@ -66,7 +76,7 @@ void DiskSpace::allocate_reserve(Options options, const std::string& reserve_pat
   for (File& file : files_) {
     top_up(file, 0);
     // Doubled for the state, which cannot preallocate for messages that are accepted but not yet written.
-    if (!file.in_place) outside += &file == files_.data() ? file.reserve : 2 * file.reserve;
+    if (!file.in_place) outside += is_log(file) ? file.reserve : 2 * file.reserve;
   }
   reserve_file_.open(reserve_path, outside);
   refill_reserve_file();
@@ -80,7 +90,18 @@ void DiskSpace::set_share(std::unique_ptr<DiskShare::Member> member) {
 
 std::uint64_t DiskSpace::promised(const File& file) const noexcept {
   const std::uint64_t unwritten = unwritten_.load(std::memory_order_relaxed);
-  return &file == files_.data() ? journalled_bytes_.load() : unwritten + unwritten / 2;
+  // Rows do not fill their pages, so they need up to 1.5 times their size in the state.
+  return is_log(file) ? journalled_bytes_.load() : unwritten + unwritten / 2;
+}
+
+std::uint64_t DiskSpace::held_allowance(const File& file) const noexcept {
+  return disk_left_ < ample_bytes ? allowance(file) : 0;
+}
+
+void DiskSpace::set_messages(std::uint64_t count, std::uint64_t row_bytes) {
+  if (PEERQ_PLANTED(growth_not_budgeted)) return;
+  const std::lock_guard lock(mutex_);
+  allowance_ = count * message_rows_bytes - std::min(count * message_rows_bytes, row_bytes);
 }
 
 void DiskSpace::update_claim() {
@@ -89,9 +110,9 @@ void DiskSpace::update_claim() {
   std::uint64_t used = small_files_bytes + journal_bytes_ + reserve_file_.held();
   std::uint64_t wanted = used;
   for (const File& file : files_) {
-    const std::uint64_t least = &file == files_.data() ? log_size_min() : 0;
+    const std::uint64_t least = is_log(file) ? log_size_min() : 0;
     used += file.size();
-    wanted += std::max({file.size(), file.live + promised(file) + file.reserve, least});
+    wanted += std::max({file.size(), file.live + promised(file) + allowance(file) + file.reserve, least});
   }
   max_bytes_ = share_->claim(options_.max_bytes, used, wanted);
   if (max_bytes_ < options_.max_bytes) max_bytes_ -= small_files_bytes;
@@ -172,20 +193,22 @@ std::uint64_t DiskSpace::limit_left(const File& file) const noexcept {
 }
 
 std::uint64_t DiskSpace::file_limit_left(const File& file) const noexcept {
-  const std::uint64_t most = &file == files_.data() ? options_.log_max_bytes : options_.state_max_bytes;
+  const std::uint64_t most = is_log(file) ? options_.log_max_bytes : options_.state_max_bytes;
   return most == 0 ? std::numeric_limits<std::uint64_t>::max() : most - std::min(most, file.end);
+}
+
+std::uint64_t DiskSpace::counted_size(const File& file) const noexcept {
+  const std::uint64_t size = file.end + (max_bytes_ < options_.max_bytes ? file.allocated_ahead() : 0);
+  return is_log(file) ? std::max({size, log_size_min(), file.live + promised(file)}) : size;
+}
+
+std::uint64_t DiskSpace::counted_size() const noexcept {
+  return journal_bytes_ + counted_size(files_[0]) + counted_size(files_[1]);
 }
 
 std::uint64_t DiskSpace::shared_limit_left(const File& file) const noexcept {
   if (max_bytes_ == 0) return std::numeric_limits<std::uint64_t>::max();
-  const File& log = files_[index(DataFile::log)];
-  const std::uint64_t least = std::max(log_size_min(), log.live + journalled_bytes_);
-  const File& state = files_[index(DataFile::state)];
-  const std::uint64_t used =
-      journal_bytes_ + (&file == &log ? log.end + state.end + held_ahead(state)
-                                      : std::max(log.end + held_ahead(log), least) + state.end);
-  const std::uint64_t left = max_bytes_ - std::min(max_bytes_, used);
-  return &file == &log ? std::max(left, log_size_min() - std::min(log_size_min(), log.end)) : left;
+  return max_bytes_ - std::min(max_bytes_, counted_size()) + (counted_size(file) - file.end);
 }
 
 std::uint64_t DiskSpace::disk_left() {
@@ -220,13 +243,13 @@ bool DiskSpace::prepare(DataFile which, std::uint64_t bytes) {
   update_claim();
   File& file = files_[index(which)];
   const bool fits_inside = bytes <= file.free_inside() / 2;  // free pages are scattered
-  if (!fits_inside && bytes > limit_left(file)) return false;
+  if (!fits_inside && bytes > file_limit_left(file)) return false;
   // A small write is always tried: a file system may be slow to report the blocks that it got back.
   if (!file.in_place) return bytes <= file.reserve || bytes <= disk_left();
   if (fits_inside) return true;
   if (file.end + bytes <= file.allocated) return true;
   // Allocate ahead, so that the reserve stays intact.
-  const bool ahead = file.reserve <= limit_left(file) - bytes && may_allocate_ahead(file);
+  const bool ahead = bytes + file.reserve <= limit_left(file) && may_allocate_ahead(file);
   if (ahead && allocate(file, file.end + bytes + file.reserve)) return true;
   return allocate(file, file.end + bytes);
 }
@@ -248,14 +271,16 @@ std::uint64_t DiskSpace::surplus(DataFile which, std::uint64_t freeable) const {
   const std::lock_guard lock(mutex_);
   const File& file = files_[index(which)];
   const std::uint64_t live = file.live - std::min(file.live, freeable);
-  const std::uint64_t needed = file.needed(is_worth_compacting(file.end, live) ? live : file.end, live);
+  const std::uint64_t needed =
+      file.needed(is_worth_compacting(file.end, live) ? live : file.end, live + held_allowance(file));
   return file.size() - std::min(file.size(), needed);
 }
 
 std::uint64_t DiskSpace::kept_bytes(DataFile which) const {
   const std::lock_guard lock(mutex_);
   const File& file = files_[index(which)];
-  return file.end + std::min(file.needed(file.end, file.live + promised(file)) - file.end, limit_left(file));
+  const std::uint64_t needed = file.needed(file.end, file.live + promised(file) + held_allowance(file));
+  return file.end + std::min(needed - file.end, limit_left(file));
 }
 
 bool DiskSpace::has_blocks_beyond(DataFile which, std::uint64_t offset) const {
@@ -275,54 +300,80 @@ void DiskSpace::truncated(DataFile which, std::uint64_t size, bool is_final) {
   top_up(file, promised(file));
 }
 
-bool DiskSpace::leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes,
-                               std::uint64_t disk_left) const {
-  const File& log_file = files_[index(DataFile::log)];
-  const std::uint64_t used =
-      std::max(log_file.end, log_size_min()) + files_[index(DataFile::state)].end + journal_bytes_;
-  const std::uint64_t excess = max_bytes_ == 0 ? 0 : used - std::min(used, max_bytes_);
-  std::uint64_t grow = 0;
+bool DiskSpace::fits(std::uint64_t bytes, std::uint64_t reserve_divisor, std::uint64_t disk_left) const {
+  // The node rounds records up to pages of 4 KiB. On larger pages they take up to twice as much.
+  const std::uint64_t log_bytes = options_.log_page_size > 4096 ? 2 * bytes : bytes;
+  std::uint64_t in_use = 0;
+  std::uint64_t growth = 0;
   std::uint64_t blocks = 0;
   for (const File& file : files_) {
-    const bool log = &file == files_.data();
-    // A log that cannot grow to twice its reserve has to do with less, or it might never fit a send again.
-    const std::uint64_t reserve = log && max_bytes_ != 0
-                                      ? std::min(file.reserve, (file.end + shared_limit_left(file)) / 2)
-                                      : file.reserve;
-    // Pages beyond the limit are left to checkpoints. If sends filled them, the file would keep growing.
-    const std::uint64_t need = reserve + (log ? log_bytes : state_bytes + excess);
-    std::uint64_t missing = need - std::min(need, file.free_inside());
+    const std::uint64_t reserve = file.reserve / reserve_divisor;
+    std::uint64_t added = promised(file);
+    // On a small disk that would take all the space for notes.
+    if (!is_log(file) && reserve_divisor == notes_divisor) added -= std::min(added, empty_deltas_bytes);
+    added += allowance(file) + (is_log(file) ? log_bytes : bytes + bytes / 2);
+    const std::uint64_t needed = file.live + added + reserve;
+    in_use += std::max(needed, is_log(file) ? log_size_min() : 0);
+    growth += needed - std::min(needed, counted_size(file));
+    std::uint64_t missing = needed - std::min(needed, file.end);
     // Free pages are scattered. A write that does not fit among them by the rule of `prepare` goes to the end
     // of the file, together with the other pages of its commit.
-    const bool extends_file = log && need + log_bytes > file.free_inside();
-    if (extends_file) missing = std::max(missing, log_bytes + reserve / 2);
-    if (missing > limit_left(file)) return false;
-    grow += log ? missing : missing - std::min(missing, held_ahead(file));
-    blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : need;
+    if (is_log(file) && needed + added > file.end) missing = std::max(missing, added + reserve / 2);
+    if (missing > file_limit_left(file)) return false;
+    blocks += file.in_place ? missing - std::min(missing, file.allocated_ahead()) : added + reserve;
   }
-  return grow <= shared_limit_left(log_file) && blocks <= disk_left;
+  // Files that are larger than the limit do not grow, and their pages beyond it stay free until they shrink.
+  const bool is_within_limit = in_use <= max_bytes_ && (growth == 0 || counted_size() + growth <= max_bytes_);
+  return blocks <= disk_left && (max_bytes_ == 0 || is_within_limit);
 }
 
-std::uint64_t DiskSpace::send_capacity(std::uint64_t unwritten) {
+std::uint64_t DiskSpace::capacity(std::uint64_t reserve_divisor, std::uint64_t disk_left) const {
+  std::uint64_t bytes = 0;
+  for (std::uint64_t step = capacity_max; step >= capacity_min; step /= 2) {
+    if (fits(bytes + step, reserve_divisor, disk_left)) bytes += step;
+  }
+  return bytes;
+}
+
+port::StoreUsage DiskSpace::measure_room(std::uint64_t unwritten) {
   const std::lock_guard lock(mutex_);
   unwritten_.store(unwritten, std::memory_order_relaxed);
   update_claim();
-  const std::uint64_t journalled = journalled_bytes_;
   std::uint64_t left = disk_obtainable();
   left -= std::min(left, reserve_file_.missing());
-  // The node rounds records up to pages of 4 KiB. On larger pages they take up to twice as much.
-  const std::uint64_t log_factor = options_.log_page_size > 4096 ? 2 : 1;
-  std::uint64_t available_bytes = 0;
-  for (std::uint64_t step = capacity_max; step >= capacity_min; step /= 2) {
-    // Rows do not fill their pages, so they need up to 1.5 times their size in the state.
-    const std::uint64_t rows = unwritten + available_bytes + step;
-    if (leaves_reserve(journalled + log_factor * (available_bytes + step), rows + rows / 2, left))
-      available_bytes += step;
-  }
-  // Allocate blocks for accepted messages now, in case another program fills the disk.
+  File& log = files_[index(DataFile::log)];
+  File& state = files_[index(DataFile::state)];
+  port::StoreUsage room;
+  room.send_room = capacity(data_divisor, left);
+  room.accepts_sends = room.send_room > 0;
+  // Allocate blocks for what has been accepted now, in case another program fills the disk.
   for (File& file : files_) top_up(file, promised(file));
-  if (share_ != nullptr && max_bytes_ != 0) share_->offer(in_both_files(available_bytes));
-  return available_bytes;
+  if (held_allowance(state) != 0) top_up(state, promised(state) + allowance_);
+  if (share_ != nullptr && max_bytes_ != 0) share_->offer(in_both_files(room.send_room));
+  if (PEERQ_PLANTED(growth_not_budgeted)) return room;
+  room.note_room = room.send_room >= reserves() ? room.send_room : capacity(notes_divisor, left);
+  if (room.accepts_sends) return room;
+  // Without the allowance, the leases must be able to end within a part of what is left.
+  const std::uint64_t writable = writable_bytes(state);
+  if (writable < allowance_ + state.reserve / leases_divisor)
+    room.lease_room = writable / leases_divisor / message_rows_bytes;
+  const std::uint64_t for_purge = std::max(log.reserve / 4, purge_log_pages * options_.log_page_size);
+  room.is_log_exhausted = writable_bytes(log) < promised(log) + for_purge;
+  return room;
+}
+
+bool DiskSpace::may_checkpoint(std::uint64_t live_bytes) {
+  const std::lock_guard lock(mutex_);
+  const File& state = files_[index(DataFile::state)];
+  // Other files have their reserve elsewhere, and their file system is slow to report what it got back.
+  if (live_bytes <= state.live || !state.in_place || PEERQ_PLANTED(growth_not_budgeted)) return true;
+  return live_bytes - state.live + state.reserve / leases_divisor <= writable_bytes(state);
+}
+
+bool DiskSpace::may_stage(std::uint64_t staged, std::uint64_t bytes) {
+  if (send_capacity(bytes) > 0) return true;
+  const std::lock_guard lock(mutex_);
+  return staged + bytes <= options_.state_reserve / notes_divisor;
 }
 
 bool DiskSpace::may_grow_journal(std::uint64_t bytes) { return send_capacity(unwritten_) >= bytes; }
@@ -351,13 +402,17 @@ bool DiskSpace::is_bound_by_file_limit() {
   return std::any_of(files_.begin(), files_.end(), is_bound);
 }
 
+std::uint64_t DiskSpace::writable_bytes(const File& file, std::uint64_t growth_max) {
+  if (file.in_place)
+    return file.free_inside() + std::min(growth_max, file.allocated_ahead() + disk_obtainable());
+  const std::uint64_t blocks = disk_obtainable() + reserve_file_.held();
+  return std::min(blocks, file.free_inside() + std::min(growth_max, blocks));
+}
+
 std::uint64_t DiskSpace::available_bytes(DataFile which) {
   const std::lock_guard lock(mutex_);
   const File& file = files_[index(which)];
-  if (file.in_place)
-    return file.free_inside() + std::min(limit_left(file), file.allocated_ahead() + disk_obtainable());
-  const std::uint64_t blocks = disk_obtainable() + reserve_file_.held();
-  return std::min(blocks, file.free_inside() + std::min(limit_left(file), blocks));
+  return writable_bytes(file, limit_left(file));
 }
 
 std::uint64_t DiskSpace::end_bytes(DataFile file) const {

@@ -1,6 +1,13 @@
 #pragma once
-// Computes how much may still be written to the log and the state, given `max_disk_bytes` and the disk, and
-// keeps the reserve that lets deletes, checkpoints and trims continue when nothing else fits (S54).
+// The disk budget of a store (S54). The state is charged for its pages, for the changes that await a
+// checkpoint, and for the *allowance*: the rows that its messages will need when they are leased, delayed or
+// returned. Both files keep a reserve beyond that, from which each kind of growth must leave a part:
+//
+//   new messages and other data   all of it
+//   notes on stored data          half
+//   leases and checkpoints        a quarter of the state's, whatever `max_disk_bytes` says
+//
+// `max_disk_bytes` only decides what is admitted. It never fails a write, because that write may be a delete.
 //
 // Normally a file is written in place: it has blocks for all its pages, so free pages count as available
 // space, and its reserve is allocated past its end. Two kinds of file need new blocks even to reuse a page:
@@ -23,6 +30,7 @@
 #include <string>
 
 #include "peerq/port/file_system.hpp"
+#include "peerq/port/store.hpp"
 #include "storage/disk/disk_share.hpp"
 #include "storage/disk/reserve_file.hpp"
 
@@ -30,6 +38,10 @@ namespace peerq::storage {
 
 /// The two files that grow.
 enum class DataFile : std::uint8_t { log = 0, state = 1 };
+
+/// What a message's row and index rows take in the state at most, in pages that splits have left half empty.
+/// It also covers a first dead-lettering without a reason.
+inline constexpr std::uint64_t message_rows_bytes = 256;
 
 /// Whether compacting a file gains twice what it moves, or gains a fifth of the file and moves little.
 constexpr bool is_worth_compacting(std::uint64_t end_bytes, std::uint64_t live_bytes) noexcept {
@@ -69,12 +81,18 @@ class DiskSpace {
   /// See port::Store::claim_room.
   bool claim_sends(std::uint64_t bytes);
 
-  /// Allocates blocks for `bytes` more in the file, and returns whether they can be written. The caller must
-  /// not have a write transaction on either file.
+  /// Allocates blocks for `bytes` more in the file, and returns whether the disk and the file's own limit
+  /// allow them. The caller must not have a write transaction on either file.
   bool prepare(DataFile file, std::uint64_t bytes);
 
   /// Records the file's size after a commit: the bytes up to its last page, and how many of them are in use.
   void committed(DataFile file, std::uint64_t end_bytes, std::uint64_t live_bytes);
+
+  /// Records how many messages the state has, and what their rows and index rows take now.
+  void set_messages(std::uint64_t count, std::uint64_t row_bytes);
+  /// Whether a checkpoint may leave the state with `live_bytes` in use. One that grows it must leave space
+  /// for another that deletes.
+  bool may_checkpoint(std::uint64_t live_bytes);
 
   /// Records the size of the journal's file, and the space that its records will need in the log. Takes no
   /// lock.
@@ -91,9 +109,14 @@ class DiskSpace {
   /// Whether overwriting a page of the file needs no new block.
   bool is_in_place(DataFile file) const;
 
-  /// How many bytes of new messages can be accepted without using the reserve. They must fit in the log, and
-  /// in the state together with the `unwritten` bytes that await a checkpoint. 0 if less than a few pages.
-  std::uint64_t send_capacity(std::uint64_t unwritten);
+  /// What the budget has left, given the `unwritten` bytes that await a checkpoint. The sizes of the files
+  /// are not filled in.
+  port::StoreUsage measure_room(std::uint64_t unwritten);
+  /// The `send_room` of `measure_room`.
+  std::uint64_t send_capacity(std::uint64_t unwritten) { return measure_room(unwritten).send_room; }
+  /// Whether a received snapshot of `staged` bytes so far may grow by `bytes`. A small one may use the
+  /// reserve, because it replaces the state that has filled the disk.
+  bool may_stage(std::uint64_t staged, std::uint64_t bytes);
 
   /// Whether space is low enough to justify extra work to free some.
   bool is_low();
@@ -152,6 +175,7 @@ class DiskSpace {
   };
 
   static std::size_t index(DataFile file) noexcept { return static_cast<std::size_t>(file); }
+  bool is_log(const File& file) const noexcept { return &file == files_.data(); }
   bool allocate(File& file, std::uint64_t size);
   void measure(File& file);
   void fill_holes();
@@ -162,30 +186,37 @@ class DiskSpace {
   std::uint64_t log_size_min() const noexcept { return options_.log_reserve + options_.log_reserve / 2; }
   /// The free disk space after the blocks of free pages are returned.
   std::uint64_t disk_obtainable();
-  /// How much the file may grow under `max_bytes`; preallocated blocks do not count as growth. The state must
-  /// leave the log its minimum size, because a busy file does not shrink. A checkpoint is never refused and
-  /// can take that space; the log may then reach its minimum size anyway, because otherwise nothing could be
-  /// deleted.
+  /// What the file counts against `max_bytes`. The log counts at least its minimum size, because a busy state
+  /// does not shrink. Beside other stores, preallocated blocks count too, or the excess of all would add up.
+  std::uint64_t counted_size(const File& file) const noexcept;
+  /// The same for all files, with the journal.
+  std::uint64_t counted_size() const noexcept;
+  /// How much the file may grow under `max_bytes`.
   std::uint64_t shared_limit_left(const File& file) const noexcept;
-  /// Beside other stores, the blocks that a file has allocated ahead count against the limit for the other
-  /// file. Otherwise the excess of all stores would add up.
-  std::uint64_t held_ahead(const File& file) const noexcept {
-    return max_bytes_ < options_.max_bytes ? file.allocated_ahead() : 0;
-  }
   /// How much the file may grow under its own size limit.
   std::uint64_t file_limit_left(const File& file) const noexcept;
   /// The smaller of `shared_limit_left` and `file_limit_left`.
   std::uint64_t limit_left(const File& file) const noexcept;
   /// The free disk space; cached while it is plentiful.
   std::uint64_t disk_left();
-  /// Whether the reserve would remain intact after the files take this many more bytes.
-  bool leaves_reserve(std::uint64_t log_bytes, std::uint64_t state_bytes, std::uint64_t disk_left) const;
+  /// Whether `bytes` of new data fit in both files, and leave the reserves divided by `reserve_divisor`.
+  bool fits(std::uint64_t bytes, std::uint64_t reserve_divisor, std::uint64_t disk_left) const;
+  /// The most bytes that `fits` accepts; 0 if that is less than a few pages.
+  std::uint64_t capacity(std::uint64_t reserve_divisor, std::uint64_t disk_left) const;
+  /// Bytes that can be written to the file, including its free pages, if it may grow by `growth_max`.
+  std::uint64_t writable_bytes(const File& file, std::uint64_t growth_max);
+  /// The same without regard to `max_bytes`.
+  std::uint64_t writable_bytes(const File& file) { return writable_bytes(file, file_limit_left(file)); }
   bool may_allocate_ahead(const File& file);
   /// Preallocates blocks for the file's reserve plus `bytes`, if the limits and the disk allow it.
   void top_up(File& file, std::uint64_t bytes);
 
   /// The space that the journal's records will take in the log, or the deltas in the state.
   std::uint64_t promised(const File& file) const noexcept;
+  /// The part of the file's growth that is budgeted for its messages' future rows.
+  std::uint64_t allowance(const File& file) const noexcept { return is_log(file) ? 0 : allowance_; }
+  /// The allowance, if blocks are preallocated for it: only on a disk that is nearly full.
+  std::uint64_t held_allowance(const File& file) const noexcept;
   /// Updates this store's claim in the share, and `max_bytes_`.
   void update_claim();
 
@@ -196,13 +227,14 @@ class DiskSpace {
   /// As reported to `set_journal`.
   std::atomic<std::uint64_t> journal_bytes_{0};
   std::atomic<std::uint64_t> journalled_bytes_{0};
-  /// The argument of the last `send_capacity`.
+  /// The argument of the last `measure_room`.
   std::atomic<std::uint64_t> unwritten_{0};
   /// Guards the members that are not atomic.
   mutable std::mutex mutex_;
   std::array<File, 2> files_;
   /// The part of `Options::max_bytes` that other stores leave; 0 = no limit.
   std::uint64_t max_bytes_;
+  std::uint64_t allowance_ = 0;
   ReserveFile reserve_file_;
   /// Bytes written since `sync_free_space`.
   std::uint64_t unreported_ = 0;

@@ -69,6 +69,9 @@ class Machine : public Port {
     if (!finished) poison_ = finished.error();
     return finished;
   }
+  void thaw() override {
+    if (!is_poisoned()) state_.thaw();
+  }
   std::unique_ptr<port::StateStream> stream(std::size_t chunk_bytes) override {
     return state_.stream(chunk_bytes);
   }

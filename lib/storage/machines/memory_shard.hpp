@@ -39,6 +39,7 @@ class MemoryShard {
   bool small_checkpoint_due() const noexcept { return false; }
   void stop() noexcept {}
   bool freeze(LogIndex) noexcept { return false; }
+  void thaw() noexcept {}
   Result<void> write() { return Error(errc::not_supported); }
   Result<engine::Checkpoint> finish() { return Error(errc::not_supported); }
 

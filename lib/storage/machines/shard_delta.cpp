@@ -96,6 +96,7 @@ bool ShardDelta::freeze(LogIndex durable) {
   } else {
     tables_.insert<ShardRow>({}, row);
   }
+  finished_at_ = saved_.applied;
   saved_ = now_;
   saved_before_ = true;
   write_size_ = dirty_pages(tables_.active(), LevelRows::whole_pages) * budget_->limits().page_size;
@@ -127,6 +128,15 @@ Result<engine::Checkpoint> ShardDelta::finish() {
   budget_->poll_disk_space();
   return engine::Checkpoint{saved_.applied, saved_.applied_term, saved_.configuration_index,
                             saved_.configuration};
+}
+
+void ShardDelta::thaw() {
+  PEERQ_ASSERT(phase_ == Phase::frozen);
+  tables_.thaw();
+  saved_.applied = finished_at_;
+  phase_ = Phase::idle;
+  budget_->set_frozen(shard_, 0);
+  update_budget();
 }
 
 std::unique_ptr<port::StateStream> ShardDelta::stream(std::size_t chunk_bytes) const {

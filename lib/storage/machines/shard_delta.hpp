@@ -3,6 +3,7 @@
 // checkpoint.
 //
 //   idle --freeze--> frozen --write--> written --finish--> idle
+//                    frozen --thaw--> idle
 
 #include <cstddef>
 #include <cstdint>
@@ -50,6 +51,7 @@ class ShardDelta {
   bool freeze(LogIndex durable);
   Result<void> write();
   Result<engine::Checkpoint> finish();
+  void thaw();
   std::unique_ptr<port::StateStream> stream(std::size_t chunk_bytes) const;
 
  private:
@@ -67,6 +69,8 @@ class ShardDelta {
   engine::ShardRow now_;
   /// The shard row in the last checkpoint, or in the one in progress.
   engine::ShardRow saved_;
+  /// While a checkpoint is in progress: the applied index of the one before it.
+  LogIndex finished_at_;
   /// Whether the tables contain a shard row, so that the next one is an update.
   bool saved_before_ = false;
   /// The size of the entries applied since the last freeze.

@@ -40,15 +40,19 @@ Result<void> LmdbState::scan_staging_sets() {
 
 Result<void> LmdbState::write_staging(ShardId shard, const RowSource& rows) {
   const std::uint64_t size = rows.write_size();
-  if (space_->send_capacity(size) == 0) return no_space_error(environment_->folder());
+  std::uint64_t& staged = staged_bytes_[shard.value];
+  if (!has_staging_rows(shard)) staged = 0;
+  if (!space_->may_stage(staged, size)) return no_space_error(environment_->folder());
   const TableSet set = other_set(set_in_use(shard));
   if (!tables_->exists(shard, set)) {
     if (auto made = tables_->make(*environment_, shard, set, root_checksum_); !made) return made;
   }
   space_->prepare(DataFile::state, size);
   auto written = change(shard, set, [&](LmdbStateWriter& writer) { return rows.write_to(writer); });
-  if (written) has_staging_rows_[shard.value].store(true, std::memory_order_release);
-  return written;
+  if (!written) return written;
+  staged += size;
+  has_staging_rows_[shard.value].store(true, std::memory_order_release);
+  return {};
 }
 
 Result<void> LmdbState::collect_staging(ShardId shard) {

@@ -5,12 +5,24 @@
 #include <utility>
 
 #include "peerq/base/plant.hpp"
+#include "storage/disk/files.hpp"
 #include "storage/integrity/bucket_verifier.hpp"
 #include "storage/lmdb/free_pages.hpp"
 #include "storage/state/lmdb_snapshot.hpp"
 #include "storage/state/lmdb_state_writer.hpp"
 
 namespace peerq::storage {
+
+namespace {
+
+/// The tables whose rows for a message depend on its state. `message_rows_bytes` covers them.
+constexpr std::array message_state_tables{
+    engine::TableId::messages, engine::TableId::ready,          engine::TableId::parked,
+    engine::TableId::aged,     engine::TableId::lease_due,      engine::TableId::wall_due,
+    engine::TableId::far_due,  engine::TableId::session_leases, engine::TableId::group_flights,
+    engine::TableId::attempts, engine::TableId::attempt_ids};
+
+}  // namespace
 
 Result<std::unique_ptr<LmdbState>> LmdbState::open(const LmdbEnvironment::Options& options,
                                                    std::uint32_t format, DiskSpace& space, SetsInUse sets) {
@@ -37,9 +49,25 @@ LmdbState::LmdbState(std::shared_ptr<LmdbEnvironment> environment, DiskSpace& sp
 void LmdbState::report_pages() {
   auto transaction = environment_->begin_read();
   if (!transaction) return;  // the previous figures stay in effect
+  report_messages(*transaction);
   if (auto pages = environment_->pages(*transaction)) {
     space_->committed(DataFile::state, pages->end_bytes, pages->live_bytes);
   }
+}
+
+void LmdbState::report_messages(const LmdbTransaction& transaction) {
+  std::uint64_t messages = 0;
+  std::uint64_t pages = 0;
+  for (const ShardId shard : {data_shard, interval_shard}) {
+    for (const engine::TableId table : message_state_tables) {
+      MDB_stat stats{};
+      if (mdb_stat(transaction.get(), tables_->handle(shard, set_in_use(shard), table), &stats) != 0)
+        continue;
+      pages += stats.ms_branch_pages + stats.ms_leaf_pages + stats.ms_overflow_pages;
+      if (table == engine::TableId::messages) messages += stats.ms_entries;
+    }
+  }
+  space_->set_messages(messages, pages * environment_->page_size());
 }
 
 Result<void> LmdbState::write(ShardId shard, const RowSource& rows) {
@@ -65,6 +93,9 @@ Result<void> LmdbState::change(ShardId shard, TableSet set,
     if (!change) return std::move(change).error();
     sums += *change;
   }
+  if (const auto pages = environment_->pages(*transaction);
+      pages && !space_->may_checkpoint(pages->live_bytes))
+    return no_space_error(environment_->folder());
   // Planted bug: the commit does not sync, but the log is trimmed as if it had.
   if (PEERQ_PLANTED(trim_before_checkpoint)) mdb_env_set_flags(environment_->get(), MDB_NOSYNC, 1);
   Error error;

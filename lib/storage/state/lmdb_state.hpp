@@ -50,6 +50,7 @@ class LmdbState final : public StagingStateStore {
     return in_use_[shard.value].load(std::memory_order_acquire);
   }
   void report_pages();
+  void report_messages(const LmdbTransaction& transaction);
   Result<void> release_pages();
 
   std::shared_ptr<LmdbEnvironment> environment_;
@@ -62,6 +63,8 @@ class LmdbState final : public StagingStateStore {
   /// By shard: the set in use, and whether the other set may contain rows.
   std::array<std::atomic<TableSet>, durable_shards> in_use_;
   std::array<std::atomic<bool>, durable_shards> has_staging_rows_{};
+  /// By shard: the estimated size of what has been written to the staging set since it was empty.
+  std::array<std::uint64_t, durable_shards> staged_bytes_{};
   /// The sum over all bucket checksums as of the last commit (bucket_checksum.hpp).
   std::uint64_t root_checksum_ = 0;
   /// Set when the outcome of a commit is unknown. All later writes fail.

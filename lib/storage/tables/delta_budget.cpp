@@ -39,7 +39,8 @@ DeltaBudget::DeltaBudget(DeltaLimits limits, AvailableBytes available_bytes,
     : limits_(limits),
       available_bytes_(std::move(available_bytes)),
       share_(std::move(share)),
-      dirty_pages_now_(limits.dirty_pages) {
+      dirty_pages_now_(limits.dirty_pages),
+      dirty_pages_max_now_(limits.dirty_pages_max) {
   if (share_ != nullptr) ++share_->stores;
 }
 
@@ -98,7 +99,7 @@ bool DeltaBudget::small_freeze_due(ShardId shard, std::size_t dirty_pages) const
 
 bool DeltaBudget::exceeded() const noexcept {
   if (sum(&Usage::frozen) == 0) return false;
-  return total() >= limits_.total_bytes || largest(&Usage::dirty) >= limits_.dirty_pages_max ||
+  return total() >= limits_.total_bytes || largest(&Usage::dirty) >= dirty_pages_max_now_.load(unordered) ||
          exceeds_share(total(), 2);
 }
 
@@ -112,9 +113,11 @@ MergeLimits DeltaBudget::merge_limits(std::uint64_t run_bytes) {
 }
 
 void DeltaBudget::poll_disk_space() {
-  const std::uint64_t pages =
-      available_bytes_ ? available_bytes_() / limits_.page_size : limits_.dirty_pages * 4;
-  dirty_pages_now_.store(std::clamp<std::size_t>(pages / 4, dirty_pages_min, limits_.dirty_pages), unordered);
+  if (!available_bytes_) return;
+  const std::size_t pages =
+      std::max<std::size_t>(available_bytes_() / limits_.page_size, 4 * dirty_pages_min);
+  dirty_pages_now_.store(std::min(pages / 4, limits_.dirty_pages), unordered);
+  dirty_pages_max_now_.store(std::min(pages / 2, limits_.dirty_pages_max), unordered);
 }
 
 }  // namespace peerq::storage

@@ -24,8 +24,8 @@ struct DeltaLimits {
   /// A checkpoint is due at this many estimated dirty leaf pages. LMDB keeps the memory of its peak number of
   /// dirty pages.
   std::size_t dirty_pages = 4096;
-  /// During a checkpoint, entries wait once an active delta reaches this many dirty pages. This limit does
-  /// not shrink on a full disk, because that would block deletes.
+  /// During a checkpoint, entries wait once an active delta reaches this many dirty pages, or half of
+  /// the space that the state has left.
   std::size_t dirty_pages_max = 4096;
   /// A checkpoint is due after this much log since the last one, which bounds the time of a restart.
   std::uint64_t log_bytes = std::uint64_t{64} << 20;
@@ -112,8 +112,9 @@ class DeltaBudget {
   DeltaLimits limits_;
   AvailableBytes available_bytes_;
   const std::shared_ptr<DeltaShare> share_;
-  /// `limits_.dirty_pages`, reduced while disk space is low.
+  /// `limits_.dirty_pages` and `limits_.dirty_pages_max`, reduced while disk space is low.
   std::atomic<std::size_t> dirty_pages_now_;
+  std::atomic<std::size_t> dirty_pages_max_now_;
 };
 
 }  // namespace peerq::storage

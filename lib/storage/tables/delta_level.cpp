@@ -84,4 +84,33 @@ Result<void> DeltaLevel::write_to(ShardId shard, RowSink& sink) const {
   return output.result;
 }
 
+template <class Row>
+void DeltaLevel::absorb_row(const typename Row::Key& key, const Row* row, bool exists_below) {
+  if (row == nullptr) return erase<Row>(key);
+  exists_below ? update<Row>(key, *row) : insert<Row>(key, *row);
+}
+
+void DeltaLevel::absorb(const DeltaLevel& above) {
+  above.messages_.for_each([&](DenseKey key, const auto& segment, unsigned at) {
+    const std::uint64_t bit = std::uint64_t{1} << at;
+    const engine::MessageRow* row = (segment.erased & bit) != 0 ? nullptr : &(*segment.values)[at];
+    absorb_row(message_key(key), row, (segment.below & bit) != 0);
+    return true;
+  });
+  above.payloads_.for_each([&](DenseKey key, const auto& segment, unsigned at) {
+    const std::uint64_t bit = std::uint64_t{1} << at;
+    const MessageId id{QueueId(key.queue), Sequence{key.number}};
+    if ((segment.below & bit) != 0) erase_payload(id);
+    if ((segment.erased & bit) == 0) insert_payload(id, (*segment.values)[at], {});
+    return true;
+  });
+  OrderedRows::for_each([&]<class Row>() {
+    for (auto at = above.table<Row>().begin(); at; at.advance()) {
+      const Cell<Row>& cell = at.value();
+      absorb_row<Row>(at.key(), cell.erased ? nullptr : &cell.row, cell.below);
+    }
+    return true;
+  });
+}
+
 }  // namespace peerq::storage

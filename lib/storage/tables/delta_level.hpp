@@ -211,6 +211,9 @@ class DeltaLevel {
   /// Passes every entry to `sink`, with row checksums computed for `shard`. Stops at the first error.
   Result<void> write_to(ShardId shard, RowSink& sink) const;
 
+  /// Makes the changes of the level directly above in this one.
+  void absorb(const DeltaLevel& above);
+
  private:
   template <class Row>
   struct Cell {
@@ -324,6 +327,9 @@ class DeltaLevel {
   Result<void> write_payloads(RowSink& sink) const;
   template <class Row>
   bool write_table(Output& output) const;
+  /// `row` is null for a tombstone.
+  template <class Row>
+  void absorb_row(const typename Row::Key& key, const Row* row, bool exists_below);
 
   SegmentTable<engine::MessageRow> messages_;
   SegmentTable<SharedBytes> payloads_;

@@ -93,6 +93,13 @@ class DeltaTables {
   /// Drops the frozen level. The base must contain its changes by now.
   void drop_frozen() noexcept { frozen_.reset(); }
 
+  /// Undoes `freeze`: the frozen level takes the later changes and becomes the active one again.
+  void thaw() {
+    PEERQ_ASSERT(frozen_ != nullptr);
+    frozen_->absorb(*active_);
+    active_ = std::move(frozen_);
+  }
+
   /// The digest of all changes so far.
   const StateDigest& digest() const noexcept { return digest_.value(); }
   void set_digest(const StateDigest& found) noexcept { digest_.resume_from(found); }

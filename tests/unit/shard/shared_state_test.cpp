@@ -282,11 +282,31 @@ TEST_CASE("new data must fit beside the queued writes and twice the pending requ
   CHECK(storage.check_room(1'001).detail == "there is no room for more data: ulimit -v");
 }
 
+TEST_CASE("the storage monitor admits notes, leases, sessions and entries by the store's budget (S54)") {
+  using node::Growth;
+  BareShards shards(BareShards::Mode::single);
+  StorageMonitor& storage = shards.shared.storage;
+  shards.store->space = {
+      .accepts_sends = false, .note_room = 500, .lease_room = 1'600, .is_log_exhausted = true};
+  storage.refresh();
+  CHECK(storage.check(Growth::notes, 500) == errc::ok);
+  CHECK(storage.check(Growth::notes, 501) == errc::storage_full);
+  CHECK(storage.check(Growth::leases, 1'600) == errc::ok);
+  CHECK(storage.check(Growth::leases, 1'601) == errc::storage_full);
+  CHECK(storage.check(Growth::sessions, 100) == errc::ok);
+  CHECK(storage.check(Growth::sessions, 101) == errc::storage_full);
+  CHECK(storage.check(Growth::entry, 0) == errc::ok);  // the next checkpoint trims the log
+  shards.shared.tables.postponed = 1;
+  CHECK(storage.check(Growth::entry, 0).detail == "the remaining space is kept for purging a queue");
+  CHECK(storage.check(Growth::notes, 1) == errc::storage_full);
+  CHECK(storage.check(Growth::sessions, 1) == errc::ok);
+}
+
 TEST_CASE("a full disk is reported once, and stays full while a checkpoint waits for space (S54)") {
   BareShards shards(BareShards::Mode::single);
   StorageMonitor& storage = shards.shared.storage;
   const testkit::RecordingObserver& observer = *shards.simulation.observer();
-  shards.shared.tables.checkpoint = TableLock::Checkpoint::waits_for_space;
+  shards.shared.tables.postponed = 1;
   storage.note_full();
   storage.note_full();
   CHECK(shards.shared.life.wants_steps);
@@ -296,7 +316,7 @@ TEST_CASE("a full disk is reported once, and stays full while a checkpoint waits
   CHECK(observer.times(NodeEvent::storage_full) == 1);
   CHECK(observer.times(NodeEvent::storage_freed) == 0);
 
-  shards.shared.tables.checkpoint = TableLock::Checkpoint::none;
+  shards.shared.tables.postponed = 0;
   CHECK(storage.check_room(0) == errc::ok);
   storage.refresh();
   CHECK(storage.accepts_sends());
