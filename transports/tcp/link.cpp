@@ -110,7 +110,7 @@ void Link::late() {
   if (write_error_.code != errc::ok) return fail(write_error_);
   // The other side has said something: it is this one that is late, as with a thousand who come at once.
   boost::system::error_code ignored;
-  if (socket_.available(ignored) != 0) return limit(late_look_interval);
+  if (is_step_queued_ || socket_.available(ignored) != 0) return limit(late_look_interval);
   fail({errc::timeout, fmt::format("{} in time", awaited_)});
 }
 
@@ -125,6 +125,19 @@ void Link::begin(Socket socket, std::unique_ptr<Stream> stream) {
 }
 
 void Link::handshake() {
+  if (!stream_->has_costly_handshake()) return handshake_step();
+  is_step_queued_ = true;
+  loop_->post_costly([weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->is_step_queued_ = false;
+    boost::system::error_code ignored;
+    if (!self->has_ended_ && self->socket_.available(ignored) != 0) self->note_first_byte();
+    self->handshake_step();
+  });
+}
+
+void Link::handshake_step() {
   if (has_ended_) return;
   Step step = stream_->handshake();
   switch (step.state) {
@@ -138,9 +151,13 @@ void Link::handshake() {
 }
 
 void Link::go_on_with_handshake() {
+  note_first_byte();
+  handshake();
+}
+
+void Link::note_first_byte() {
   awaited_ = "no TLS handshake";
   if (!std::exchange(has_read_, true) && !has_closed_) limit(options_.handshake_time);
-  handshake();
 }
 
 void Link::opened() {

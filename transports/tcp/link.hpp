@@ -93,7 +93,9 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   void wait(Socket::wait_type readiness, Turn turn);
   void unlimit();
   void handshake();
+  void handshake_step();
   void go_on_with_handshake();
+  void note_first_byte();
   void opened();
   void read_turn();
   bool deliver();
@@ -131,6 +133,8 @@ class Link final : public port::Connection, public Member, public std::enable_sh
   bool has_read_ = false;
   /// Bytes were read since the handler last heard of a partial frame.
   bool has_new_bytes_ = false;
+  /// A step of the handshake waits for its turn on the loop.
+  bool is_step_queued_ = false;
   bool has_opened_ = false;
   bool has_closed_ = false;
   bool has_ended_ = false;

@@ -48,6 +48,19 @@ void Loop::remove(const Member* member) {
   removed = members_.extract(member);
 }
 
+void Loop::post_costly(Task task) {
+  costly_tasks_.push_back(std::move(task));
+  if (costly_tasks_.size() == 1) boost::asio::post(context_, [this] { run_next_costly(); });
+}
+
+// Asio polls the sockets before it runs a handler that another has posted.
+void Loop::run_next_costly() {
+  Task task = std::move(costly_tasks_.front());
+  costly_tasks_.pop_front();
+  if (!costly_tasks_.empty()) boost::asio::post(context_, [this] { run_next_costly(); });
+  task();
+}
+
 void Loop::stop() {
   std::thread thread;
   {

@@ -4,12 +4,14 @@
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <thread>
 #include <unordered_map>
 
 #include "peerq/base/result.hpp"
+#include "peerq/base/unique_function.hpp"
 
 namespace peerq::tcp {
 
@@ -36,6 +38,10 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void add(std::shared_ptr<Member> member);
   void remove(const Member* member);
 
+  /// Queues a task that takes much CPU time. The loop serves all ready sockets between two such tasks, so
+  /// that any number of them cannot hold up the frames of open connections. **Thread** the loop's.
+  void post_costly(Task task);
+
   /// Ends all members, and returns when the thread has ended; on that thread itself it ends soon after.
   void stop();
 
@@ -43,6 +49,7 @@ class Loop : public std::enable_shared_from_this<Loop> {
   /// Under the lock.
   void start_thread_once();
   void run();
+  void run_next_costly();
   void end_members();
 
   // Asked for one thread, Asio spares locks where the loop posts to itself; others may still post.
@@ -53,6 +60,8 @@ class Loop : public std::enable_shared_from_this<Loop> {
   std::unordered_map<const Member*, std::shared_ptr<Member>> members_;
   std::thread thread_;
   bool is_stopping_ = false;
+  /// Of the loop's thread. `run_next_costly` is posted while there are any.
+  std::deque<Task> costly_tasks_;
 };
 
 }  // namespace peerq::tcp

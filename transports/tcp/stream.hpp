@@ -34,6 +34,8 @@ class Stream {
  public:
   virtual ~Stream() = default;
 
+  /// Whether the steps of the handshake use public-key cryptography, and take a millisecond or more each.
+  virtual bool has_costly_handshake() const noexcept { return false; }
   /// Until `done` or `failed`.
   virtual Step handshake() = 0;
   /// After the handshake. The address is the caller's to fill in.

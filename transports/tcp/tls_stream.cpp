@@ -109,6 +109,8 @@ class TlsStream final : public Stream {
                          });
   }
 
+  bool has_costly_handshake() const noexcept override { return true; }
+
   Step handshake() override {
     const std::lock_guard lock(mutex_);
     ERR_clear_error();

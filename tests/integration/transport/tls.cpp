@@ -8,8 +8,10 @@
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <deque>
 #include <filesystem>
 #include <thread>
+#include <vector>
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
@@ -332,6 +334,57 @@ TEST_CASE("new connections use certificates that were replaced, old ones live on
   CHECK(eventually([&] { return name_now() == "renewed"; }));
   REQUIRE(send_text(*old.connection, "still here"));
   CHECK(host.accepted(0).recorder->frame(0) == "still here");
+}
+
+TEST_CASE("tls: the frames of an open connection do not wait behind a crowd of handshakes") {
+  constexpr int crowd_size = 64;
+  struct Counts {
+    std::atomic<int> accepted{0};
+    std::atomic<int> ended{0};
+    std::atomic<int> ended_before_heartbeat{-1};
+    std::atomic<bool> is_held{false};
+  } counts;
+  // Holds the transport's thread on request, so that everything that follows is ready at once.
+  struct Counting final : port::ConnectionHandler {
+    explicit Counting(Counts& own) : counts(own) {}
+    void on_open() override {}
+    void on_frame(SharedBytes frame) override {
+      if (as_text(frame.bytes()) == "heartbeat") counts.ended_before_heartbeat = counts.ended.load();
+      if (as_text(frame.bytes()) != "hold") return;
+      counts.is_held = true;
+      eventually([this] { return !counts.is_held; });
+    }
+    void on_end(const Error&) override { ++counts.ended; }
+    Counts& counts;
+  };
+  TlsScene scene;
+  scene.server.first_byte_time = {};
+  std::vector<std::shared_ptr<port::Connection>> accepted;
+  const auto listening = make_tcp_transport(scene.server);
+  const auto dialling = make_tcp_transport(scene.client);
+  const auto listener = listening->listen(any_port, {}, [&](std::shared_ptr<port::Connection> connection) {
+    accepted.push_back(std::move(connection));
+    ++counts.accepted;
+    return std::make_shared<Counting>(counts);
+  });
+  const std::string address = listener.value()->address();
+  std::deque<RawSocket> crowd;
+  for (int i = 0; i < crowd_size; ++i) crowd.emplace_back(address);
+  REQUIRE(eventually([&] { return counts.accepted == crowd_size; }));
+  const auto beating = dial(*dialling, address);
+  REQUIRE(beating.recorder->opens());
+  const auto holding = dial(*dialling, address);
+  REQUIRE(holding.recorder->opens());
+  REQUIRE(send_text(*holding.connection, "hold"));
+  REQUIRE(eventually([&] { return counts.is_held.load(); }));
+
+  // Each of these handshakes fails in its next step, which makes the steps countable.
+  for (RawSocket& socket : crowd) REQUIRE(socket.write(as_bytes(std::string_view("no client hello"))));
+  REQUIRE(send_text(*beating.connection, "heartbeat"));
+  REQUIRE(eventually([&] { return beating.connection->unsent_bytes() == 0; }));
+  counts.is_held = false;
+  REQUIRE(eventually([&] { return counts.ended == crowd_size && counts.ended_before_heartbeat >= 0; }));
+  CHECK(counts.ended_before_heartbeat <= 2);
 }
 
 }  // namespace peerq::test
