@@ -10,7 +10,9 @@ namespace peerq::node {
 namespace {
 
 constexpr auto part_call_timeout = std::chrono::seconds(5);
-constexpr auto part_retry_pause = std::chrono::milliseconds(200);
+/// The pause between attempts doubles while no caller waits, because a part may stay broken for days.
+constexpr Milliseconds part_retry_pause_min{200};
+constexpr Milliseconds part_retry_pause_max{2'000};
 
 void divide_limits(QueueOptions& options, std::size_t parts) {
   const auto divide = [parts]<class Number>(Number& limit) {
@@ -46,6 +48,7 @@ engine::Configure part_configuration(const engine::Configure& queue, std::size_t
 void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
   Job& job = jobs_.try_emplace(command.config.id, Job{command}).first->second;
   if (command.config.version > job.command.config.version) job.command = command;
+  job.confirmed.clear();
   if (done) job.waiting.push_back(std::move(done));
   if (job.open_calls == 0) attempt(job);
 }
@@ -53,13 +56,20 @@ void PartConfigurator::configure(const engine::Configure& command, OnConfigured 
 void PartConfigurator::attempt(Job& job) {
   const engine::QueueConfig& queue = job.command.config;
   job.error = {};
-  job.open_calls = queue.shards.size();
+  std::vector<std::size_t> missing;
   for (std::size_t part = 0; part < queue.shards.size(); ++part) {
+    const auto known = job.confirmed.find(part);
+    if (known == job.confirmed.end() || known->second != queue.version) missing.push_back(part);
+  }
+  PEERQ_ASSERT(!missing.empty());
+  job.open_calls = missing.size();
+  for (const std::size_t part : missing) {
     const auto request = make_routed_command(part_configuration(job.command, part, catalog_.view.catalog()));
     request->spread_shard = queue.shards[part];
     request->deadline = context_.now + part_call_timeout;
-    catalog_.call(request, [this, id = queue.id, version = queue.version](const Request& ended) {
+    catalog_.call(request, [this, part, id = queue.id, version = queue.version](const Request& ended) {
       Job& own = jobs_.at(id);
+      if (ended.error == errc::ok) own.confirmed[part] = version;
       if (own.error == errc::ok) own.error = ended.error;
       if (--own.open_calls == 0) attempt_ended(id, version);
     });
@@ -70,7 +80,9 @@ void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
   Job& job = jobs_.at(queue);
   if (job.error != errc::ok) {
     if (!is_unanswered(job.error)) answer(job, job.error);
-    retry_at_ = std::min(retry_at_, context_.now + part_retry_pause);
+    job.pause = std::clamp(job.waiting.empty() ? 2 * job.pause : Milliseconds(0), part_retry_pause_min,
+                           part_retry_pause_max);
+    retry_at_ = std::min(retry_at_, context_.now + job.pause);
     return;
   }
   if (version != job.command.config.version) return attempt(job);

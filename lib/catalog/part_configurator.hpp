@@ -35,6 +35,10 @@ class PartConfigurator {
     /// The calls of the current attempt that have not ended, and the first error among the others.
     std::size_t open_calls = 0;
     Error error = {};
+    /// The version that each part has confirmed since `configure`. A retry costs those parts no log entry.
+    std::map<std::size_t, std::uint64_t> confirmed = {};
+    /// The pause before the last retry.
+    Milliseconds pause = {};
   };
 
   void attempt(Job& job);
