@@ -87,13 +87,16 @@ std::optional<port::Server> ShardRoute::leader() const {
 }
 
 SteadyTime ShardRoute::admit_relay(PeerId from, SteadyTime now) {
-  if (client_ == nullptr || client_->is_stalled()) return {};
-  const std::lock_guard lock(mutex_);
+  if (client_ == nullptr) return {};
+  const bool reaches_leader = !client_->is_stalled();
+  std::unique_lock lock(mutex_);
   const engine::ReplicaPlace* const leader = place_.find(leader_);
   if (leads_here_ || leader == nullptr || leader->peer == from) return {};
   std::erase_if(expected_back_, [now](const auto& one) { return one.second <= now; });
-  const SteadyTime until = expected_back_.contains(from) ? now + relay_time : SteadyTime();
+  const SteadyTime until = reaches_leader && expected_back_.contains(from) ? now + relay_time : SteadyTime();
   expected_back_[from] = std::max(now, until) + return_time;
+  lock.unlock();
+  if (!reaches_leader) client_->connect_if_idle();  // to be ready when the peer comes back
   return until;
 }
 

@@ -374,6 +374,8 @@ void SimCluster::set_rate(std::size_t peer, std::uint64_t bytes_per_second) {
 
 std::uint64_t SimCluster::received_bytes(std::size_t peer) const { return network_->received_bytes(peer); }
 
+std::uint64_t SimCluster::accepted_connections() const { return network_->accepted_connections(); }
+
 std::vector<port::ReplicaName> SimCluster::replicas(std::size_t peer) const {
   return machines_.at(peer)->replicas->names();
 }

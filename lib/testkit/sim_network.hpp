@@ -37,6 +37,7 @@ class SimNetwork {
   void set_rate(std::size_t host, std::uint64_t bytes_per_second) { hosts_[host].rate = bytes_per_second; }
   /// The bytes of frames that have reached `host`.
   std::uint64_t received_bytes(std::size_t host) const;
+  std::uint64_t accepted_connections() const noexcept { return accepted_connections_; }
 
  private:
   friend class SimSocket;
@@ -62,6 +63,7 @@ class SimNetwork {
   std::map<std::pair<std::size_t, std::size_t>, SteadyTime> busy_until_;
   /// Sockets with something to send over a cut link.
   std::vector<std::shared_ptr<SimSocket>> stalled_;
+  std::uint64_t accepted_connections_ = 0;
 };
 
 /// The connections of one simulated process. Handlers are called from events of the scheduler.

@@ -150,6 +150,7 @@ void SimSocket::reach_listener() {
     });
   }
   const auto other = server->add_socket(from_, port->limits);
+  ++network_.accepted_connections_;
   other_ = other;
   other->other_ = weak_from_this();
   peer_ = server->certificate_;

@@ -153,6 +153,8 @@ class SimCluster {
   void set_rate(std::size_t peer, std::uint64_t bytes_per_second);
   /// Returns the bytes that the peer's machine has received from peers and clients.
   std::uint64_t received_bytes(std::size_t peer) const;
+  /// Returns how many connections all peers have accepted. Each would be a TLS handshake.
+  std::uint64_t accepted_connections() const;
 
   // These need `SimClusterOptions::spread`.
 

@@ -120,7 +120,8 @@ class CallDispatcher {
   const std::string attempt_prefix_;
   CallTable calls_;
   ClientSession session_{config_.spread_shard != ShardId()};
-  ForwardBackoff backoff_{config_.spread_shard != ShardId()};
+  ForwardBackoff backoff_{config_.spread_shard != ShardId(),
+                          config_.forwards ? config_.entropy->number() : 0};
   /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
   /// a sequence number first. Both may contain calls that have finished meanwhile.
   std::deque<std::uint64_t> sendable_;

@@ -1,12 +1,14 @@
 #include "remote/client/client.hpp"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <utility>
 #include <variant>
 
 #include "node/completion.hpp"
 #include "remote/client/calls.hpp"
+#include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
 #include "remote/transport_for.hpp"
 
@@ -313,13 +315,27 @@ bool Client::is_stalled() const {
   return connections_.is_stalled();
 }
 
-/// Dialling under the lock is safe, because a transport never calls the handler from within `dial`.
+void Client::connect_if_idle() {
+  const std::lock_guard lock(mutex_);
+  connections_.connect_if_idle();
+}
+
+/// This is safe under the lock, because a transport never calls the handler from within `dial` or `send`. The
+/// lock also keeps calls from overtaking the restart of a spare link.
 std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
-  DialHandler::Config handler{.link = link.id,
-                              .hello = {.features = port::features_supported, .cluster = {}},
-                              .identification = config_.identification,
-                              .clock = environment().clock,
-                              .frame_bytes_max = answer_bytes_max};
+  if (link.is_logged_in) {
+    const std::array frames{
+        config_.protocol->encode(port::CancelCall{.number = restart_forwarding}),
+        config_.protocol->encode(port::Ping{static_cast<std::uint64_t>(clock().steady().ns)})};
+    (void)link.connection->send_all(frames);  // A failure is reported by the end of the connection.
+    return link.connection;
+  }
+  DialHandler::Config handler{
+      .link = link.id,
+      .hello = {.features = port::features_supported | feature_restart_forwarding, .cluster = {}},
+      .identification = config_.identification,
+      .clock = environment().clock,
+      .frame_bytes_max = answer_bytes_max};
   return transport_for(config_.transports, link.address)
       ->dial(link.address, {.timeout = timeout, .observer = environment().observer},
              std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,

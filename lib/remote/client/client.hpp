@@ -4,7 +4,7 @@
 // `CallDispatcher` decides what happens to each call, and `ConnectionManager` which server to use. This class
 // adds the locking, writes the frames, completes the requests, and implements closing.
 //
-// `mutex_` guards both components. It is never held while a frame is encoded or sent, or a request is
+// `mutex_` guards both components. It is never held while a call is encoded or sent, or a request is
 // completed. A thread that has something to send and finds no other thread sending sends for all of them.
 
 #include <atomic>
@@ -35,13 +35,15 @@ class Client final : public node::Service, public DialListener, public std::enab
   Result<void> connect(SteadyTime deadline);
   /// Switches to these addresses, and resends pending calls as after a disconnect. With an empty list, calls
   /// wait for the next redirect. Does nothing if only their order differs, and stays connected if the
-  /// current server is the only one left.
+  /// current server is among them and is not stalled.
   void redirect(std::vector<std::string> addresses);
   /// Redirects to an empty list, and returns the pending requests to be executed locally. They keep their
   /// sequence numbers, so that each is applied once.
   std::vector<std::shared_ptr<node::Request>> withdraw();
   /// Whether the client has no connection, or its server has stopped reacting.
   bool is_stalled() const;
+  /// For the client of a spread shard, which otherwise dials only while it has calls. Does not block.
+  void connect_if_idle();
 
   PrincipalId principal() const noexcept override { return connections_.principal(); }
   std::size_t standing_receives() const noexcept override { return 2; }

@@ -32,7 +32,7 @@ struct ClientConfig {
   /// Limits the memory of asynchronous sends that have no answer yet.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   /// With `forwards`: all calls are for this spread shard, and the addresses are those of its replicas. A
-  /// replica that is not the leader is left for the next one.
+  /// replica that is not the leader is left for the next one. The client dials only while it has calls.
   ShardId spread_shard = {};
   /// If set, `max_waiting_bytes` applies to this total, to which the client adds its sends.
   node::SharedTotal waiting_bytes = nullptr;

@@ -25,7 +25,8 @@ struct ClientLink {
   /// From the server's welcome.
   PrincipalId principal = {};
   ServerTime server_time = {};
-  /// Of a link that carries no calls yet: it has logged in as the client's user, and could take over.
+  /// Of a link that carries no calls yet: it has logged in as the client's user, and could take over. A spare
+  /// link has this set when it is dialled.
   bool is_logged_in = false;
 };
 

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "remote/forwarding.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -21,6 +23,8 @@ constexpr std::chrono::seconds server_silence_max{15};
 /// The same before the login, times `Connector::patience`. A dial, and a login at an idle server, may each
 /// take 5 s.
 constexpr std::chrono::seconds login_silence_max{6};
+/// The same for a spare link. After a partition, a new connection is much faster than TCP's retransmissions.
+constexpr std::chrono::seconds spare_silence_max{1};
 
 bool needs_leader(const PendingCall& call) {
   if (call.is_abandoned) return false;
@@ -40,6 +44,7 @@ ConnectionManager::ConnectionManager(const ClientConfig& config, const port::Clo
                                      std::minstd_rand& random, CallDispatcher& dispatcher,
                                      Connector::Dial dial)
     : forwards_(config.forwards),
+      dials_on_demand_(config.spread_shard != ShardId()),
       clock_(clock),
       timer_(timer),
       random_(random),
@@ -68,21 +73,50 @@ void ConnectionManager::connect() {
 
 std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::string> addresses,
                                                               node::Done& done) {
-  // A peer often reaches the leader before it learns who that is. Reconnecting would repeat its calls.
-  if (addresses.size() != 1 || !connector_.is_ready() || connector_.link().address != addresses.front())
-    return reconnect(std::move(addresses), done);
-  connector_.forget_other_addresses();
   dispatcher_.backoff().unpause();
+  // A peer often reaches the leader before it learns who that is, and a leader that it has lost may be
+  // elected again. Starting over would repeat its calls.
+  const ClientLink& link = connector_.link();
+  const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
+                     health_.stalls_at(false) > clock_.steady();
+  if (!stays) return start_over(std::move(addresses), done);
+  connector_.set_addresses(std::move(addresses));
+  timer_.fire_by(std::min(dispatcher_.next_deadline(), next_deadline()));
   return nullptr;
 }
 
-std::shared_ptr<port::Connection> ConnectionManager::reconnect(std::vector<std::string> addresses,
-                                                               node::Done& done) {
+std::shared_ptr<port::Connection> ConnectionManager::start_over(std::vector<std::string> addresses,
+                                                                node::Done& done) {
+  const SteadyTime now = clock_.steady();
+  // Only the end of a connection makes its server cancel the calls that are in flight.
+  const bool keeps_link = is_link_reusable() && !has_calls_in_flight() && health_.stalls_at(false) > now;
+  ClientLink link = connector_.link();
   auto previous = connector_.reset(std::move(addresses));
-  dispatcher_.backoff().unpause();
+  if (keeps_link) {
+    previous = connector_.spares().keep(std::move(link), now);
+    timer_.fire_by(connector_.spares().next_deadline());
+  }
   dispatcher_.requeue_all(done);
-  if (!connector_.addresses().empty()) connect();
+  if (!connector_.addresses().empty() && wants_link()) connect();
   return previous;
+}
+
+bool ConnectionManager::is_link_reusable() const {
+  const ClientLink& link = connector_.link();
+  const bool is_logged_in = connector_.is_ready() || (link.id != 0 && link.is_logged_in);
+  return forwards_ && is_logged_in && (link.features & feature_restart_forwarding) != 0;
+}
+
+bool ConnectionManager::has_calls_in_flight() const {
+  return dispatcher_.calls().any_of([](const PendingCall& call) { return call.sent; });
+}
+
+void ConnectionManager::connect_if_idle() {
+  if (connector_.stage() != ConnectorStage::waiting || connector_.addresses().empty()) return;
+  const SteadyTime at = connector_.dial_at();
+  if (at != SteadyTime::never() && at > clock_.steady()) return timer_.fire_by(at);
+  if (!search_.is_running()) health_ = {};  // The time without a dial was no silence.
+  connect();
 }
 
 std::shared_ptr<port::Connection> ConnectionManager::stop_following_leader() noexcept {
@@ -94,10 +128,12 @@ Connections ConnectionManager::close() {
   Connections all = search_.stop();
   all.insert(all.begin(), connector_.close());
   all.push_back(locator_.cancel());
+  connector_.spares().expire(SteadyTime::never(), all);
   return all;
 }
 
 void ConnectionManager::on_call_added() {
+  if (dials_on_demand_ && !connector_.is_ready()) connect_if_idle();
   if (!forwards_ && !connector_.has_other_address()) return;
   timer_.fire_by(connector_.is_ready() ? health_.pinged_at() + busy_ping_interval : search_at());
 }
@@ -181,6 +217,12 @@ void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, Client
   health_.received(now, true);
   health_.reported(!pong.has_no_leader, now);
   add_time_sample(link, pong, now);
+  if (connector_.is_ready()) {
+    connector_.answered();
+  } else if (link.is_logged_in) {  // The spare link is alive.
+    become_ready(now);
+    effects.flushes = true;
+  }
   if (follows_leader_ && connector_.is_ready() &&
       locator_.on_pong(pong, dispatcher_.calls(), connector_.addresses(), link.address, now)) {
     connector_.dial(locator_.link());
@@ -209,6 +251,7 @@ void ConnectionManager::on_answer() {
   const SteadyTime now = clock_.steady();
   health_.received(now, true);
   health_.call_answered();
+  connector_.answered();
   if (locator_.holds_calls()) timer_.fire_by(now);  // This may have been the last call in flight.
 }
 
@@ -219,7 +262,7 @@ void ConnectionManager::on_end(std::uint64_t id, const Error& why, ClientEffects
     return;
   }
   if (search_.find(id) != nullptr) return end_probe(id, is_refusal(why.code), effects);
-  if (id != connector_.link().id) return;
+  if (id != connector_.link().id) return effects.cancel.push_back(connector_.spares().remove(id));
   const bool was_ready = connector_.is_ready();
   effects.cancel = {connector_.lost(why, clock_.steady()), locator_.cancel()};
   if (was_ready) dispatcher_.requeue_all(effects.done);
@@ -236,12 +279,14 @@ void ConnectionManager::end_probe(std::uint64_t id, bool was_refused, ClientEffe
 }
 
 std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now, node::Done& done) {
-  if (dispatcher_.backoff().reconnect_at() <= now) {
+  if (dispatcher_.backoff().restart_at() <= now) {
+    if (is_link_reusable() && has_calls_in_flight() && dispatcher_.backoff().postpone_restart(now))
+      return nullptr;
     // The address that has refused goes last.
     std::vector<std::string> addresses = connector_.addresses();
     const auto refused = std::ranges::find(addresses, connector_.link().address);
     if (refused != addresses.end()) std::ranges::rotate(addresses, std::next(refused));
-    return reconnect(std::move(addresses), done);
+    return start_over(std::move(addresses), done);
   }
   auto leader = locator_.poll(dispatcher_.calls(), now);
   if (!leader) return nullptr;
@@ -249,12 +294,13 @@ std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now
 }
 
 ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
-  if (connector_.stage() == ConnectorStage::waiting && connector_.dial_at() <= now) connect();
+  if (connector_.stage() == ConnectorStage::waiting && connector_.dial_at() <= now && wants_link()) connect();
   const ClientLink& link = connector_.link();
   if (link.connection != nullptr)
     health_.sample(link.connection->received_bytes(), link.connection->unsent_bytes(), now,
                    connector_.is_ready());
   Actions actions = poll_search(now);
+  connector_.spares().expire(now, actions.cancel);
   if (silent_at() <= now) actions.silent_link = link.id;
   if (ping_at() <= now) {
     health_.pinged(now);
@@ -277,14 +323,18 @@ ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
     search_.start(others, now);
   }
   ServerSearch::Actions actions = search_.poll(now);
-  if (actions.dial != nullptr) connector_.dial(*actions.dial);
+  if (ClientLink* const probe = actions.dial) {
+    connector_.dial(*probe);
+    if (probe->is_logged_in) search_.logged_in(probe->id, now);
+  }
   return {.cancel = std::move(actions.cancel), .ping = std::move(actions.ping)};
 }
 
 SteadyTime ConnectionManager::next_deadline() const {
   const bool is_waiting = connector_.stage() == ConnectorStage::waiting;
+  const SteadyTime dial_at = wants_link() ? connector_.dial_at() : SteadyTime::never();
   return std::min({locator_.deadline(), ping_at(), search_.is_running() ? search_.next_poll() : search_at(),
-                   is_waiting ? connector_.dial_at() : silent_at()});
+                   is_waiting ? dial_at : silent_at(), connector_.spares().next_deadline()});
 }
 
 /// From when on the client searches for another server; never if it has no reason to.
@@ -308,8 +358,9 @@ SteadyTime ConnectionManager::ping_at() const {
 
 /// When the current link is given up unless something arrives.
 SteadyTime ConnectionManager::silent_at() const {
+  if (connector_.is_ready()) return health_.received_at() + server_silence_max;
   return health_.received_at() +
-         (connector_.is_ready() ? server_silence_max : login_silence_max * connector_.patience());
+         (connector_.link().is_logged_in ? spare_silence_max : login_silence_max * connector_.patience());
 }
 
 }  // namespace peerq::remote

@@ -6,6 +6,10 @@
 // other addresses while the server is frozen, unreachable or cut off from its cluster (`ServerHealth`), and
 // the client moves to the first server that reports a leader. The old link stays in use until then, so a
 // server that is merely slow loses nothing, and a client that has nowhere better to go stays where it is.
+//
+// A forwarding peer changes its server with each refusal and each new leader. It keeps the links that it
+// leaves
+// (`SpareLinks`), so that an election costs at most one connection to each replica, however long it takes.
 
 #include <atomic>
 #include <cstdint>
@@ -65,17 +69,21 @@ class ConnectionManager {
   PrincipalId principal() const noexcept { return PrincipalId(principal_.load(std::memory_order_relaxed)); }
   /// Returns null if the link was given up.
   ClientLink* find(std::uint64_t id) noexcept;
-  /// Whether new calls must wait for a move to the leader.
-  bool holds_calls() const noexcept { return locator_.holds_calls(); }
+  /// Whether new calls must wait for a move to the leader, or for the restart after a refusal.
+  bool holds_calls() const noexcept {
+    return locator_.holds_calls() || dispatcher_.backoff().restart_at() != SteadyTime::never();
+  }
   bool is_stalled() const { return !connector_.is_ready() || health_.stalls_at(false) <= clock_.steady(); }
   /// The error for a call whose deadline passes now.
   Error timeout_error() const;
 
   /// Dials the next address. Requires that there is one, and no current link.
   void connect();
-  /// Leaves the current server, and connects to the first of `addresses` if there is one. Returns the
-  /// previous connection, or null, for the caller to cancel. If the only address is that of the current
-  /// server, the connection stays.
+  /// For a client that dials on demand: dials once, unless it has a link, has no address, or is pausing.
+  void connect_if_idle();
+  /// Leaves the current server, and connects to the first of `addresses` if there is one. Returns a
+  /// connection for the caller to cancel, or null. A server that is among them and is not stalled stays the
+  /// current one.
   std::shared_ptr<port::Connection> redirect(std::vector<std::string> addresses, node::Done& done);
   /// Gives up moving to the leader, for good. Returns the connection to it, or null.
   std::shared_ptr<port::Connection> stop_following_leader() noexcept;
@@ -94,15 +102,18 @@ class ConnectionManager {
   void on_answer();
   void on_end(std::uint64_t id, const Error& why, ClientEffects& effects);
 
-  /// Replaces the current link if that is due, or gives up a move to the leader. Returns the connection that
-  /// is no longer needed, or null.
+  /// Replaces or restarts the current link if that is due, or gives up a move to the leader. Returns the
+  /// connection that is no longer needed, or null.
   std::shared_ptr<port::Connection> maybe_switch(SteadyTime now, node::Done& done);
   Actions poll(SteadyTime now);
   SteadyTime next_deadline() const;
 
  private:
-  /// As `redirect`, but always with a new connection.
-  std::shared_ptr<port::Connection> reconnect(std::vector<std::string> addresses, node::Done& done);
+  /// As `redirect`, but always leaves the current link and resends the calls.
+  std::shared_ptr<port::Connection> start_over(std::vector<std::string> addresses, node::Done& done);
+  bool is_link_reusable() const;
+  bool has_calls_in_flight() const;
+  bool wants_link() const noexcept { return !dials_on_demand_ || !dispatcher_.calls().empty(); }
   void become_ready(SteadyTime now);
   std::shared_ptr<port::Connection> move_to(ClientLink next, SteadyTime now, node::Done& done);
   void on_probe_pong(ClientLink& probe, const port::Pong& pong, SteadyTime now, ClientEffects& effects);
@@ -113,6 +124,8 @@ class ConnectionManager {
   SteadyTime silent_at() const;
 
   const bool forwards_;
+  /// A peer has a client for each spread shard. Most are idle, and must cost nothing when leaders change.
+  const bool dials_on_demand_;
   const port::Clock& clock_;
   ClientTimer& timer_;
   std::minstd_rand& random_;
@@ -123,8 +136,8 @@ class ConnectionManager {
   LeaderLocator locator_;
   /// False for a forwarding peer, which is told where the leader is, and once the client is closing.
   bool follows_leader_;
-  /// True until a login has succeeded or every address has failed.
-  bool is_first_connect_ = true;
+  /// True until a login has succeeded or every address has failed, unless the client dials on demand.
+  bool is_first_connect_ = !dials_on_demand_;
   /// Whether `principal_` is known.
   bool has_logged_in_ = false;
   std::atomic<std::uint64_t> principal_{0};

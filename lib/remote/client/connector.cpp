@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "peerq/base/assert.hpp"
+
 namespace peerq::remote {
 
 namespace {
@@ -16,6 +18,9 @@ constexpr auto pause_max = std::chrono::seconds(5);
 constexpr auto unreachable_pause_max = std::chrono::seconds(1);
 /// The bound for a forwarding peer, which knows that there is a leader at the address.
 constexpr auto peer_pause_max = std::chrono::milliseconds(250);
+/// The bound for a forwarding peer whose dials cost a handshake each, and for any client whose connections
+/// end soon after the login.
+constexpr auto dropped_pause_max = std::chrono::seconds(1);
 /// A peer that is rejected more often than this may have been removed, and slows down to keep logs short.
 constexpr std::uint32_t peer_refusals_max = 60;
 
@@ -60,13 +65,19 @@ void Connector::dial_next() {
 }
 
 void Connector::dial(ClientLink& link) {
-  link.id = ++last_id_;
+  if (auto spare = spares_.take(link.address)) {
+    link = std::move(*spare);
+  } else {
+    link.id = ++last_id_;
+    link.is_logged_in = false;
+  }
   link.connection = dial_(link, dial_timeout * patience());
 }
 
 void Connector::logged_in() noexcept {
   stage_ = Stage::ready;
   failures_ = 0;
+  ++unanswered_logins_;
 }
 
 std::shared_ptr<port::Connection> Connector::replace(ClientLink next) {
@@ -75,6 +86,7 @@ std::shared_ptr<port::Connection> Connector::replace(ClientLink next) {
 
 std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   const bool was_ready = is_ready();
+  const bool was_reached = why.code != errc::unreachable && why.code != errc::timeout;
   if (why.code == errc::closed && why.detail.empty()) why.detail = "the server closed the connection";
   // A peer whose cluster has not formed yet closes every connection before the login.
   if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
@@ -85,19 +97,23 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   const bool skips_address = !was_ready || last_error_.code == errc::timeout;
   if (skips_address && link_.address == addresses_[next_address_])
     next_address_ = (next_address_ + 1) % addresses_.size();
-  dial_at_ = now + redial_pause(was_ready);
+  dial_at_ = now + redial_pause(was_ready, was_reached);
   return disconnect(Stage::waiting);
 }
 
 /// The next dial starts at once while an address is untried, and then after a growing pause. The pause is
 /// random, so that the clients of a restarted server do not all return together.
-std::chrono::nanoseconds Connector::redial_pause(bool was_ready) {
+std::chrono::nanoseconds Connector::redial_pause(bool was_ready, bool was_reached) {
   std::chrono::nanoseconds longest =
       last_error_.code == errc::unreachable ? unreachable_pause_max : pause_max;
   const bool is_unwanted = last_error_.code == errc::peer_rejected && failures_ > peer_refusals_max;
-  if (forwards_ && !is_unwanted) longest = peer_pause_max;
+  if (forwards_ && !is_unwanted) longest = was_reached ? dropped_pause_max : peer_pause_max;
   const auto rounds = std::min<std::size_t>(failures_ / addresses_.size(), 8);
-  std::chrono::nanoseconds pause = was_ready ? pause_min : Milliseconds(0);
+  std::chrono::nanoseconds pause = Milliseconds(0);
+  if (was_ready) {
+    const std::uint32_t doublings = std::clamp(unanswered_logins_, 1U, 8U) - 1;
+    pause = std::min<std::chrono::nanoseconds>(pause_min * (1U << doublings), dropped_pause_max);
+  }
   if (has_tried_all()) pause = std::min<std::chrono::nanoseconds>(pause_min * (1U << rounds), longest);
   return pause * (random_() % 1024) / 1024;
 }
@@ -105,15 +121,16 @@ std::chrono::nanoseconds Connector::redial_pause(bool was_ready) {
 std::shared_ptr<port::Connection> Connector::reset(std::vector<std::string> addresses) {
   addresses_ = std::move(addresses);
   next_address_ = 0;
-  failures_ = 0;
+  failures_ = unanswered_logins_ = 0;
   dial_at_ = SteadyTime::never();
   last_error_ = {forwards_ ? errc::no_quorum : errc::unreachable, "no server has answered"};
   return disconnect(Stage::waiting);
 }
 
-void Connector::forget_other_addresses() {
-  addresses_ = {link_.address};
-  next_address_ = 0;
+void Connector::set_addresses(std::vector<std::string> addresses) {
+  addresses_ = std::move(addresses);
+  next_address_ = static_cast<std::size_t>(std::ranges::find(addresses_, link_.address) - addresses_.begin());
+  PEERQ_ASSERT(next_address_ < addresses_.size());
 }
 
 std::shared_ptr<port::Connection> Connector::disconnect(Stage stage) noexcept {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "remote/client/client_link.hpp"
+#include "remote/client/spare_links.hpp"
 
 namespace peerq::remote {
 
@@ -17,12 +18,13 @@ namespace peerq::remote {
 /// **Ownership** `random` outlives it. **Thread** one at a time.
 class Connector {
  public:
-  /// Starts a connection to `link.address`, whose events are to carry `link.id`.
+  /// Starts a connection to `link.address`, whose events are to carry `link.id`. A link that is logged in
+  /// already is a spare one: its connection is restarted, pinged and returned instead.
   using Dial = std::function<std::shared_ptr<port::Connection>(const ClientLink& link, Milliseconds timeout)>;
 
   enum class Stage : std::uint8_t {
     waiting,     ///< No connection until `dial_at`.
-    connecting,  ///< Dialling or logging in.
+    connecting,  ///< Dialling, logging in, or waiting for the pong of a spare link.
     ready,       ///< Logged in.
     closed
   };
@@ -37,6 +39,8 @@ class Connector {
   const ClientLink& link() const noexcept { return link_; }
   const std::vector<std::string>& addresses() const noexcept { return addresses_; }
   bool has_other_address() const;
+  SpareLinks& spares() noexcept { return spares_; }
+  const SpareLinks& spares() const noexcept { return spares_; }
   /// In the waiting stage: when to dial next.
   SteadyTime dial_at() const noexcept { return dial_at_; }
   /// Why the last connection or attempt ended; ok if none has.
@@ -51,21 +55,23 @@ class Connector {
 
   /// Dials the next address as the current link. Requires an address.
   void dial_next();
-  /// Dials `link.address` as an additional link, which the caller keeps.
+  /// Dials `link.address` as an additional link, which the caller keeps. Both use a spare link if they can.
   void dial(ClientLink& link);
   void logged_in() noexcept;
+  /// The server has answered a call or a ping on the current link.
+  void answered() noexcept { unanswered_logins_ = 0; }
   /// Makes `next` the current link.
   std::shared_ptr<port::Connection> replace(ClientLink next);
   /// Records why the current link has ended, and schedules the next dial.
   std::shared_ptr<port::Connection> lost(Error why, SteadyTime now);
   /// Starts over with these addresses, without scheduling a dial.
   std::shared_ptr<port::Connection> reset(std::vector<std::string> addresses);
-  /// Keeps the current link, and dials only its address from now on.
-  void forget_other_addresses();
+  /// Keeps the current link, whose address must be among these.
+  void set_addresses(std::vector<std::string> addresses);
   std::shared_ptr<port::Connection> close() noexcept { return disconnect(Stage::closed); }
 
  private:
-  std::chrono::nanoseconds redial_pause(bool was_ready);
+  std::chrono::nanoseconds redial_pause(bool was_ready, bool was_reached);
   std::shared_ptr<port::Connection> disconnect(Stage stage) noexcept;
 
   std::vector<std::string> addresses_;
@@ -74,11 +80,14 @@ class Connector {
   std::minstd_rand& random_;
   Stage stage_ = Stage::waiting;
   ClientLink link_;
+  SpareLinks spares_;
   std::uint64_t last_id_ = 0;
   /// The index of the address that `dial_next` uses.
   std::size_t next_address_ = 0;
   /// Attempts in a row that ended before the login.
   std::uint32_t failures_ = 0;
+  /// Connections in a row that ended after the login, but before any answer.
+  std::uint32_t unanswered_logins_ = 0;
   Error last_error_;
   SteadyTime dial_at_ = SteadyTime::never();
 };

@@ -1,5 +1,6 @@
 #include "remote/client/forward_backoff.hpp"
 
+#include <chrono>
 #include <utility>
 
 #include "node/routing/reorder_buffer.hpp"
@@ -8,7 +9,14 @@ namespace peerq::remote {
 
 namespace {
 
-constexpr Milliseconds forward_retry_pause{20};
+/// The bounds of a pause, which doubles with each rejection. A peer may have to try five replicas in turn,
+/// and must still find a new leader in about a second.
+constexpr Milliseconds forward_pause_min{20};
+constexpr Milliseconds forward_pause_max{200};
+/// A rejection this long after the last pause starts with the shortest one again.
+constexpr Milliseconds forward_pause_memory{1'000};
+/// How long a restart waits for answers. A deposed leader may never learn the fate of what it has proposed.
+constexpr Milliseconds restart_delay_max{250};
 
 }  // namespace
 
@@ -16,22 +24,49 @@ bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) 
   // A session is opened in the root, whose lack of a leader says nothing about the server.
   const bool is_refused =
       (code == errc::no_quorum || code == errc::closed) && call.request->kind != node::Kind::session;
-  if (leaves_follower_ ? is_refused : code == errc::no_quorum && node::sends_messages(*call.request))
-    reconnect_at_ = std::min(reconnect_at_, now + forward_retry_pause);
+  const bool restarts =
+      leaves_follower_ ? is_refused : code == errc::no_quorum && node::sends_messages(*call.request);
+  if (restarts && restart_at_ == SteadyTime::never()) {
+    refused_at_ = now;
+    restart_at_ = now + forward_pause_min;
+  }
   if (call.cancel_code != errc::ok) return false;
   const bool may_have_happened = code == errc::outcome_unknown || code == errc::node_failed;
   if (may_have_happened ? !call.may_resend() : code != errc::no_quorum && code != errc::closed) return false;
   call.sent_before = call.sent_before || may_have_happened;
   call.sent = false;
-  paused_until_[call.request->shard] = now + forward_retry_pause;
+  pause(call.request->shard, now);
+  return true;
+}
+
+/// The rejections of calls that were in flight together count as one.
+void ForwardBackoff::pause(ShardId shard, SteadyTime now) {
+  Pause& last = pauses_[shard];
+  if (last.until > now) return;
+  const bool continues = now < last.until + forward_pause_memory;
+  last.longest =
+      std::clamp(continues ? 2 * last.longest : Milliseconds(0), forward_pause_min, forward_pause_max);
+  const std::chrono::nanoseconds shortest = std::max(last.longest / 2, forward_pause_min);
+  last.until =
+      now + shortest + (last.longest - shortest) * static_cast<std::int64_t>(random_() % 1024) / 1024;
+}
+
+void ForwardBackoff::unpause() noexcept {
+  pauses_.clear();
+  if (!deferred_.empty()) resume_at_ = {};
+}
+
+bool ForwardBackoff::postpone_restart(SteadyTime now) noexcept {
+  if (now >= refused_at_ + restart_delay_max) return false;
+  restart_at_ = now + forward_pause_min;
   return true;
 }
 
 bool ForwardBackoff::defer(const PendingCall& call, SteadyTime now) {
-  const auto pause = paused_until_.find(call.request->shard);
-  if (pause != paused_until_.end() && pause->second > now) {
+  const auto last = pauses_.find(call.request->shard);
+  if (last != pauses_.end() && last->second.until > now) {
     deferred_shards_.insert(call.request->shard);
-    resume_at_ = std::min(resume_at_, pause->second);
+    resume_at_ = std::min(resume_at_, last->second.until);
   }
   if (!deferred_shards_.contains(call.request->shard)) return false;
   deferred_.push_back(call.number);
@@ -48,7 +83,7 @@ std::vector<std::uint64_t> ForwardBackoff::take_deferred(SteadyTime now) {
 void ForwardBackoff::on_disconnect() noexcept {
   deferred_.clear();
   deferred_shards_.clear();
-  resume_at_ = reconnect_at_ = SteadyTime::never();
+  resume_at_ = restart_at_ = SteadyTime::never();
 }
 
 }  // namespace peerq::remote

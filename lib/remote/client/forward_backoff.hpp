@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <random>
 #include <set>
 #include <vector>
 
@@ -11,12 +12,14 @@
 
 namespace peerq::remote {
 
-/// Pauses a shard briefly after one of its calls was rejected, and holds back its calls meanwhile.
+/// Pauses a shard after one of its calls was rejected, and holds back its calls meanwhile. The pause is
+/// random, and grows while the rejections continue.
 /// **Thread** one at a time.
 class ForwardBackoff {
  public:
-  /// With `leaves_follower`, any refusal ends the connection, so that another address is tried.
-  explicit ForwardBackoff(bool leaves_follower = false) noexcept : leaves_follower_(leaves_follower) {}
+  /// With `leaves_follower`, any refusal makes the client start over, so that another address is tried.
+  explicit ForwardBackoff(bool leaves_follower = false, std::uint64_t seed = 1) noexcept
+      : leaves_follower_(leaves_follower), random_(static_cast<std::minstd_rand::result_type>(seed)) {}
 
   /// Takes the result of a forwarded call. Returns whether the call is to be resent; it is then marked as
   /// unsent, and its shard is paused. A call that may have taken effect is treated as after a disconnect.
@@ -27,25 +30,40 @@ class ForwardBackoff {
   /// Returns the numbers of all deferred calls once the first pause has ended.
   std::vector<std::uint64_t> take_deferred(SteadyTime now);
 
-  /// When the connection must be replaced. After rejecting a send, the server accepts no more sends on it
-  /// (`node::ForwardingConnection`).
-  SteadyTime reconnect_at() const noexcept { return reconnect_at_; }
-  SteadyTime next_deadline() const noexcept { return std::min(resume_at_, reconnect_at_); }
+  /// When the client must start over and resend all calls in order; until then it sends none. After rejecting
+  /// a send, the server accepts no more sends on the connection (`node::ForwardingConnection`).
+  SteadyTime restart_at() const noexcept { return restart_at_; }
+  /// Puts the restart off a little, for answers that are still missing. Returns false if it has waited too
+  /// long for them.
+  bool postpone_restart(SteadyTime now) noexcept;
+  SteadyTime next_deadline() const noexcept { return std::min(resume_at_, restart_at_); }
 
   /// Forgets the deferred calls, which the owner requeues itself. Shards stay paused.
   void on_disconnect() noexcept;
-  void unpause() noexcept { paused_until_.clear(); }
+  /// Ends all pauses, because the leader has changed.
+  void unpause() noexcept;
 
  private:
+  struct Pause {
+    SteadyTime until;
+    /// The upper bound of its length.
+    Milliseconds longest{};
+  };
+
+  void pause(ShardId shard, SteadyTime now);
+
   bool leaves_follower_;
-  /// The end of the last pause of each shard that has had one.
-  std::map<ShardId, SteadyTime> paused_until_;
+  std::minstd_rand random_;
+  /// The last pause of each shard that has had one.
+  std::map<ShardId, Pause> pauses_;
   std::vector<std::uint64_t> deferred_;
   /// The shards of these calls.
   std::set<ShardId> deferred_shards_;
   /// The earliest end of a pause that a deferred call waits for.
   SteadyTime resume_at_ = SteadyTime::never();
-  SteadyTime reconnect_at_ = SteadyTime::never();
+  SteadyTime restart_at_ = SteadyTime::never();
+  /// When the refusal came that asks for the restart.
+  SteadyTime refused_at_;
 };
 
 }  // namespace peerq::remote

@@ -10,8 +10,10 @@ namespace {
 /// Between the starts of two dials, and the head start of a server that has greeted and checks the login.
 constexpr Milliseconds probe_stagger{200};
 constexpr Milliseconds probe_login_lead{500};
-/// A dial that nothing answers is made again, because TCP's own retries soon come many seconds apart.
+/// A dial that nothing answers is made again, in case the transport's own retries are far apart. The limit
+/// doubles twice, because a server that is behind with its handshakes only gets more of them otherwise.
 constexpr Milliseconds probe_dial_max{1'500};
+constexpr int probe_dial_doublings_max = 2;
 constexpr Milliseconds probe_login_max{6'000};
 constexpr Milliseconds probe_silence_max{1'500};
 constexpr Milliseconds probe_ping_interval{250};
@@ -46,7 +48,8 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
     if (is_due && (longest_due == nullptr || probe.due_at < longest_due->due_at)) longest_due = &probe;
   }
   if (longest_due == nullptr || now < dial_at_) return out;
-  longest_due->due_at = now + probe_dial_max;
+  longest_due->due_at =
+      now + probe_dial_max * (1 << std::min(longest_due->dials++, probe_dial_doublings_max));
   dial_at_ = now + probe_stagger;
   out.dial = &longest_due->candidate;
   return out;
@@ -99,7 +102,8 @@ std::shared_ptr<port::Connection> ServerSearch::ended(std::uint64_t link, bool w
 
 std::shared_ptr<port::Connection> ServerSearch::disconnect(Probe& probe, SteadyTime dial_at) noexcept {
   auto connection = std::move(probe.candidate.connection);
-  probe = {{.address = std::move(probe.candidate.address)}, dial_at};
+  probe = {
+      .candidate = {.address = std::move(probe.candidate.address)}, .due_at = dial_at, .dials = probe.dials};
   return connection;
 }
 

@@ -51,6 +51,8 @@ class ServerSearch {
     /// Without a connection: the earliest next dial. With one: when it is given up for its silence.
     SteadyTime due_at;
     SteadyTime ping_at = SteadyTime::never();
+    /// How often the address has been dialled in this search.
+    int dials = 0;
   };
 
   Probe* probe_of(std::uint64_t link) noexcept;

@@ -21,8 +21,10 @@ namespace peerq::remote {
 namespace {
 
 constexpr auto query_timeout = std::chrono::seconds(2);
-/// Between two rounds of queries.
-constexpr auto round_pause = std::chrono::milliseconds(100);
+/// Between two rounds of queries: a tenth of the time waited so far, within these bounds. Each round costs a
+/// handshake with every peer that is up, and the last one may come days later.
+constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
+constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
 constexpr auto sole_member_pause = std::chrono::seconds(2);
 
@@ -231,11 +233,13 @@ Result<port::Founding> discover(const BootstrapConfig& config, SteadyTime deadli
                                 std::optional<Result<port::Founding>> (ClusterDiscovery::*round)(),
                                 const char* failure) {
   ClusterDiscovery discovery(config);
+  const SteadyTime began = config.clock->steady();
   for (;;) {
     if (auto found = (discovery.*round)()) return std::move(*found);
     const SteadyTime now = config.clock->steady();
     if (now >= deadline) return Error(errc::timeout, failure + discovery.missing());
-    pause_until(config, std::min(deadline, now + round_pause));
+    const auto pause = std::clamp((now - began) / 10, round_pause_min, round_pause_max);
+    pause_until(config, std::min(deadline, now + pause));
   }
 }
 

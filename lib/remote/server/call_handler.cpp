@@ -7,6 +7,7 @@
 #include "node/monitoring/meters.hpp"
 #include "node/own_payloads.hpp"
 #include "node/routing/reorder_buffer.hpp"
+#include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 
 namespace peerq::remote {
@@ -94,6 +95,10 @@ void CallHandler::submit_received() {
 
 void CallHandler::on_cancel(const port::CancelCall& cancel) {
   submit_received();
+  if (cancel.number == restart_forwarding) {
+    forwarded_sends_ = nullptr;
+    relays_until_.reset();
+  }
   std::unique_lock lock(mutex_);
   auto target = calls_.find(cancel.number);
   lock.unlock();

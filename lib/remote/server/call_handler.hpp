@@ -56,14 +56,15 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   CallContext context(PrincipalId principal, bool is_forwarded) const;
 
   const std::shared_ptr<ServerChannel> channel_;
-  /// Shared by all forwarded sends of this connection, which keeps them in order. Created with the first.
+  /// Shared by the forwarded sends until the peer restarts, which keeps them in order. Created with the
+  /// first.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
   /// The meter of the client's user, from its first call on.
   node::UserMeter* meter_ = nullptr;
   /// Open calls that the node does not have yet.
   std::vector<node::RequestPointer> received_;
-  /// Decided with the first forwarded call for a spread shard, so that no relayed send overtakes a refused
-  /// one.
+  /// Decided with the first forwarded call for a spread shard after each start, so that no relayed send
+  /// overtakes a refused one.
   std::optional<SteadyTime> relays_until_;
 
   /// Guards the fields below. While it is held, only the connection is called, which never calls back.

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
 
 namespace peerq::remote {
@@ -73,7 +74,7 @@ void ServerConnection::handle(const port::Hello& hello) {
   if (!peer_.on_hello(hello, greeting)) return;
   handshake_.hello = hello;
   greeting.version = std::min(hello.version_max, port::protocol_version_max);
-  greeting.features = hello.features & port::features_supported;
+  greeting.features = hello.features & (port::features_supported | feature_restart_forwarding);
   channel_->config().entropy->fill(greeting.nonce);
   channel_->set_stage(Stage::login);
   channel_->send(greeting);

@@ -266,15 +266,15 @@ TEST_CASE("connection manager: past a silent replica, a peer tries the others in
   }
 }
 
-TEST_CASE("forward backoff: a rejected send asks for a new connection, and other errors are final") {
+TEST_CASE("forward backoff: a rejected send asks for a restart, and other errors are final") {
   CallTable calls(1);
   PendingCall& send = calls.add(std::make_shared<node::SendRequest>());
   const SteadyTime now = SteadyTime() + 1s;
   ForwardBackoff backoff;
   CHECK_FALSE(backoff.should_retry(send, errc::queue_not_found, now));
-  CHECK(backoff.reconnect_at() == SteadyTime::never());
+  CHECK(backoff.restart_at() == SteadyTime::never());
   CHECK(backoff.should_retry(send, errc::no_quorum, now));
-  CHECK(backoff.reconnect_at() == now + 20ms);
+  CHECK(backoff.restart_at() == now + 20ms);
   backoff.on_disconnect();
   CHECK(backoff.next_deadline() == SteadyTime::never());
   CHECK(backoff.defer(send, now));

@@ -14,6 +14,7 @@
 #include "security/body_digest.hpp"
 #include "support/sim/made_send.hpp"
 #include "support/test_peer.hpp"
+#include "wire.hpp"
 #include "wire/codec.hpp"
 #include "wire/protocol.hpp"
 
@@ -81,10 +82,10 @@ struct SlowWay {
   std::optional<Queue> orders;
   SessionId session;
   std::vector<errc> answers;
-  std::shared_ptr<port::Transport> wire = make_inproc_transport(
+  std::shared_ptr<Wire> wire = std::make_shared<Wire>(make_inproc_transport(
       {.executor = std::make_shared<testkit::SimExecutor>(
            cluster.scheduler(),
-           testkit::SimExecutorOptions{.delays = {.core = {Microseconds(10'000), Microseconds(10'000)}}})});
+           testkit::SimExecutorOptions{.delays = {.core = {Microseconds(10'000), Microseconds(10'000)}}})}));
   std::unique_ptr<TestPeer> peer;
   std::shared_ptr<remote::Client> client;
 };
@@ -111,6 +112,7 @@ TEST_CASE("passed on: sends keep their order at a peer that leads, does not, and
   std::vector<std::string> expected;
   for (std::size_t i = 0; i < sends; ++i) expected.push_back(std::to_string(i));
   CHECK(bodies == expected);
+  CHECK(way.wire->dials() == 1);
 }
 
 }  // namespace peerq::test

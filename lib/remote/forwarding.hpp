@@ -1,0 +1,18 @@
+#pragma once
+// What a peer that forwards calls and its server agree on, beyond the protocol of clients.
+
+#include <cstdint>
+
+#include "peerq/port/handshake.hpp"
+
+namespace peerq::remote {
+
+/// Feature bit: a forwarding peer can `restart_forwarding`. Other servers need a new connection.
+inline constexpr std::uint64_t feature_restart_forwarding = 16;
+static_assert((feature_restart_forwarding & port::features_supported) == 0);
+
+/// The number in a `CancelCall` with which a peer starts over on a connection whose calls are all answered.
+/// The server then treats the next calls as those of a new connection. No forwarded call has this number.
+inline constexpr std::uint64_t restart_forwarding = 0;
+
+}  // namespace peerq::remote

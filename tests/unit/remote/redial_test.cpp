@@ -1,0 +1,222 @@
+// How often clients and peers dial and retry, counted in virtual time.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "peerq/testkit/clock.hpp"
+#include "peerq/testkit/entropy.hpp"
+#include "peerq/testkit/node.hpp"
+#include "peerq/transports/inproc.hpp"
+#include "remote/client/connection_manager.hpp"
+#include "remote/forwarding.hpp"
+#include "remote/peer/bootstrap.hpp"
+#include "wire.hpp"
+#include "wire/protocol.hpp"
+
+namespace peerq::remote {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The client of a spread shard, whose servers are played by the test.
+struct ShardClientScene {
+  explicit ShardClientScene(std::uint64_t server_features = feature_restart_forwarding)
+      : features(server_features) {
+    connections.redirect({"a", "b"}, effects.done);
+  }
+
+  void add_call() {
+    dispatcher.add(std::make_shared<node::ReceiveRequest>());
+    connections.on_call_added();
+  }
+  const ClientLink& link() const { return connections.connector().link(); }
+  /// Answers the login of a new link, or the ping of a spare one.
+  void accept() {
+    if (link().id == 0 || connections.connector().is_ready()) return;
+    if (link().is_logged_in) return connections.on_pong(link().id, {}, effects);
+    connections.on_greeting(link().id, {.features = features, .cluster = {}, .peer = {}});
+    connections.on_welcome(link().id, {}, clock.steady(), effects);
+  }
+  CallBatch send() { return dispatcher.take_batch(link(), connections.holds_calls(), effects.done); }
+  void refuse(std::uint64_t number) {
+    port::Answer answer;
+    answer.error = errc::no_quorum;
+    connections.on_answer();
+    dispatcher.on_answer(*dispatcher.find(number), std::move(answer), {}, effects.done);
+    ++refusals;
+  }
+  ConnectionManager::Actions advance(Milliseconds time) {
+    clock.advance_to(clock.steady() + time);
+    connections.maybe_switch(clock.steady(), effects.done);
+    dispatcher.resume_deferred(clock.steady());
+    return connections.poll(clock.steady());
+  }
+  void refuse_all_for(Milliseconds time) {
+    for (const SteadyTime end = clock.steady() + time; clock.steady() < end; advance(1ms)) {
+      accept();
+      for (const auto& [number, request] : send().calls) refuse(number);
+    }
+  }
+
+  std::uint64_t features;
+  ClientConfig config{.protocol = nullptr,
+                      .entropy = std::make_shared<testkit::SeededEntropy>(1),
+                      .identification = nullptr,
+                      .forwards = true,
+                      .transports = {},
+                      .addresses = {},
+                      .spread_shard = ShardId(4)};
+  testkit::SimClock clock;
+  ClientTimer timer{[](SteadyTime) {}};
+  std::minstd_rand random;
+  CallDispatcher dispatcher{config, clock, timer};
+  /// The addresses of new connections.
+  std::vector<std::string> dials;
+  ConnectionManager connections{
+      config, clock, timer, random, dispatcher, [this](const ClientLink& next, Milliseconds) {
+        if (!next.is_logged_in) dials.push_back(next.address);
+        return nullptr;
+      }};
+  ClientEffects effects;
+  std::size_t refusals = 0;
+};
+
+TEST_CASE("redial: refused calls back off, and cost one connection to each replica") {
+  ShardClientScene scene;
+  scene.add_call();
+  scene.refuse_all_for(10s);
+  CHECK(scene.dials == std::vector<std::string>{"a", "b"});
+  CHECK(scene.refusals >= 50);
+  CHECK(scene.refusals <= 105);
+}
+
+TEST_CASE("redial: a server of an earlier release gets a new connection after each refusal (S61)") {
+  ShardClientScene scene(0);
+  scene.add_call();
+  scene.refuse_all_for(10s);
+  CHECK(scene.dials.size() >= scene.refusals);
+  CHECK(scene.dials.size() <= 105);
+}
+
+TEST_CASE("redial: a connection is restarted only when all its calls are answered (S61)") {
+  ShardClientScene scene;
+  scene.connections.redirect({"a"}, scene.effects.done);
+  scene.add_call();
+  scene.add_call();
+  scene.accept();
+  REQUIRE(scene.send().calls.size() == 2);
+  scene.refuse(1);
+  scene.advance(100ms);
+  scene.add_call();
+  CHECK(scene.send().calls.empty());
+
+  const bool is_answered = GENERATE(true, false);
+  if (is_answered) scene.refuse(2);
+  scene.advance(200ms);
+  CHECK(scene.dials.size() == (is_answered ? 1 : 2));
+  scene.accept();
+  std::vector<std::uint64_t> resent;
+  for (const auto& [number, request] : scene.send().calls) resent.push_back(number);
+  CHECK(resent == std::vector<std::uint64_t>{1, 2, 3});
+}
+
+TEST_CASE("redial: the client of an idle shard does not dial, whoever leads") {
+  ShardClientScene scene;
+  for (const char* leader : {"a", "b", "a"}) {
+    scene.connections.redirect({leader}, scene.effects.done);
+    scene.advance(1s);
+  }
+  CHECK(scene.dials.empty());
+  scene.add_call();
+  CHECK(scene.dials == std::vector<std::string>{"a"});
+}
+
+TEST_CASE("redial: changes of leader reuse a connection, unless it is silent or has long been unused") {
+  ShardClientScene scene;
+  scene.add_call();
+  for (const auto& addresses : std::vector<std::vector<std::string>>{{"a"}, {"b", "a"}, {"b"}, {}, {"a"}}) {
+    scene.connections.redirect(addresses, scene.effects.done);
+    scene.accept();
+  }
+  CHECK(scene.dials == std::vector<std::string>{"a", "b"});
+  CHECK(scene.connections.connector().is_ready());
+
+  SECTION("silent") {
+    scene.connections.redirect({"b"}, scene.effects.done);
+    CHECK(scene.advance(999ms).silent_link == 0);
+    CHECK(scene.advance(1ms).silent_link == scene.link().id);
+  }
+  SECTION("unused") {
+    CHECK(scene.advance(30s).cancel.size() == 1);
+    scene.connections.redirect({"b"}, scene.effects.done);
+    CHECK(scene.dials == std::vector<std::string>{"a", "b", "b"});
+  }
+}
+
+TEST_CASE("redial: a server that drops every connection around the login is dialled ever less often") {
+  const bool logs_in = GENERATE(true, false);
+  const bool forwards = GENERATE(true, false);
+  CAPTURE(logs_in, forwards);
+  std::minstd_rand random;
+  Connector connector(
+      {"a"}, forwards, [](const ClientLink&, Milliseconds) { return nullptr; }, random);
+  SteadyTime now;
+  int dials = 0;
+  for (; now < SteadyTime() + 60s; now = connector.dial_at(), ++dials) {
+    connector.dial_next();
+    if (logs_in) connector.logged_in();
+    connector.lost(errc::closed, now);
+  }
+  CHECK(dials < 150);
+
+  connector.dial_next();
+  connector.logged_in();
+  connector.answered();
+  connector.lost(errc::closed, now);
+  CHECK(connector.dial_at() <= now + 50ms);
+}
+
+TEST_CASE("redial: a search gives a slow handshake ever more time") {
+  ServerSearch search;
+  search.start({"a"}, {});
+  std::vector<SteadyTime> dialled_at;
+  for (SteadyTime now; dialled_at.size() < 5; now = search.next_poll()) {
+    ClientLink* const link = search.poll(now).dial;
+    REQUIRE(link != nullptr);
+    link->id = 1;
+    dialled_at.push_back(now);
+  }
+  const SteadyTime start;
+  CHECK(dialled_at ==
+        std::vector{start, start + 1'500ms, start + 4'500ms, start + 10'500ms, start + 16'500ms});
+}
+
+TEST_CASE("redial: an initial member that waits for another slows down to one dial a second") {
+  testkit::Simulation simulation;
+  const auto wire = std::make_shared<test::Wire>(
+      make_inproc_transport({.executor = std::make_shared<testkit::SimExecutor>(simulation.scheduler())}));
+  auto known = std::make_shared<KnownPeers>();
+  known->set_committed({{PeerId(1), "inproc://self"}, {PeerId(2), "inproc://late"}});
+  const PeerRules rules{.cluster = {{std::byte{7}}}, .self = PeerId(1)};
+  const BootstrapConfig config{
+      .clock = simulation.clock(),
+      .executor = simulation.executor(),
+      .entropy = simulation.entropy(),
+      .protocol = wire::make_protocol_codec(),
+      .transports = {wire},
+      .self = std::make_shared<BootstrapPeer>(std::make_shared<PeerAuthenticator>(rules, std::move(known)),
+                                              port::Founding{.peer = PeerId(9)})};
+  CHECK(bootstrap_cluster(config, simulation.clock()->steady() + 60s).error() == errc::timeout);
+  CHECK(wire->dials() >= 60);
+  CHECK(wire->dials() <= 90);
+}
+
+}  // namespace
+}  // namespace peerq::remote

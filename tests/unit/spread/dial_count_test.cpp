@@ -1,0 +1,57 @@
+// What recovery costs in connections, each of which is a TLS handshake in a real cluster.
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "peerq/testkit/cluster.hpp"
+#include "spread/peer_words.hpp"
+
+namespace peerq::test {
+
+TEST_CASE("peers do not redial while their shards have no leader, and still find the new ones") {
+  using namespace std::chrono_literals;
+  constexpr std::size_t shards = 4;
+  constexpr std::size_t replicas = 3;
+  const std::size_t peers = GENERATE(3U, 4U);  // of four, one has no replica of a shard
+  CAPTURE(peers);
+  std::size_t sent = 0;
+  testkit::SimCluster cluster({.peers = peers, .full_stack = true, .spread = true});
+  for (std::size_t peer = 0; peer < peers; ++peer) REQUIRE(cluster.start(peer));
+  cluster.scheduler().run_for(2s);
+  std::vector<Queue> queues;
+  for (std::size_t shard = 0; shard < shards; ++shard) {
+    const std::string name = std::to_string(shard);
+    REQUIRE(cluster.node(0).create_queue(name, {.placement = QueuePlacement::spread}));
+    for (std::size_t peer = 0; peer < peers; ++peer) {
+      queues.push_back(cluster.node(peer).open_queue(name).value());
+      REQUIRE(queues.back().send("before"));
+    }
+  }
+  REQUIRE(cluster.node(0).cluster_status().value().shards.size() == shards);
+
+  const std::uint64_t before = cluster.accepted_connections();
+  cluster.drop_messages([](std::size_t, std::size_t, const port::PeerWord& message) {
+    return !spread::is_root_message(message);
+  });
+  cluster.scheduler().run_for(2s);
+  for (const Queue& queue : queues)
+    queue.send_async("during", {.timeout = 60s},
+                     [&sent](const Result<Sent>& result) { sent += result ? 1 : 0; });
+  cluster.scheduler().run_for(2s);
+  const std::uint64_t settled = cluster.accepted_connections();
+  CHECK(settled - before <= shards * peers * replicas);
+  cluster.scheduler().run_for(6s);
+  CHECK(cluster.accepted_connections() == settled);
+  CHECK(sent == 0);
+
+  cluster.drop_messages({});
+  cluster.scheduler().run_for(3s);
+  CHECK(sent == queues.size());
+  CHECK(cluster.accepted_connections() - settled <= shards * peers);
+}
+
+}  // namespace peerq::test
