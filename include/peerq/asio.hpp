@@ -223,6 +223,17 @@ auto async_extend(const Queue& queue, Which which, Milliseconds duration, Token&
       std::forward<Token>(token));
 }
 
+template <class Token>
+void async_send(const Queue&, detail::PointerPair, SendOptions, Token&&) = delete;
+template <class Token>
+void async_request(const Queue&, detail::PointerPair, RequestOptions, Token&&) = delete;
+template <class Token>
+void async_send_request(const Queue&, detail::PointerPair, RequestOptions, Token&&) = delete;
+template <class Which, class Token>
+void async_done(const Queue&, Which, detail::PointerPair, Attributes, Token&&) = delete;
+template <class Which, class Token>
+void async_reject(const Queue&, Which, detail::PointerPair, Token&&) = delete;
+
 /// Returns an executor that runs a node's work on Asio: `quick` (such as an io_context) for tasks that never
 /// block, `blocking` (a thread_pool) for disk I/O. Both must outlive the node. **Thread** any.
 template <class Quick, class Blocking>

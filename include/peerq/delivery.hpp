@@ -15,6 +15,7 @@
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/message.hpp"
+#include "peerq/pointer_pair.hpp"
 #include "peerq/session.hpp"
 
 namespace peerq {
@@ -193,6 +194,10 @@ class PEERQ_API Delivery {
   /// Sets the lease to end `duration` from now (S35). **Errors** lease_expired, stale_receipt,
   /// message_not_found, and those of every `Queue` call.
   Result<Extended> extend(Milliseconds duration) const;
+
+  void done(detail::PointerPair, const Attributes& = {}) const = delete;
+  void reply(detail::PointerPair, const SendOptions& = {}) const = delete;
+  void reject(detail::PointerPair) const = delete;
 
  private:
   friend struct detail::Access;

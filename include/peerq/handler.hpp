@@ -42,6 +42,7 @@ inline const Outcome done{};
 inline Outcome done_with(std::string result) {
   return {Outcome::Kind::done, Milliseconds(-1), {}, std::move(result)};
 }
+void done_with(detail::PointerPair) = delete;
 /// Return the message to the queue without counting the attempt.
 inline const Outcome release{.kind = Outcome::Kind::release};
 /// Failed: try again according to the queue's retry policy. If that has no `base`, as by default, the

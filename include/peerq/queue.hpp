@@ -5,7 +5,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,9 +13,11 @@
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
+#include "peerq/batch.hpp"
 #include "peerq/delivery.hpp"
 #include "peerq/explain.hpp"
 #include "peerq/message.hpp"
+#include "peerq/queue.ipp"
 #include "peerq/queue_views.hpp"
 #include "peerq/redrive.hpp"
 #include "peerq/request.hpp"
@@ -25,17 +26,6 @@
 
 namespace peerq {
 
-namespace detail {
-struct QueueHandle;
-struct Access;
-}  // namespace detail
-
-/// Where a completion handler runs.
-enum class RunOn : std::uint8_t {
-  callback_lane,  ///< Serially on the node's callback thread or the host's executor. It may block.
-  any_thread,     ///< On the thread that finished the call. It must be short and not block or call the node.
-};
-
 /// A cheap handle to a durable queue. Copies refer to the same incarnation of the queue.
 ///
 /// A blocking call returns when its change is durable or refused, or with `outcome_unknown`. Any call can
@@ -43,7 +33,7 @@ enum class RunOn : std::uint8_t {
 /// `*_async` forms never block. They call `answer` exactly once, where `RunOn` says, even for an invalid
 /// argument. With `callback_lane`, they call it inline only in a forked process or after the node was closed.
 /// **Thread** any.
-class PEERQ_API Queue {
+class PEERQ_API Queue : private detail::refused::QueueCalls {
  public:
   const std::string& name() const noexcept;
   /// Returns a handle for one session request (S18). A mutating call on it (send, receive, settling by
@@ -62,8 +52,10 @@ class PEERQ_API Queue {
   /// Sends one message. **Errors** invalid_argument (also for a FIFO send without `group_id`, S62),
   /// message_too_large, queue_full, storage_full, timeout, outcome_unknown; limit_exceeded (`send_async`).
   Result<Sent> send(std::string_view body, const SendOptions& options = {}) const;
-  /// Sends a batch and returns a result per message, in order. In a FIFO queue, after a message fails, the
-  /// rest of its group gets the same error (S14). **Errors** batch_too_large (1,000 messages, 16 MiB),
+  /// Stores all the messages, or fails and stores none. **Errors** as for an `atomic` batch.
+  Result<std::vector<Sent>> send_all(std::span<const Message> messages) const;
+  /// Sends a batch and returns a result per message, in order; check each. In a FIFO queue, after a message
+  /// fails, the rest of its group does too (S14). **Errors** batch_too_large (1,000 messages, 16 MiB),
   /// invalid_argument (empty); with `atomic` also any message's error, and cross_shard (several partitions).
   Result<std::vector<Result<Sent>>> send(std::span<const Message> messages,
                                          const BatchOptions& options = {}) const;
@@ -87,7 +79,7 @@ class PEERQ_API Queue {
   /// `outcome_unknown` and the messages are gone.
   Result<std::vector<Delivery>> receive_and_delete(const ReceiveOptions& options = {}) const;
 
-  // Settling 1 to 1,000 deliveries, with a result for each, in order. An empty batch is invalid_argument.
+  // Settling 1 to 1,000 deliveries, with a result for each, in order. `all_succeeded` checks them all.
 
   Result<std::vector<Result<Deleted>>> erase(std::span<const Delivery> deliveries) const;
   Result<std::vector<Result<Returned>>> nack(std::span<const Delivery> deliveries,
@@ -241,6 +233,11 @@ class PEERQ_API Queue {
                         RunOn where = RunOn::callback_lane) const;
 
  private:
+  using QueueCalls::send, QueueCalls::request, QueueCalls::send_request, QueueCalls::erase, QueueCalls::nack,
+      QueueCalls::release, QueueCalls::reject, QueueCalls::extend, QueueCalls::done, QueueCalls::pause_group,
+      QueueCalls::resume_group, QueueCalls::park_group, QueueCalls::resume_parked_group,
+      QueueCalls::send_async, QueueCalls::request_async, QueueCalls::send_request_async,
+      QueueCalls::done_async, QueueCalls::reject_async;
   friend struct detail::Access;
   explicit Queue(std::shared_ptr<const detail::QueueHandle> handle) noexcept : handle_(std::move(handle)) {}
 

@@ -15,6 +15,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/cluster_status.hpp"
 #include "peerq/queue.hpp"
+#include "peerq/queue_declaration.hpp"
 #include "peerq/transaction.hpp"
 #include "peerq/users.hpp"
 
@@ -81,6 +82,10 @@ class PEERQ_API QueueService {
   QueueService(QueueService&&) noexcept;
   QueueService& operator=(QueueService&&) noexcept;
 
+  /// Creates the queue, or changes only the options that `declaration` names, like `edit_queue` (S9). If they
+  /// have these values already, nothing is written. Use it when a program starts.
+  /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
+  Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});
   /// Creates the queue, or returns the existing one if its options are equal (S6).
   /// **Errors** invalid_name, invalid_argument, not_supported, queue_exists, limit_exceeded, storage_full.
   /// **Durable** on return.
@@ -195,6 +200,7 @@ class PEERQ_API QueueService {
   /// **Errors** also limit_exceeded (64 peers); invalid_argument: the peers have no transport for the
   /// address.
   Result<void> add_peer(std::string_view address, const AddPeerOptions& options = {});
+  void add_peer(detail::PointerPair, const AddPeerOptions& = {}) = delete;
   /// Makes a learner a voter, once it has caught up.
   /// **Errors** also no_quorum: too few of the resulting voters are reachable.
   Result<void> promote_peer(std::uint64_t peer);
@@ -203,6 +209,7 @@ class PEERQ_API QueueService {
   Result<void> remove_peer(std::uint64_t peer);
   /// Removes a peer that was added but has not joined yet.
   Result<void> remove_peer(std::string_view address);
+  void remove_peer(detail::PointerPair) = delete;
   /// Replaces a peer with a new one at `address`, which may be the old peer's address. The old peer is
   /// removed once the new one has joined and caught up. Repeating the call changes nothing.
   /// **Errors** also no_quorum: the address is the old peer's, and the others are not a majority without it;

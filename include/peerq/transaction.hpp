@@ -33,6 +33,9 @@ class Transaction {
   }
   std::size_t size() const noexcept { return erases_.size() + sends_.size(); }
 
+  void done(Delivery, detail::PointerPair, Attributes = {}) = delete;
+  void send(Queue, detail::PointerPair, SendOptions = {}) = delete;
+
  private:
   friend struct detail::Access;
   struct WorkResult {

@@ -76,6 +76,9 @@ class TypedQueue {
   Result<Sent> send(const T& value, const SendOptions& options = {}) const {
     return queue_.send(Codec::encode(value), options);
   }
+  void send(detail::PointerPair, const SendOptions& = {}) const
+    requires std::same_as<T, std::string> || std::same_as<T, std::string_view>
+  = delete;
 
   /// Receives and decodes messages. Undecodable ones are rejected and left out of the result.
   /// **Errors** as `Queue::receive`.

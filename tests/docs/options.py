@@ -16,11 +16,20 @@ def public_structs():
                 yield name, FIELD.findall(body)
 
 
+def check_declaration():
+    """`QueueDeclaration` repeats the fields of `QueueOptions`."""
+    text = re.sub(r"//.*", "", (ROOT / "include/peerq/queue_declaration.hpp").read_text(encoding="utf-8"))
+    declared = FIELD.findall(text[text.index("struct QueueDeclaration {"):])
+    if declared != dict(public_structs())["QueueOptions"]:
+        yield 1, "QueueDeclaration does not have the fields of QueueOptions in their order"
+
+
 def check_options(page):
     """Yields a line number and a message for each struct whose entry is missing or incomplete."""
     # An entry is a section or a table named for the struct, or a row with the unnamed rows below it.
     forms = (r"^## {0}\n(?s:.*?)(?=^## )", r"^\| `{0}` \| default .*\n(\|.*\n)*",
              r"^\| (`\w+`, )*`{0}`.*\n(\| \|.*\n)*")
+    yield from check_declaration()
     for name, fields in public_structs():
         entries = (re.search(form.format(name), page.prose, re.M) for form in forms)
         entry = next(filter(None, entries), None)

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "api/admin/declaration.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -51,6 +52,43 @@ Error prepare_options(const NodeState& state, std::string_view name, QueueOption
   if (options.windows.empty()) return {};
   auto checked = state.core().calendar().check(options.windows);
   return checked ? Error() : std::move(checked).error();
+}
+
+void warn_about_options(const NodeState& state, std::string_view name, const QueueOptions& options) {
+  const std::string warning = options_warning(name, options);
+  if (!warning.empty()) state.core().observer().log(LogLevel::warning, warning);
+}
+
+/// Stores the options of `changed`, unless the queue has changed since that version was read.
+/// **Errors** in_use if it has.
+Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& changed) {
+  const auto update = node::make_command(engine::UpdateQueue{changed.name, changed.id, changed.options});
+  update->guard.expected_version = changed.version;
+  auto updated = naming_queue(changed.name, detail::execute(state, update, state.call_timeout()));
+  if (updated) warn_about_options(state, changed.name, changed.options);
+  return detail::without_reply(std::move(updated));
+}
+
+/// One attempt of `declare_queue`. **Errors** queue_exists, queue_deleted, in_use: another caller came first.
+Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
+                                        const QueueDeclaration& declaration) {
+  auto config = config_of(state, name);
+  if (config.error() == errc::queue_not_found) {
+    engine::CreateQueue create{name, detail::with_declared({}, declaration)};
+    if (Error error = prepare_options(state, name, create.options); error.code != errc::ok) return error;
+    auto created = naming_queue(name, detail::execute(state, std::move(create)));
+    if (!created) return std::move(created).error();
+    config = std::move(*created->config);
+    warn_about_options(state, name, config->options);
+    // If another caller has just created an equal queue, it may lack the tags (S6).
+  }
+  if (!config) return config;
+  QueueOptions wanted = engine::at_home(config->options, detail::with_declared(config->options, declaration));
+  if (Error error = prepare_options(state, name, wanted); error.code != errc::ok) return error;
+  if (wanted == config->options) return config;
+  config->options = std::move(wanted);
+  if (auto updated = update_if_unchanged(state, *config); !updated) return std::move(updated).error();
+  return config;
 }
 
 /// Reply queues have reserved names, but a worker may open one in order to reply.
@@ -108,11 +146,26 @@ QueueService::~QueueService() {
   if (state_ != nullptr) state_->abandon();
 }
 
+Result<Queue> QueueService::declare_queue(std::string_view name, const QueueDeclaration& declaration) {
+  if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
+  const auto& clock = state_->core().clock();
+  const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
+  do {
+    auto config = try_declare(*state_, name, declaration);
+    if (config) return detail::handle_of(state_, *config);
+    const errc code = config.error().code;
+    if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)
+      return std::move(config).error();
+  } while (clock.steady() < deadline);
+  return Error(errc::timeout, fmt::format("other callers kept changing queue \"{}\"", name));
+}
+
 Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptions& options) {
   engine::CreateQueue create{name, options};
   if (Error error = prepare_options(*state_, name, create.options); error.code != errc::ok) return error;
   auto created = naming_queue(name, detail::execute(*state_, std::move(create)));
   if (!created) return std::move(created).error();
+  warn_about_options(*state_, name, options);
   return detail::handle_of(state_, *created->config);
 }
 
@@ -125,7 +178,10 @@ Result<Queue> QueueService::create_or_update_queue(std::string_view name, const 
     const auto created = naming_queue(name, detail::execute(*state_, engine::CreateQueue{name, wanted}));
     if (created) {
       // Creating an existing queue does not compare the tags (S6).
-      if (created->config->options.tags == options.tags) return detail::handle_of(state_, *created->config);
+      if (created->config->options.tags == options.tags) {
+        warn_about_options(*state_, name, options);
+        return detail::handle_of(state_, *created->config);
+      }
     } else if (created.error() != errc::queue_exists) {
       return created.error();
     }
@@ -170,7 +226,9 @@ Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueues
 Result<void> QueueService::update_queue(std::string_view name, const QueueOptions& options) {
   engine::UpdateQueue update{name, QueueId(), options};
   if (Error error = prepare_options(*state_, name, update.options); error.code != errc::ok) return error;
-  return detail::without_reply(naming_queue(name, detail::execute(*state_, std::move(update))));
+  auto updated = naming_queue(name, detail::execute(*state_, std::move(update)));
+  if (updated) warn_about_options(*state_, name, options);
+  return detail::without_reply(std::move(updated));
 }
 
 Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
@@ -183,11 +241,8 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     if (!current) return std::move(current).error();
     edit(current->options);
     if (Error error = prepare_options(*state_, name, current->options); error.code != errc::ok) return error;
-    const auto update =
-        node::make_command(engine::UpdateQueue{name, current->id, std::move(current->options)});
-    update->guard.expected_version = current->version;
-    auto updated = naming_queue(name, detail::execute(*state_, update, state_->call_timeout()));
-    if (updated || updated.error() != errc::in_use) return detail::without_reply(std::move(updated));
+    auto updated = update_if_unchanged(*state_, *current);
+    if (updated.error() != errc::in_use) return updated;
   } while (clock.steady() < deadline);
   return Error(errc::timeout,
                fmt::format("queue \"{}\" was not updated because other callers kept changing it", name));

@@ -161,6 +161,10 @@ Result<Sent> Queue::send(std::string_view body, const SendOptions& options) cons
   return single_result(*handle_, *request);
 }
 
+Result<std::vector<Sent>> Queue::send_all(std::span<const Message> messages) const {
+  return all_succeeded(send(messages, {.atomic = true}));
+}
+
 Result<std::vector<Result<Sent>>> Queue::send(std::span<const Message> messages,
                                               const BatchOptions& options) const {
   auto batch = make_batch(*handle_, messages, options);

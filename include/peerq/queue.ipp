@@ -1,0 +1,55 @@
+#pragma once
+// The deleted overloads of `Queue`; pointer_pair.hpp explains them. Not part of the API.
+
+#include <span>
+#include <string_view>
+
+#include "peerq/base/export.hpp"
+#include "peerq/delivery.hpp"
+#include "peerq/pointer_pair.hpp"
+#include "peerq/request.hpp"
+#include "peerq/run_on.hpp"
+
+namespace peerq::detail {
+
+struct QueueHandle;
+
+// A namespace of its own, so that argument-dependent lookup on a `Queue` does not reach `detail`.
+namespace refused {
+
+struct PEERQ_API QueueCalls {
+  void send(PointerPair, const SendOptions& = {}) const = delete;
+  void request(PointerPair, const RequestOptions& = {}) const = delete;
+  void send_request(PointerPair, const RequestOptions& = {}) const = delete;
+
+  void erase(PointerPair) const = delete;
+  void nack(PointerPair, const NackOptions& = {}) const = delete;
+  void release(PointerPair) const = delete;
+  void reject(PointerPair, std::string_view = {}) const = delete;
+  void reject(std::string_view, PointerPair) const = delete;
+  void reject(std::span<const Delivery>, PointerPair) const = delete;
+  void extend(PointerPair, Milliseconds) const = delete;
+  void done(PointerPair, std::string_view, const Attributes& = {}) const = delete;
+  void done(std::string_view, PointerPair, const Attributes& = {}) const = delete;
+
+  void pause_group(PointerPair) const = delete;
+  void resume_group(PointerPair) const = delete;
+  void park_group(PointerPair) const = delete;
+  void resume_parked_group(PointerPair) const = delete;
+
+  template <class Answer>
+  void send_async(PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
+  template <class Answer>
+  void request_async(PointerPair, const RequestOptions&, Answer, RunOn = {}) const = delete;
+  template <class Answer>
+  void send_request_async(PointerPair, const RequestOptions&, Answer, RunOn = {}) const = delete;
+  template <class Answer>
+  void done_async(PointerPair, std::string_view, const Attributes&, Answer, RunOn = {}) const = delete;
+  template <class Which, class Answer>
+  void done_async(const Which&, PointerPair, const Attributes&, Answer, RunOn = {}) const = delete;
+  template <class Which, class Answer>
+  void reject_async(const Which&, PointerPair, Answer, RunOn = {}) const = delete;
+};
+
+}  // namespace refused
+}  // namespace peerq::detail
