@@ -38,6 +38,10 @@ struct ConsumerOptions {
   /// Receives errors of receiving and settling; may be empty. Handler failures, and exceptions thrown by this
   /// function, go to the observer's log. **Thread** any, one call at a time.
   std::function<void(const Error&)> on_error = {};
+  /// Runs a message's last attempt (`max_receives`) alone if the previous one may have ended in a crash, so
+  /// that a job that kills the process takes no others to the dead-letter queue. The consumer first waits for
+  /// its running handlers. Turn it off if handlers wait for each other.
+  bool isolate_last_attempts = true;
 };
 
 struct ConsumerStatistics {
@@ -91,13 +95,18 @@ class PEERQ_API Consumer {
   Consumer& operator=(Consumer&&) noexcept;
 
   /// Stops receiving and releases the messages that have not reached a handler. Running handlers get `grace`
-  /// to finish; then their tokens are stopped. Returns when they have ended and their messages are settled.
-  /// It may be called more than once.
+  /// to finish; then their tokens are stopped. Returns when they have ended and their messages are settled,
+  /// so a handler that ignores its token delays it; a warning is logged then. It may be called repeatedly.
   ///
   /// Where waiting could deadlock, it returns and the handlers finish in the background: in this consumer's
   /// own handler, `on_error` or stop callback, in a callback of the node, or on the executor of its
   /// coroutines.
   void stop(Milliseconds grace = std::chrono::seconds(30));
+  /// Like `stop`, but returns after `timeout` at the latest. `grace` defaults to three quarters of it.
+  /// **Errors** forked; timeout: handlers are still running, or their messages are not settled yet. They keep
+  /// their leases and are settled when they end. The destructor still waits for them, because they may use
+  /// the caller's data; to give up on them, close the node and end the process with `std::quick_exit`.
+  Result<void> stop_within(Milliseconds timeout, std::optional<Milliseconds> grace = {});
   /// Non-blocking `stop`. `answer` is called on the node's callback thread or executor when every handler has
   /// ended and every message is settled. **Errors** forked.
   void stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer);

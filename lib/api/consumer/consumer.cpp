@@ -2,6 +2,8 @@
 
 #include "peerq/consumer.hpp"
 
+#include <algorithm>
+
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 
@@ -26,6 +28,12 @@ Consumer& Consumer::operator=(Consumer&& other) noexcept {
 Consumer::~Consumer() { detail::ConsumerState::destroy(std::move(state_)); }
 
 void Consumer::stop(Milliseconds grace) { state_->stop(detail::deadline_after(state_->now(), grace)); }
+
+Result<void> Consumer::stop_within(Milliseconds timeout, std::optional<Milliseconds> grace) {
+  const SteadyTime now = state_->now();
+  const Milliseconds for_handlers = std::min(grace.value_or(timeout - timeout / 4), timeout);
+  return state_->stop_within(detail::deadline_after(now, for_handlers), detail::deadline_after(now, timeout));
+}
 
 void Consumer::stop_async(Milliseconds grace, UniqueFunction<void(Result<void>)> answer) {
   state_->stop_async(detail::deadline_after(state_->now(), grace), std::move(answer));

@@ -38,6 +38,8 @@ struct Held {
   std::stop_source stop;
 
   // Guarded by the pipeline's mutex.
+  /// No other handler may run beside its own.
+  bool runs_alone = false;
   /// A handler has taken it.
   bool begun = false;
   /// It is being settled or released.
@@ -66,6 +68,8 @@ class DispatchOrder {
   std::vector<HeldPtr> drop_lease_of(const Held& held);
   /// Removes every message that has not begun, except the first `keep` ready ones; those of a lease in order.
   std::vector<HeldPtr> drop_waiting(std::size_t keep);
+  /// Moves the first ready message that must run alone to the front and returns it, or null.
+  HeldPtr promote_lone();
   /// The number of FIFO groups with at least one held message.
   std::size_t groups() const noexcept { return groups_.size(); }
 

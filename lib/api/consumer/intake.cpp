@@ -9,20 +9,23 @@ namespace {
 
 constexpr auto receive_wait = std::chrono::seconds(20);
 constexpr auto limit_age_max = std::chrono::seconds(1);
+/// Other consumers may get the last attempts, and nothing else would then empty the set.
+constexpr std::size_t failed_here_max = 16'384;
 
 }  // namespace
 
-ConsumerIntake::ConsumerIntake(const ConsumerOptions& options, bool fifo)
+ConsumerIntake::ConsumerIntake(const ConsumerOptions& options, bool fifo, WallTime now)
     : concurrency_(options.concurrency),
       prefetch_(options.prefetch),
       visibility_timeout_(options.visibility_timeout),
-      fifo_(fifo) {}
+      fifo_(fifo),
+      may_isolate_(options.isolate_last_attempts && options.concurrency > 1),
+      started_(to_time_point(now)) {}
 
 std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, std::size_t groups,
                                                             std::size_t receives_max) {
-  const std::size_t capacity = concurrency_ + (suspended_ ? 0 : prefetch_);
-  if (paused_ || receives_ >= receives_max || held + requested_ >= capacity) return std::nullopt;
-  const std::size_t available = capacity - held - requested_;
+  if (paused_ || receives_ >= receives_max || held + requested_ >= capacity()) return std::nullopt;
+  const std::size_t available = capacity() - held - requested_;
   const std::size_t receives = receives_max - receives_;
   std::size_t count =
       std::min<std::size_t>((available + receives - 1) / receives, limits::receive_messages_max);
@@ -46,19 +49,44 @@ void ConsumerIntake::end_receive(const ReceiveOptions& options) {
 
 std::stop_source ConsumerIntake::take_cancellation() { return std::exchange(cancellation_, {}); }
 
-void ConsumerIntake::note_arrival(std::span<const Delivery> arrived,
+bool ConsumerIntake::is_last(const Delivery& delivery) const noexcept {
+  return max_receives_ != 0 && delivery.receive_count() >= max_receives_;
+}
+
+/// A delivery does not say how the previous attempt ended. A reason shows that some attempt was nacked. That
+/// is taken to be the previous one, unless an earlier run of this process may have had the message since.
+bool ConsumerIntake::must_run_alone(const Delivery& delivery) const {
+  if (!may_isolate_ || delivery.receive_count() == 1 || !is_last(delivery)) return false;
+  if (failed_here_.contains(delivery.id())) return false;
+  return delivery.failure().last_error.empty() || delivery.sent_at() < started_;
+}
+
+void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) {
+  if (!may_isolate_) return;
+  if (is_last(delivery)) {
+    failed_here_.erase(delivery.id());
+  } else if (!succeeded && delivery.receive_count() + 1 == max_receives_) {
+    if (failed_here_.size() == failed_here_max) failed_here_.clear();
+    failed_here_.insert(delivery.id());
+  }
+}
+
+void ConsumerIntake::note_arrival(const ReceiveOptions& options, std::span<const Delivery> arrived,
                                   const std::unordered_set<HeldPtr>& held) {
-  if (arrived.empty() || prefetch_ == 0) return;
-  const auto is_last = [this](const Delivery& delivery) {
-    return max_receives_ != 0 && delivery.receive_count() >= max_receives_;
-  };
-  const auto holds_last = [&](const HeldPtr& one) { return is_last(one->delivery); };
-  suspended_ = std::any_of(arrived.begin(), arrived.end(), is_last) ||
-               (suspended_ && std::any_of(held.begin(), held.end(), holds_last));
+  if (arrived.empty()) return;
+  // Receives from before the isolation were cancelled. A later one began when nothing else was running.
+  const bool was_cancelled = options.stop != cancellation_.get_token();
+  isolating_ = std::ranges::any_of(arrived, [this](const Delivery& one) { return must_run_alone(one); }) ||
+               (isolating_ && was_cancelled);
+  if (prefetch_ == 0) return;
+  suspended_ = std::ranges::any_of(arrived, [this](const Delivery& one) { return is_last(one); }) ||
+               (suspended_ &&
+                std::ranges::any_of(held, [this](const HeldPtr& one) { return is_last(one->delivery); }));
 }
 
 bool ConsumerIntake::should_read_limit(SteadyTime now) {
-  if (prefetch_ == 0 || (limit_read_at_ && now < *limit_read_at_ + limit_age_max)) return false;
+  if (prefetch_ == 0 && !may_isolate_) return false;
+  if (limit_read_at_ && now < *limit_read_at_ + limit_age_max) return false;
   limit_read_at_ = now;
   return true;
 }

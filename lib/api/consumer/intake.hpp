@@ -4,10 +4,15 @@
 // A receive counts as an attempt whether or not a handler sees the message. If the process crashed while a
 // prefetched message was on its last attempt (`max_receives`), that message would be dead-lettered unhandled.
 // So prefetching is suspended from the arrival of such a message until ordinary ones arrive again.
+//
+// A crash also ends the attempts of all running handlers, again and again if one of their messages causes it.
+// So a last attempt that may follow a crash runs alone: from its arrival until an ordinary message arrives,
+// the consumer holds one message at a time.
 
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <stop_token>
 #include <unordered_set>
@@ -19,7 +24,7 @@ namespace peerq::detail {
 /// **Thread** one at a time: guarded by its pipeline's mutex.
 class ConsumerIntake {
  public:
-  ConsumerIntake(const ConsumerOptions& options, bool fifo);
+  ConsumerIntake(const ConsumerOptions& options, bool fifo, WallTime now);
 
   /// The options of the next receive, or none if there is no capacity. `held` messages of `groups` FIFO
   /// groups are in the consumer, and up to `receives_max` receives may be in flight.
@@ -31,21 +36,33 @@ class ConsumerIntake {
   /// While paused, no receive begins.
   void set_paused(bool paused) noexcept { paused_ = paused; }
 
-  /// `arrived` are new; `held` are the messages from before.
-  void note_arrival(std::span<const Delivery> arrived, const std::unordered_set<HeldPtr>& held);
-  /// Prefetching is suspended, but more is held or requested than the handlers can take. No handler may
-  /// start.
-  bool has_surplus(std::size_t held) const noexcept { return suspended_ && held + requested_ > concurrency_; }
+  /// `arrived` are the result of the receive with these `options`; `held` are the messages from before.
+  void note_arrival(const ReceiveOptions& options, std::span<const Delivery> arrived,
+                    const std::unordered_set<HeldPtr>& held);
+  /// A handler has ended for this delivery, so the attempt did not end in a crash.
+  void note_handled(const Delivery& delivery, bool succeeded);
+  bool must_run_alone(const Delivery& delivery) const;
+  /// Messages are taken one at a time.
+  bool is_isolating() const noexcept { return isolating_; }
+  /// More is held or requested than the last attempts allow. No handler may start.
+  bool has_surplus(std::size_t held) const noexcept { return held + requested_ > capacity(); }
 
   /// Whether the queue's `max_receives` should be read now; at most once a second.
   bool should_read_limit(SteadyTime now);
   void set_limit(std::uint32_t max_receives) noexcept;
 
  private:
+  std::size_t capacity() const noexcept {
+    return isolating_ ? 1 : concurrency_ + (suspended_ ? 0 : prefetch_);
+  }
+  bool is_last(const Delivery& delivery) const noexcept;
+
   const std::size_t concurrency_;
   const std::size_t prefetch_;
   const std::optional<Milliseconds> visibility_timeout_;
   const bool fifo_;
+  const bool may_isolate_;
+  const std::chrono::system_clock::time_point started_;
 
   /// Receives in flight, and the most messages that they may bring.
   std::size_t receives_ = 0;
@@ -55,6 +72,9 @@ class ConsumerIntake {
   /// Until the limit is known, any attempt may be the last.
   std::uint32_t max_receives_ = 1;
   bool suspended_ = true;
+  bool isolating_ = false;
+  /// Messages whose last attempt but one failed in this consumer.
+  std::set<MessageId> failed_here_;
   std::optional<SteadyTime> limit_read_at_;
 };
 

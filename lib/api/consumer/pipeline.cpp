@@ -1,5 +1,7 @@
 #include "api/consumer/pipeline.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <exception>
 #include <iterator>
@@ -13,6 +15,10 @@ namespace {
 constexpr auto receive_retry = std::chrono::milliseconds(100);
 /// Receives that one thread begins in a row. They can complete inside the call, and the thread is borrowed.
 constexpr int receives_per_turn = 8;
+/// A message that must run alone is released at most this often to make way for running handlers.
+constexpr std::uint32_t lone_releases_max = 3;
+/// How long handlers may run after their tokens were stopped, before a warning.
+constexpr auto interrupt_patience = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -40,7 +46,7 @@ class ConsumerPipeline::HandlerCall {
 ConsumerPipeline::ConsumerPipeline(PipelineDependencies dependencies, std::shared_ptr<HandlerRunner> runner)
     : with_(std::move(dependencies)),
       runner_(std::move(runner)),
-      intake_(with_.options, Access::handle(with_.queue)->fifo) {}
+      intake_(with_.options, Access::handle(with_.queue)->fifo, node().core().clock().wall()) {}
 
 void ConsumerPipeline::start() {
   const auto on_lost = [weak = weak_from_this()](const HeldPtr& held) {
@@ -103,7 +109,7 @@ void ConsumerPipeline::receive_more() {
   int begun = 0;
   for (; begun < receives_per_turn && !stopping_; ++begun) {
     const auto options =
-        intake_.begin_receive(held_.size(), order_.groups(), node().core().standing_receives());
+        intake_.begin_receive(occupancy(), order_.groups(), node().core().standing_receives());
     if (!options) break;
     ++activity_.requests;
     lock.unlock();
@@ -128,20 +134,18 @@ void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Deliv
     const std::lock_guard lock(mutex_);
     --activity_.requests;
     intake_.end_receive(options);
-    intake_.note_arrival(deliveries, held_);
+    intake_.note_arrival(options, deliveries, held_);
     for (auto& delivery : deliveries) {
       auto held = std::make_shared<Held>(std::move(delivery));
+      held->runs_alone = intake_.must_run_alone(held->delivery);
       held_.insert(held);
       order_.add(held);
       check_at = std::min(check_at, leases_->watch(held));
     }
     if (stopping_) {
       unwanted = begin_release(order_.drop_waiting(0));
-    } else if (intake_.has_surplus(held_.size())) {
-      const auto has_begun = [](const HeldPtr& held) { return held->begun; };
-      const auto begun = static_cast<std::size_t>(std::count_if(held_.begin(), held_.end(), has_begun));
-      const std::size_t concurrency = with_.options.concurrency;
-      unwanted = begin_release(order_.drop_waiting(concurrency - std::min(concurrency, begun)));
+    } else if (intake_.has_surplus(occupancy())) {
+      unwanted = begin_release(drop_surplus());
       cancellation = intake_.take_cancellation();
     }
     needs_limit = !stopping_ && intake_.should_read_limit(node().core().clock().steady());
@@ -151,6 +155,32 @@ void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Deliv
   leases_->arm(check_at);
   if (needs_limit) read_limit(false);
   advance();
+}
+
+/// Under the lock: the messages that count against the intake's capacity. Isolation does not wait for a
+/// handler that has lost its lease, because it may never end.
+std::size_t ConsumerPipeline::occupancy() const {
+  if (!intake_.is_isolating() || activity_.handlers == with_.options.concurrency) return held_.size();
+  return static_cast<std::size_t>(
+      std::ranges::count_if(held_, [](const HeldPtr& held) { return !held->lost; }));
+}
+
+/// Under the lock. Removes the messages for which no handler is free.
+ConsumerPipeline::HeldList ConsumerPipeline::drop_surplus() {
+  if (!intake_.is_isolating()) {
+    const auto has_begun = [](const HeldPtr& held) { return held->begun; };
+    const auto begun = static_cast<std::size_t>(std::ranges::count_if(held_, has_begun));
+    const std::size_t concurrency = with_.options.concurrency;
+    return order_.drop_waiting(concurrency - std::min(concurrency, begun));
+  }
+  const HeldPtr lone = order_.promote_lone();
+  if (lone == nullptr) return order_.drop_waiting(0);
+  // A running handler may crash too, so the message is safer in the queue. But the next receive may bring
+  // another one each time, so in the end it waits here.
+  const auto is_running = [](const HeldPtr& held) { return held->begun && !held->settled && !held->lost; };
+  const bool was_often_released =
+      lone->delivery.attempt() >= lone->delivery.receive_count() + lone_releases_max;
+  return order_.drop_waiting(was_often_released || std::ranges::none_of(held_, is_running) ? 1 : 0);
 }
 
 void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error& error) {
@@ -186,7 +216,7 @@ void ConsumerPipeline::resume_receiving() {
 
 /// Under the lock: how many handlers could start now.
 std::size_t ConsumerPipeline::startable() const {
-  if (stopping_ || intake_.has_surplus(held_.size())) return 0;
+  if (stopping_ || intake_.has_surplus(occupancy())) return 0;
   return std::min<std::size_t>(order_.ready(), with_.options.concurrency - activity_.handlers);
 }
 
@@ -251,6 +281,7 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     ++activity_.requests;
     ++statistics_.handled;
     if (decision.failed) ++statistics_.failed;
+    intake_.note_handled(held->delivery, !decision.failed && !held->lost);
   }
   apply_decision(
       with_.queue, held->delivery, decision,
@@ -372,7 +403,36 @@ ConsumerPipeline::HeldList ConsumerPipeline::running() const {
   return out;
 }
 
+std::string ConsumerPipeline::describe_running() const {
+  const HeldList messages = running();
+  if (messages.empty()) return {};
+  const std::string id = to_string(messages.front()->delivery.id());
+  return messages.size() == 1
+             ? fmt::format("queue {}: the handler of message {} is still running", with_.queue.name(), id)
+             : fmt::format("queue {}: {} handlers are still running, one for message {}", with_.queue.name(),
+                           messages.size(), id);
+}
+
+void ConsumerPipeline::warn_of_running(std::string_view consequence) const {
+  std::string line = describe_running();
+  if (!line.empty()) node().core().observer().log(LogLevel::warning, line.append(consequence));
+}
+
+void ConsumerPipeline::watch_interrupted() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (activity_.handlers == 0 || std::exchange(watching_, true)) return;
+  }
+  const auto check = [weak = weak_from_this()](node::Request& timer) {
+    const auto self = weak.lock();
+    if (self == nullptr || timer.error.code != errc::ok) return;
+    self->warn_of_running("; the consumer cannot stop until its handlers obey their stop tokens or finish");
+  };
+  node().call_at(node().core().clock().steady() + interrupt_patience, check, RunOn::any_thread);
+}
+
 void ConsumerPipeline::interrupt_handlers() {
+  watch_interrupted();
   const UserCode scope(with_.key, UserCode::Kind::other);
   for (const auto& held : running()) held->stop.request_stop();
 }
@@ -386,7 +446,10 @@ void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
 void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
   if (at == SteadyTime::never() || running().empty()) return;
   const auto interrupt = [weak = weak_from_this()](node::Request&) {
-    if (const auto self = weak.lock()) self->interrupt_in_background(self->running());
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->watch_interrupted();
+    self->interrupt_in_background(self->running());
   };
   node().call_at(at, interrupt, RunOn::any_thread);
 }

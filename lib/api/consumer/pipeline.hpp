@@ -13,6 +13,8 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <string>
+#include <string_view>
 #include <unordered_set>
 #include <vector>
 
@@ -56,10 +58,15 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
 
   // After `stop`:
 
-  /// Stops the tokens of running handlers; their stop callbacks run on the calling thread.
+  /// Stops the tokens of running handlers; their stop callbacks run on the calling thread. Logs a warning if
+  /// handlers still run a second later.
   void interrupt_handlers();
   /// The same at a later time, in the background.
   void interrupt_handlers_at(SteadyTime at);
+  /// Says which handlers are running; empty if none is.
+  std::string describe_running() const;
+  /// Logs that, followed by `consequence`, if any handler is running.
+  void warn_of_running(std::string_view consequence) const;
   /// Releases the messages of running handlers without waiting for the handlers.
   void abandon_handlers();
   /// Blocks until `reached` or `until`; false in the second case.
@@ -82,6 +89,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void received(const ReceiveOptions& options, std::vector<Delivery> deliveries);
   void receive_failed(const ReceiveOptions& options, const Error& error);
   void resume_receiving();
+  std::size_t occupancy() const;
+  HeldList drop_surplus();
   std::size_t startable() const;
   void call_executor();
   void run_next();
@@ -93,6 +102,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void release_all(const HeldList& messages);
   HeldList running() const;
   void interrupt_in_background(const HeldList& messages);
+  void watch_interrupted();
   NodeState& node() const noexcept { return *Access::handle(with_.queue)->node; }
 
   const PipelineDependencies with_;
@@ -112,6 +122,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   /// A thread is inside `receive_more`.
   bool receiving_ = false;
   bool stopping_ = false;
+  /// The timer of `watch_interrupted` has been set.
+  bool watching_ = false;
   std::vector<Task> when_idle_;
   ConsumerStatistics statistics_;
   Error status_;

@@ -79,11 +79,12 @@ bool ConsumerState::wait_for_handlers(SteadyTime until) {
   return pipeline_->wait(until, have_ended);
 }
 
-void ConsumerState::wait_for_requests(SteadyTime until) {
+/// False if some may still be in flight.
+bool ConsumerState::wait_for_requests(SteadyTime until) {
   // A `RunOn::any_thread` callback may be on the very thread that would complete them.
-  if (node::completes_here(node_->core().executor())) return;
+  if (node::completes_here(node_->core().executor())) until = now();
   const std::size_t own = UserCode::count(key_, UserCode::Kind::executor);
-  pipeline_->wait(until, [own](const ConsumerActivity& activity) {
+  return pipeline_->wait(until, [own](const ConsumerActivity& activity) {
     return activity.requests == 0 && activity.executor_calls <= own;
   });
 }
@@ -95,15 +96,32 @@ void ConsumerState::stop(SteadyTime until) {
   pipeline_->stop();
   if (!blocks) {
     pipeline_->interrupt_handlers_at(until);
-    return wait_for_requests(short_deadline());
+    wait_for_requests(short_deadline());
+    return;
   }
   if (!wait_for_handlers(until)) {
     pipeline_->interrupt_handlers();
-    if (!wait_for_handlers(SteadyTime::never())) return wait_for_requests(short_deadline());
+    if (!wait_for_handlers(SteadyTime::never())) {
+      wait_for_requests(short_deadline());
+      return;
+    }
   }
   wait_for_requests(SteadyTime::never());
   errors_->flush();
   threads_->join();
+}
+
+/// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
+Result<void> ConsumerState::stop_within(SteadyTime interrupt_at, SteadyTime deadline) {
+  if (node_->forked()) return errc::forked;
+  pipeline_->stop();
+  pipeline_->interrupt_handlers_at(interrupt_at);
+  if (!wait_for_handlers(deadline)) {
+    if (std::string running = pipeline_->describe_running(); !running.empty())
+      return Error(errc::timeout, std::move(running));
+  }
+  if (wait_for_requests(deadline)) return {};
+  return Error(errc::timeout, "the consumer's handlers have ended, but not all its messages are settled yet");
 }
 
 void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer) {
@@ -116,7 +134,11 @@ void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void
 }
 
 void ConsumerState::end_for_node(SteadyTime until) {
-  if (wait_for_handlers(until)) wait_for_requests(until);
+  if (wait_for_handlers(until)) {
+    wait_for_requests(until);
+  } else {
+    pipeline_->warn_of_running("; the node is closing, and releases the messages");
+  }
   pipeline_->interrupt_handlers();
   // Closing the node waits for these releases as long as there is time.
   pipeline_->abandon_handlers();

@@ -17,6 +17,7 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   void begin_stop();
   /// See `Consumer::stop`; the handlers' tokens are stopped at `until`.
   void stop(SteadyTime until);
+  Result<void> stop_within(SteadyTime interrupt_at, SteadyTime deadline);
   void stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer);
   /// After `begin_stop`, for a node that is closing: waits until `until`, then releases the messages of the
   /// handlers still running and waits for neither.
@@ -34,7 +35,7 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   bool may_block(const ConsumerWait& wait) const;
   SteadyTime short_deadline() const;
   bool wait_for_handlers(SteadyTime until);
-  void wait_for_requests(SteadyTime until);
+  bool wait_for_requests(SteadyTime until);
 
   const std::shared_ptr<NodeState> node_;
   const std::shared_ptr<CoroutineHost> host_;

@@ -17,6 +17,7 @@
 #include <latch>
 #include <map>
 #include <optional>
+#include <thread>
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
@@ -45,10 +46,12 @@ int run_consumer_child(const std::string& role, const std::string& directory) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-void consume_until_crash(const std::string& directory) {
+void consume_until_crash(const std::string& directory, const ConsumerOptions& options) {
   auto node = Node::open({.data_dir = directory}).value();
   auto queue = node.open_queue("jobs").value();
-  const Consumer consumer(queue, {.prefetch = 8}, [](const Delivery& delivery) {
+  const Consumer consumer(queue, options, [&](const Delivery& delivery) {
+    // The healthy jobs take longer, so any that run beside the poison die with it.
+    if (options.concurrency > 1) std::this_thread::sleep_for(delivery.body() == "poison" ? 20ms : 200ms);
     if (delivery.body() == "poison") ::_exit(ended_by_user_code);
   });
   const bool is_drained = eventually([&] {
@@ -84,7 +87,9 @@ TEST_CASE("child process of the consumer tests", "[.][consumer_child]") {
   const char* const directory = std::getenv("PEERQ_TEST_DIRECTORY");  // NOLINT(concurrency-mt-unsafe)
   REQUIRE((role != nullptr && directory != nullptr));
   ::alarm(30);
-  std::string_view(role) == "crash" ? consume_until_crash(directory) : exit_from(role, directory);
+  if (std::string_view(role) == "crash") consume_until_crash(directory, {.prefetch = 8});
+  if (std::string_view(role) == "concurrent crash") consume_until_crash(directory, {.concurrency = 4});
+  exit_from(role, directory);
 }
 
 TEST_CASE("a message that crashes the process does not take prefetched ones with it", "[api][consumer]") {
@@ -106,6 +111,25 @@ TEST_CASE("a message that crashes the process does not take prefetched ones with
   auto node = Node::open({.data_dir = data}).value();
   CHECK(node.open_queue("jobs").value().statistics().value().deleted == 8);
   CHECK(node.open_queue("dead").value().statistics().value().ready == 1);
+}
+
+TEST_CASE("a message that crashes the process does not take concurrent ones with it", "[api][consumer]") {
+  const TemporaryDirectory directory;
+  const std::string data = directory.inside("data");
+  {
+    auto node = Node::open({.data_dir = data}).value();
+    const QueueOptions options{.visibility_timeout = 1s, .max_receives = 3, .dead_letter_queue = "dead"};
+    auto queue = node.create_queue("jobs", options).value();
+    REQUIRE(queue.send_all(std::vector<Message>{{"good"}, {"poison"}, {"good"}, {"good"}}));
+    REQUIRE(node.close());
+  }
+  for (int i = 0; i < 3; ++i) REQUIRE(run_consumer_child("concurrent crash", data) == ended_by_user_code);
+  REQUIRE(run_consumer_child("concurrent crash", data) == 0);
+  auto node = Node::open({.data_dir = data}).value();
+  CHECK(node.open_queue("jobs").value().statistics().value().deleted == 3);
+  const auto dead = node.open_queue("dead").value().peek(4).value();
+  REQUIRE(dead.size() == 1);
+  CHECK(dead[0].body == "poison");
 }
 
 TEST_CASE("a consumer prefetches again after messages on their last attempt", "[api][consumer][ways]") {

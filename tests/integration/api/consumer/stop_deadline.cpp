@@ -1,0 +1,79 @@
+// Stopping a consumer whose handler ignores its stop token.
+
+#include <atomic>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <latch>
+#include <memory>
+#include <optional>
+#include <thread>
+
+#include "integration/support/eventually.hpp"
+#include "integration/support/opened.hpp"
+#include "integration/support/recorded_log.hpp"
+#include "peerq/peerq.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("every way of stopping warns of a handler that ignores its token", "[api][consumer]") {
+  const std::string how = GENERATE("stop", "stop_async", "destructor", "close");
+  INFO(how);
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<RecordedLog>();
+  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  const Queue queue = node.declare_queue("jobs").value();
+  const std::string warning =
+      "queue jobs: the handler of message " + to_string(queue.send("job").value().id) + " is still running";
+  std::latch began(1);
+  std::optional<Consumer> consumer(std::in_place, queue, [&](const Delivery&) {
+    began.count_down();
+    (void)eventually([&] { return log->count(LogLevel::warning, warning) > 0; });
+  });
+  began.wait();
+  if (how == "stop") consumer->stop(10ms);
+  if (how == "stop_async") consumer->stop_async(10ms, [](const Result<void>&) {});
+  if (how == "destructor") consumer.reset();
+  if (how == "close") (void)node.close(400ms);
+  CHECK(eventually([&] { return log->count(LogLevel::warning, warning) > 0; }));
+}
+
+TEST_CASE("stop_within returns at its deadline, and the handler's result still counts",
+          "[api][consumer][ways]") {
+  Opened opened;
+  const Queue queue = opened.node.declare_queue("jobs").value();
+  const std::string id = to_string(queue.send("job").value().id);
+  std::latch began(1);
+  std::latch may_finish(1);
+  Consumer consumer(queue, [&](const Delivery&) {
+    began.count_down();
+    may_finish.wait();
+  });
+  began.wait();
+  const Error error = consumer.stop_within(50ms).error();
+  CHECK(error == errc::timeout);
+  CHECK(error.detail == "queue jobs: the handler of message " + id + " is still running");
+  CHECK(queue.statistics().value().in_flight == 1);
+  may_finish.count_down();
+  CHECK(consumer.stop_within(Milliseconds::max()));
+  CHECK(queue.statistics().value().deleted == 1);
+}
+
+TEST_CASE("stop_within stops the tokens after the grace and settles the messages", "[api][consumer][ways]") {
+  Opened opened;
+  const Queue queue = opened.node.declare_queue("jobs").value();
+  REQUIRE(queue.send("job"));
+  std::latch began(1);
+  Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
+    began.count_down();
+    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+  });
+  began.wait();
+  CHECK(consumer.stop_within(20s, 10ms));
+  CHECK(queue.statistics().value().ready == 1);
+}
+
+}  // namespace
+}  // namespace peerq::test
