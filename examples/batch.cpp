@@ -1,5 +1,5 @@
-// Batches: sending many messages in one call costs about as much as sending one. Each message has its own
-// result, unless `atomic` makes the batch all or nothing.
+// Batches: sending many messages in one call costs about as much as sending one. `send_all` stores all or
+// nothing, and `send` gives each message its own result.
 // Usage: example_batch [DATA_DIRECTORY]
 
 #include <fmt/format.h>
@@ -31,40 +31,35 @@ void send_one_by_one(const peerq::Queue& queue, const std::vector<peerq::Message
   for (const auto& message : messages) queue.send(message.body, message.options).value();
 }
 
-/// A batch can succeed while some of its messages fail, so check both.
-void send_batch(const peerq::Queue& queue, const std::vector<peerq::Message>& messages) {
-  for (const auto& sent : queue.send(messages).value()) sent.value();
-}
-
 std::size_t receive_and_erase_all(const peerq::Queue& queue) {
   std::size_t count = 0;
   for (;;) {
     const auto deliveries = queue.receive({.max_messages = 1'000}).value();
     if (deliveries.empty()) return count;
-    for (const auto& deleted : queue.erase(deliveries).value()) deleted.value();
+    peerq::all_succeeded(queue.erase(deliveries)).value();
     count += deliveries.size();
   }
 }
 
 /// The second message exceeds the queue's size limit.
 void show_partial_failure(peerq::Node& node) {
-  auto small = node.create_queue("small", {.max_message_size = 10}).value();
+  auto small = node.declare_queue("small", {.max_message_size = 10}).value();
   const std::vector<peerq::Message> messages{
       {.body = "fits"}, {.body = "does not fit"}, {.body = "fits too"}};
   for (const auto& sent : small.send(messages).value()) {
     fmt::print("  {}\n", sent ? "sent as " + to_string(sent->id) : sent.error().text());
   }
-  const auto all_or_nothing = small.send(messages, {.atomic = true});
-  fmt::print("  atomic: {}\n", all_or_nothing ? "sent" : all_or_nothing.error().text());
+  const auto all_or_nothing = small.send_all(messages);
+  fmt::print("  send_all: {}\n", all_or_nothing ? "sent" : all_or_nothing.error().text());
   receive_and_erase_all(small);
 }
 
 int run(const std::string& directory) {
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto queue = node.create_queue("numbers").value();
+  auto queue = node.declare_queue("numbers").value();
   const auto messages = make_messages();
   const double single = milliseconds([&] { send_one_by_one(queue, messages); });
-  const double batch = milliseconds([&] { send_batch(queue, messages); });
+  const double batch = milliseconds([&] { queue.send_all(messages).value(); });
   fmt::print("{} messages: one by one {:.1f} ms, as one batch {:.1f} ms\n", message_count, single, batch);
   const std::size_t count = receive_and_erase_all(queue);
   show_partial_failure(node);

@@ -48,7 +48,7 @@ asio::awaitable<int> answer(peerq::Queue questions) {
 
 int run(const std::string& directory) {
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto questions = node.create_queue("questions").value();
+  auto questions = node.declare_queue("questions").value();
   asio::io_context io;
   int answered = 0;
   asio::co_spawn(io, answer(questions), [&](const std::exception_ptr& failure, int count) {

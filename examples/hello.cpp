@@ -6,7 +6,7 @@
 int main() try {
   using namespace std::chrono_literals;
   auto node = peerq::Node::open({.data_dir = "hello.peerq"}).value();
-  auto queue = node.create_queue("greetings", {.visibility_timeout = 30s}).value();
+  auto queue = node.declare_queue("greetings", {.visibility_timeout = 30s}).value();
 
   queue.send("hello").value();  // on disk when it returns
 

@@ -52,7 +52,7 @@ int run(const std::string& directory) {
       peerq::Node::open({.data_dir = directory,
                          .executor = peerq::make_asio_executor(io.get_executor(), blocking.get_executor())})
           .value();
-  auto queue = node.create_queue("pings").value();  // blocking calls are fine on any other thread
+  auto queue = node.declare_queue("pings").value();  // blocking calls are fine on any other thread
   auto received = asio::co_spawn(io, ping(queue), asio::use_future);
   const int count = received.get();
 

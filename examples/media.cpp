@@ -141,7 +141,7 @@ std::size_t count_thumbnails(std::vector<PendingRequest>& all) {
 bool show_closed_window(peerq::Node& node, const peerq::Queue& nightly, const peerq::MessageId& job) {
   const auto explanation = nightly.explain(job).value();
   fmt::print("the nightly job: {}\n", to_string(explanation));
-  node.create_or_update_queue(nightly.name(), {.dead_letter_queue = "refused"}).value();
+  node.declare_queue(nightly.name(), {.windows = {}}).value();
   while (nightly.get(job)) std::this_thread::sleep_for(10ms);
   return std::ranges::any_of(explanation.holds,
                              [](const auto& hold) { return hold.kind == peerq::HoldKind::window_closed; });
@@ -157,11 +157,13 @@ int run(const std::string& directory, const fs::path& folder) {
   fs::resize_file(broken, 50);
 
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto now = node.create_or_update_queue(
-                     "now", {.dead_letter_queue = "refused", .windows = {window_from_now(-1h, 1h)}})
+  auto now = node.declare_queue("now", {.max_receives = 3,
+                                        .dead_letter_queue = "refused",
+                                        .windows = {window_from_now(-1h, 1h)}})
                  .value();
-  auto nightly = node.create_or_update_queue(
-                         "nightly", {.dead_letter_queue = "refused", .windows = {window_from_now(2h, 3h)}})
+  auto nightly = node.declare_queue("nightly", {.max_receives = 3,
+                                                .dead_letter_queue = "refused",
+                                                .windows = {window_from_now(2h, 3h)}})
                      .value();
   peerq::Consumer worker(now, {.concurrency = 2}, make_thumbnail);
   peerq::Consumer night_worker(nightly, make_thumbnail);

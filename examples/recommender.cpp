@@ -95,7 +95,7 @@ class Model {
 void send_all(const peerq::Queue& queue, std::span<const peerq::Message> messages) {
   while (!messages.empty()) {
     const auto batch = messages.first(std::min<std::size_t>(messages.size(), 1'000));
-    for (const auto& sent : queue.send(batch).value()) sent.value();
+    queue.send_all(batch).value();
     messages = messages.subspan(batch.size());
   }
 }
@@ -115,7 +115,7 @@ int aggregate(const peerq::Queue& events, const peerq::Queue& work, Model& model
       }
     }
     send_all(work, stale);  // send before deleting: a crash in between repeats work but loses none
-    for (const auto& deleted : events.erase(batch).value()) deleted.value();
+    peerq::all_succeeded(events.erase(batch)).value();
   }
 }
 
@@ -149,8 +149,8 @@ WorkResult drain(const peerq::Queue& work, const Model& model) {
 int run(const std::string& directory, const std::string& file) {
   const auto baskets = read_baskets(file);
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto events = node.create_queue("events").value();
-  auto work = node.create_queue("work").value();
+  auto events = node.declare_queue("events").value();
+  auto work = node.declare_queue("work").value();
   for (const auto& queue : {events, work}) queue.purge().value();  // left by an interrupted run
 
   std::vector<peerq::Message> messages;

@@ -59,7 +59,7 @@ int main() try {
   peerq::Node& node = peers.front();
 
   auto events =
-      node.create_queue("events", {.partitions = 4, .placement = peerq::QueuePlacement::spread}).value();
+      node.declare_queue("events", {.partitions = 4, .placement = peerq::QueuePlacement::spread}).value();
 
   // A learner that holds shards adds capacity, and the catalog does not wait for its vote.
   node.add_peer(address_of("d"), {.votes = false, .holds_shards = true}).value();

@@ -33,7 +33,8 @@ using Orders = peerq::TypedQueue<Order, OrderCodec>;
 
 int run(const std::string& directory) {
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  const Orders orders(node.create_queue("orders", {.dead_letter_queue = "orders.dead"}).value());
+  const Orders orders(
+      node.declare_queue("orders", {.max_receives = 3, .dead_letter_queue = "orders.dead"}).value());
 
   orders.send({.number = 7, .customer = "Ada"}).value();
   orders.send({.number = 8, .customer = "Grace"}, {.attributes = {{"urgent", "yes"}}}).value();

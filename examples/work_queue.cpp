@@ -47,10 +47,10 @@ int drain_dead_letters(const peerq::Queue& dead) {
 
 int run(const std::string& directory) {
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto orders = node.create_queue("orders", {.visibility_timeout = 30s,
-                                             .max_receives = 3,
-                                             .dead_letter_queue = "orders.dead",
-                                             .retry = {.base = 20ms, .cap = 1s}})
+  auto orders = node.declare_queue("orders", {.visibility_timeout = 30s,
+                                              .max_receives = 3,
+                                              .dead_letter_queue = "orders.dead",
+                                              .retry = {.base = 20ms, .cap = 1s}})
                     .value();
   for (std::uint64_t number = 1; number <= order_count; ++number)
     orders.send(fmt::format("order {}", number)).value();

@@ -104,10 +104,10 @@ peerq::Sent send(const peerq::Queue& outbox, const Mail& mail) {
 int run(const std::string& directory) {
   const MailServer server;
   auto node = peerq::Node::open({.data_dir = directory}).value();
-  auto outbox = node.create_queue("outbox", {.max_receives = 5,
-                                             .dead_letter_queue = "outbox.dead",
-                                             .retry = {.base = 100ms, .cap = 1min},
-                                             .group_rate = {.per_second_thousandths = 5'000, .burst = 2}})
+  auto outbox = node.declare_queue("outbox", {.max_receives = 5,
+                                              .dead_letter_queue = "outbox.dead",
+                                              .retry = {.base = 100ms, .cap = 1min},
+                                              .group_rate = {.per_second_thousandths = 5'000, .burst = 2}})
                     .value();
   const auto mails = make_mails();
   for (const auto& mail : mails) send(outbox, mail);

@@ -31,10 +31,10 @@ struct Jobs {
 peerq::Result<Jobs> open_jobs(const std::string& directory) {
   auto node = peerq::Node::open({.data_dir = directory});
   if (!node) return node.error();
-  auto todo = node->create_queue("jobs", {.visibility_timeout = 10s,
-                                          .max_receives = 3,
-                                          .dead_letter_queue = "jobs.dead",
-                                          .retry = {.base = 20ms, .cap = 1s}});
+  auto todo = node->declare_queue("jobs", {.visibility_timeout = 10s,
+                                           .max_receives = 3,
+                                           .dead_letter_queue = "jobs.dead",
+                                           .retry = {.base = 20ms, .cap = 1s}});
   if (!todo) return todo.error();
   auto dead = node->open_queue("jobs.dead");
   if (!dead) return dead.error();
