@@ -1,10 +1,9 @@
 #include "http/worker_pool.hpp"
 
 #include <algorithm>
-#include <exception>
-#include <string>
 #include <utility>
 
+#include "os/exceptions.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 
@@ -12,7 +11,7 @@ namespace peerq::http {
 
 Result<void> WorkerPool::start() {
   const std::lock_guard lock(mutex_);
-  threads_.reserve(max_threads_);
+  threads_.reserve(max_threads_ + 1);  // `close` adds the retired one
   return add_thread();
 }
 
@@ -77,8 +76,8 @@ void WorkerPool::retire(std::unique_lock<std::mutex>& lock) {
 void WorkerPool::run(Task task) const {
   try {
     task();
-  } catch (const std::exception& error) {
-    log_->log(LogLevel::error, std::string("an HTTP request failed with an exception: ") + error.what());
+  } catch (...) {
+    os::log_exception(*log_, "an HTTP request");
   }
 }
 

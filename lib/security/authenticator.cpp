@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <deque>
+#include <exception>
+#include <list>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -41,8 +41,8 @@ class PasswordChecks : public std::enable_shared_from_this<PasswordChecks> {
     if (open_ >= limits::password_checks_max + limits::password_checks_waiting_max) return false;
     start_worker();
     if (std::ranges::none_of(workers_, &Worker::is_running)) return false;
-    ++open_;
     waiting_.push_back(std::move(check));
+    ++open_;
     return true;
   }
 
@@ -55,7 +55,7 @@ class PasswordChecks : public std::enable_shared_from_this<PasswordChecks> {
       if (!worker.thread.joinable()) continue;
       worker.thread.get_id() == std::this_thread::get_id() ? worker.thread.detach() : worker.thread.join();
     }
-    for (PasswordCheck& check : waiting) check.answer(errc::closed);
+    for (PasswordCheck& check : waiting) respond(check, errc::closed);
   }
 
  private:
@@ -72,7 +72,7 @@ class PasswordChecks : public std::enable_shared_from_this<PasswordChecks> {
       worker->thread =
           os::start_thread("peerq-login", [self = shared_from_this(), worker] { self->work(*worker); });
       worker->is_running = true;
-    } catch (const std::system_error&) {
+    } catch (const std::exception&) {
       worker->is_running = false;
     }
   }
@@ -88,20 +88,36 @@ class PasswordChecks : public std::enable_shared_from_this<PasswordChecks> {
 
   void work(Worker& worker) {
     while (auto check = take_next(worker)) {
-      const std::string hash = check->user != nullptr ? check->user->info().row.password : std::string();
-      const bool good = credentials_->is_password(check->password, hash);
+      Result<PrincipalId> result = verify(*check);
       {
         const std::lock_guard lock(mutex_);
         --open_;
       }
-      check->answer(outcome(good, check->user.get()));
+      respond(*check, std::move(result));
+    }
+  }
+
+  Result<PrincipalId> verify(const PasswordCheck& check) const noexcept {
+    try {
+      const std::string hash = check.user != nullptr ? check.user->info().row.password : std::string();
+      return outcome(credentials_->is_password(check.password, hash), check.user.get());
+    } catch (const std::exception&) {
+      return errc::auth_busy;
+    }
+  }
+
+  static void respond(PasswordCheck& check, Result<PrincipalId> result) noexcept {
+    try {
+      check.answer(std::move(result));
+    } catch (...) {
+      // The login stays unanswered, and its timeout ends the connection.
     }
   }
 
   const std::shared_ptr<const port::Credentials> credentials_;
   std::mutex mutex_;
   std::array<Worker, limits::password_checks_max> workers_;
-  std::deque<PasswordCheck> waiting_;
+  std::list<PasswordCheck> waiting_;
   /// How many checks are waiting or running.
   std::size_t open_ = 0;
 };

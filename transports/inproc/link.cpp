@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstring>
+#include <new>
 #include <utility>
 
 #include "peerq/port/framing.hpp"
@@ -53,10 +54,11 @@ class Link::Change {
   Change(const Change&) = delete;
   Change& operator=(const Change&) = delete;
   ~Change() {
+    for (std::size_t i = 0; i < wanted_.size(); ++i)
+      wanted_[i] = std::exchange(link_.sides_[i].is_turn_lost, false) || wanted_[i];
     lock_.unlock();
     for (const SideName name : {SideName::dialling, SideName::listening}) {
-      if (!wanted_[static_cast<std::size_t>(name)]) continue;
-      link_.lane_->post([link = link_.shared_from_this(), name] { link->turn(name); });
+      if (wanted_[static_cast<std::size_t>(name)]) link_.post_turn(name);
     }
   }
 
@@ -152,15 +154,35 @@ void Link::fail(const Error& why) {
 void Link::shut_down() {
   fail(errc::closed);
   // A sending thread may have claimed a side's next turn, and post it only after the lane has finished.
-  for (const SideName name : {SideName::dialling, SideName::listening})
-    lane_->post([link = shared_from_this(), name] { link->turn(name); });
+  for (const SideName name : {SideName::dialling, SideName::listening}) post_turn(name);
 }
 
 void Link::abandon() {
   for (Side& side : sides_) side.handler.reset();
 }
 
-void Link::turn(SideName name) {
+void Link::post_turn(SideName name) noexcept {
+  try {
+    lane_->post([link = shared_from_this(), name] { link->turn(name); });
+  } catch (const std::bad_alloc&) {
+    const std::lock_guard lock(mutex_);
+    at(name).is_turn_lost = true;
+  }
+}
+
+void Link::turn(SideName name) noexcept {
+  try {
+    take_turn(name);
+  } catch (...) {
+    Change change(*this);
+    for (const SideName side : {SideName::dialling, SideName::listening}) {
+      change.end(side, errc::unreachable, true);
+      if (at(side).handler != nullptr) change.want_turn(side);
+    }
+  }
+}
+
+void Link::take_turn(SideName name) {
   Side& side = at(name);
   bool ends_now = false;
   {

@@ -72,6 +72,8 @@ class Link : public std::enable_shared_from_this<Link> {
     bool paused = false;
     /// A turn is posted and has not begun.
     bool due = false;
+    /// That turn could not be posted, so the next change of the link tries again.
+    bool is_turn_lost = false;
     std::optional<Error> end;
     /// The end does not wait for frames.
     bool ends_now = false;
@@ -88,8 +90,13 @@ class Link : public std::enable_shared_from_this<Link> {
   Side& at(SideName name) noexcept { return sides_[static_cast<std::size_t>(name)]; }
   const Side& at(SideName name) const noexcept { return sides_[static_cast<std::size_t>(name)]; }
 
+  /// Without the lock.
+  void post_turn(SideName name) noexcept;
+
   // The lane's.
-  void turn(SideName name);
+  /// An exception, also of a handler, ends the link.
+  void turn(SideName name) noexcept;
+  void take_turn(SideName name);
   /// How many bytes the handler got.
   std::size_t give_frames(Side& side);
   bool refill(Side& side);

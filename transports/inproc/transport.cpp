@@ -1,6 +1,7 @@
 // Names, listeners and dials; the connections themselves are links.
 
 #include <atomic>
+#include <limits>
 #include <map>
 #include <mutex>
 #include <utility>
@@ -101,9 +102,10 @@ class Names {
     const auto found = hosts_.find(address);
     return found == hosts_.end() ? nullptr : found->second;
   }
-  std::map<std::string, std::shared_ptr<Host>> all() {
+  /// Removes a host and returns it; null if there is none.
+  std::shared_ptr<Host> take_any() {
     const std::lock_guard lock(mutex_);
-    return hosts_;
+    return hosts_.empty() ? nullptr : std::move(hosts_.extract(hosts_.begin()).mapped());
   }
 
  private:
@@ -116,10 +118,10 @@ class InprocTransport final : public port::Transport {
   explicit InprocTransport(const InprocOptions& options) : lane_(make_lane(options.executor)) {}
 
   ~InprocTransport() override {
-    for (const auto& [address, host] : names_->all()) host->close();
-    for (const auto& link : living_links()) link->shut_down();
+    for (auto host = names_->take_any(); host != nullptr; host = names_->take_any()) host->close();
+    for_each_link(&Link::shut_down);
     lane_->finish();
-    for (const auto& link : living_links()) link->abandon();
+    for_each_link(&Link::abandon);
   }
 
   bool has_scheme(std::string_view scheme) const noexcept override { return scheme == "inproc"; }
@@ -143,11 +145,15 @@ class InprocTransport final : public port::Transport {
     remember(link);
     auto connection = std::make_shared<Handle>(link, SideName::dialling);
     lane_->post([names = names_, link = std::move(link), address] {
-      if (!is_address(address)) return link->fail(invalid_address(address));
-      const auto host = names->find(address);
-      if (host == nullptr)
-        return link->fail(Error(errc::unreachable, "no server is listening on " + address));
-      host->accept(link);
+      try {
+        if (!is_address(address)) return link->fail(invalid_address(address));
+        const auto host = names->find(address);
+        if (host == nullptr)
+          return link->fail(Error(errc::unreachable, "no server is listening on " + address));
+        host->accept(link);
+      } catch (...) {
+        link->fail(errc::unreachable);
+      }
     });
     return connection;
   }
@@ -163,13 +169,16 @@ class InprocTransport final : public port::Transport {
     links_.push_back(link);
   }
 
-  std::vector<std::shared_ptr<Link>> living_links() {
-    std::vector<std::shared_ptr<Link>> living;
-    const std::lock_guard lock(mutex_);
-    for (const auto& weak : links_) {
-      if (auto link = weak.lock()) living.push_back(std::move(link));
+  /// For the destructor, so it allocates nothing. A handler may dial meanwhile, which only appends.
+  void for_each_link(void (Link::*action)()) {
+    std::unique_lock lock(mutex_);
+    forget_at_ = std::numeric_limits<std::size_t>::max();
+    for (std::size_t i = 0, count = links_.size(); i < count; ++i) {
+      auto link = links_[i].lock();
+      lock.unlock();
+      if (link != nullptr) (std::exchange(link, nullptr).get()->*action)();
+      lock.lock();
     }
-    return living;
   }
 
   static constexpr std::size_t forget_at_min = 64;

@@ -46,6 +46,7 @@ class Listening final : public Source, public std::enable_shared_from_this<Liste
   void on_event(int, std::uint32_t) override { accept_one(); }
   void on_time() override;
   void on_stop() override;
+  bool is_listener() const noexcept override { return true; }
 
  private:
   bool is_full() const noexcept { return connections_count_ >= options_.listen.connections_max; }

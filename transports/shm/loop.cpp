@@ -61,17 +61,21 @@ void Loop::stop() {
     is_stopping_ = true;
     if (!thread_.joinable()) return;
   }
-  post([] {});
+  wake();
   thread_.join();
 }
 
-void Loop::post(Task task) {
+void Loop::post_or_throw(Task task) {
   {
     const std::lock_guard lock(mutex_);
     if (is_stopped_) return;
     tasks_.push_back(std::move(task));
-    has_tasks_.store(true);
   }
+  wake();
+}
+
+void Loop::wake() noexcept {
+  has_tasks_.store(true);
   const std::uint64_t one = 1;
   if (sleeps_.load() && sleeps_.exchange(false)) static_cast<void>(::write(event_.get(), &one, sizeof one));
 }
@@ -79,9 +83,10 @@ void Loop::post(Task task) {
 bool Loop::watch(std::shared_ptr<Source> source, int descriptor, std::uint32_t events) {
   const std::uint64_t key = std::uint64_t{++generation_} << 32 | static_cast<std::uint32_t>(descriptor);
   epoll_event event{events, {.u64 = key}};
-  if (::epoll_ctl(poll_.get(), EPOLL_CTL_ADD, descriptor, &event) != 0) return false;
-  watched_[descriptor] = {std::move(source), generation_};
-  return true;
+  watched_[descriptor] = {std::move(source), generation_};  // first, because it may throw
+  if (::epoll_ctl(poll_.get(), EPOLL_CTL_ADD, descriptor, &event) == 0) return true;
+  watched_.erase(descriptor);
+  return false;
 }
 
 void Loop::silence(int descriptor) { ::epoll_ctl(poll_.get(), EPOLL_CTL_DEL, descriptor, nullptr); }
@@ -105,20 +110,45 @@ void Loop::keep_busy(std::shared_ptr<Source> source) {
 }
 
 void Loop::run() {
-  while (true) {
-    bool has_worked = run_tasks();
-    if (is_stopping_.load() && stop_all()) return;
-    has_worked |= give_turns();
-    const auto now = Clock::now();
-    if (has_worked) {
-      patience_.found(now);
-      if (now - looked_at_ > events_interval) look_for_events(0);
-    } else if (!busy_.empty() && patience_.look_again(now)) {
-      ::sched_yield();  // the other side may be waiting for this very processor
-    } else if (let_all_sleep()) {
-      sleep();
+  for (bool goes_on = true; goes_on;) {
+    try {
+      goes_on = take_turn();
+    } catch (...) {
+      must_end_connections_.store(true);
     }
   }
+}
+
+/// Returns false when the loop has stopped.
+bool Loop::take_turn() {
+  bool has_worked = run_tasks();
+  if (must_end_connections_.load() && must_end_connections_.exchange(false)) end_connections();
+  if (is_stopping_.load() && stop_all()) return false;
+  has_worked |= give_turns();
+  const auto now = Clock::now();
+  if (has_worked) {
+    patience_.found(now);
+    if (now - looked_at_ > events_interval) look_for_events(0);
+  } else if (!busy_.empty() && patience_.look_again(now)) {
+    ::sched_yield();  // the other side may be waiting for this very processor
+  } else if (let_all_sleep()) {
+    sleep();
+  }
+  return true;
+}
+
+/// Each source removes itself. If one throws, the next turn continues.
+void Loop::end_connections() {
+  const auto next = [this]() -> std::shared_ptr<Source> {
+    for (const auto& [descriptor, watched] : watched_) {
+      if (!watched.source->is_listener()) return watched.source;
+    }
+    for (const auto& [at, source] : timers_) {
+      if (!source->is_listener()) return source;
+    }
+    return nullptr;
+  };
+  while (const auto source = next()) source->on_stop();
 }
 
 bool Loop::run_tasks() {
@@ -129,7 +159,13 @@ bool Loop::run_tasks() {
     tasks.swap(tasks_);
     has_tasks_.store(false);
   }
-  for (Task& task : tasks) task();
+  for (Task& task : tasks) {
+    try {
+      task();
+    } catch (...) {
+      must_end_connections_.store(true);
+    }
+  }
   return true;
 }
 

@@ -13,9 +13,11 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <optional>
 #include <thread>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "descriptor.hpp"
@@ -37,8 +39,10 @@ class Source {
   virtual bool take_turn() { return false; }
   /// From now on an event comes when there is something to do. **Returns** false if there is already.
   virtual bool fall_asleep() { return true; }
-  /// The loop ends.
+  /// The loop ends, or has met an exception.
   virtual void on_stop() = 0;
+  /// A listener goes on after an exception.
+  virtual bool is_listener() const noexcept { return false; }
 
  private:
   friend class Loop;
@@ -58,7 +62,17 @@ class Loop {
   void stop();
 
   /// Runs the task soon. After `stop` it is destroyed unrun. **Thread** any.
-  void post(Task task);
+  void post_or_throw(Task task);
+  /// The same for destructors. If there is no memory for the task, all connections end instead.
+  template <class Function>
+  void post(Function&& function) noexcept {
+    try {
+      post_or_throw(std::forward<Function>(function));
+    } catch (const std::bad_alloc&) {
+      must_end_connections_.store(true);
+      wake();
+    }
+  }
 
   // The loop's thread:
 
@@ -76,7 +90,10 @@ class Loop {
 
  private:
   void open_descriptors();
+  void wake() noexcept;
   void run();
+  bool take_turn();
+  void end_connections();
   bool run_tasks();
   bool give_turns();
   bool let_all_sleep();
@@ -96,6 +113,8 @@ class Loop {
   bool is_stopped_ = false;
 
   std::atomic<bool> is_stopping_{false};
+  /// After an exception it is unknown which connection is in what state. Their owners reconnect.
+  std::atomic<bool> must_end_connections_{false};
   std::atomic<bool> has_tasks_{false};
   std::atomic<bool> sleeps_{false};
 

@@ -4,6 +4,8 @@
 
 #include <unistd.h>
 
+#include <new>
+
 #include "dial.hpp"
 #include "listening.hpp"
 #include "os/listeners.hpp"
@@ -38,7 +40,7 @@ class ShmTransport final : public port::Transport {
     auto listening =
         std::make_shared<Listening>(loop_, Listening::Options{options, ring_bytes_, users_, address},
                                     std::move(*file), std::move(acceptor));
-    loop_->post([listening] { listening->resume(); });
+    loop_->post_or_throw([listening] { listening->resume(); });
     return os::make_listener(address, [listening] { listening->end(); });
   }
 
@@ -50,13 +52,19 @@ class ShmTransport final : public port::Transport {
     auto connection = link->for_user();
     auto path = path_of(address);
     if (!path) {
-      loop_->post([link, why = path.error()] { link->end(why); });
+      loop_->post_or_throw([link, why = path.error()] { link->end(why); });
       return connection;
     }
     const auto dial =
         std::make_shared<Dial>(loop_, link, users_, std::move(*path), Clock::now() + options.timeout);
     link->set_maker(dial);
-    loop_->post([dial] { dial->begin(); });
+    loop_->post_or_throw([dial] {
+      try {
+        dial->begin();
+      } catch (const std::bad_alloc&) {
+        dial->on_stop();  // the loop may not know of it yet
+      }
+    });
     return connection;
   }
 

@@ -4,7 +4,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <system_error>
+#include <exception>
 #include <utility>
 
 #include "address.hpp"
@@ -56,7 +56,7 @@ void Names::find(const std::string& name, Done done) {
   ++threads_count_;
   try {
     os::start_thread("peerq-names", [self = shared_from_this()] { self->answer_questions(); }).detach();
-  } catch (const std::system_error& error) {
+  } catch (const std::exception& error) {
     if (--threads_count_ != 0) return;
     Question question = std::move(questions_.back());
     questions_.pop_back();
@@ -67,7 +67,7 @@ void Names::find(const std::string& name, Done done) {
 }
 
 void Names::stop() {
-  std::deque<Question> forgotten;  // destroyed without the lock
+  std::list<Question> forgotten;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
   forgotten.swap(questions_);
 }
@@ -78,7 +78,11 @@ void Names::answer_questions() {
     Question question = std::move(questions_.front());
     questions_.pop_front();
     lock.unlock();
-    question.done(ask(look_up_, question.name));
+    try {
+      question.done(ask(look_up_, question.name));
+    } catch (...) {
+      // The question stays unanswered, and its dial times out.
+    }
     question = {};
     lock.lock();
   }

@@ -3,8 +3,8 @@
 // of its own, which end when nobody asks, and are left behind when the transport goes.
 
 #include <boost/asio/ip/address.hpp>
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -46,7 +46,7 @@ class Names : public std::enable_shared_from_this<Names> {
 
   const LookUp look_up_;
   std::mutex mutex_;
-  std::deque<Question> questions_;
+  std::list<Question> questions_;
   std::size_t threads_count_ = 0;
 };
 

@@ -3,10 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <exception>
+#include <new>
 #include <utility>
 
 #include "http/server/addresses.hpp"
+#include "os/exceptions.hpp"
 
 namespace peerq::http::server {
 
@@ -16,9 +17,8 @@ namespace {
 void run_logging_exceptions(const SharedState& shared, auto&& work) {
   try {
     work();
-  } catch (const std::exception& error) {
-    shared.log->log(LogLevel::error,
-                    std::string("an HTTP request failed with an exception: ") + error.what());
+  } catch (...) {
+    os::log_exception(*shared.log, "an HTTP request");
   }
 }
 
@@ -30,15 +30,21 @@ class Connection::Responder {
   explicit Responder(std::shared_ptr<Connection> connection) noexcept : connection_(std::move(connection)) {}
   Responder(Responder&&) noexcept = default;
   ~Responder() {
-    if (connection_) (*this)(refusal(500, "the request failed; see the server's log"));
+    if (connection_ == nullptr) return;
+    try {
+      (*this)(refusal(500, "the request failed; see the server's log"));
+    } catch (const std::bad_alloc&) {
+      connection_->is_response_lost_ = true;
+    }
   }
 
   void operator()(Response response) {
     PEERQ_ASSERT(connection_ != nullptr);
-    const std::shared_ptr<IoLoop> loop = connection_->loop_;
-    loop->post([connection = std::move(connection_), response = std::move(response)]() mutable {
-      connection->respond(std::move(response));
+    connection_->loop_->post([connection = connection_, response = std::move(response)]() mutable {
+      connection->is_answer_owed_ = false;
+      connection->attempt([&] { connection->respond(std::move(response)); });
     });
+    connection_.reset();
   }
 
  private:
@@ -54,26 +60,44 @@ Connection::Connection(std::shared_ptr<IoLoop> loop, boost::asio::ip::tcp::socke
       stream_(socket_.native_handle(), std::move(tls)),
       reader_(loop_->shared().limits) {}
 
+/// After an exception the connection closes, at once or when its request has been answered.
+void Connection::attempt(auto&& work) noexcept {
+  try {
+    work();
+  } catch (...) {
+    os::log_exception(*loop_->shared().log, "an HTTP connection");
+    if (!is_answer_owed_) return close();
+    has_client_left_ = true;
+    stop_.request_stop();
+  }
+}
+
 void Connection::start() {
-  loop_->add(shared_from_this());
-  allow(client_timeout());  // the longer idle timeout is for clients that have made a request
-  advance();
+  attempt([this] {
+    loop_->add(shared_from_this());
+    allow(client_timeout());  // the longer idle timeout is for clients that have made a request
+    advance();
+  });
 }
 
 void Connection::shut_down() {
   stop_.request_stop();
   if (state_ == State::idle || state_ == State::continuing) return close();
-  if (state_ == State::reading) return refuse(refusal(503, "the server is closing"));
+  if (state_ == State::reading) return attempt([this] { refuse(refusal(503, "the server is closing")); });
   if (state_ == State::lingering) deadline_ = std::min(deadline_, SteadyClock::now() + short_timeout);
 }
 
 void Connection::expire(SteadyClock::time_point now) {
-  advance();  // it may be this thread that is late, not the client
-  if (deadline_ > now) return;
-  if (state_ != State::reading) return close();
-  refuse(refusal(408, fmt::format("the request arrived too slowly: its headers, and each {} KiB of its body, "
-                                  "may take {} ms",
-                                  progress_bytes >> 10, client_timeout().count())));
+  if (is_response_lost_) return close();
+  attempt([&] {
+    advance();  // it may be this thread that is late, not the client
+    if (deadline_ > now) return;
+    if (state_ != State::reading) return close();
+    refuse(
+        refusal(408, fmt::format("the request arrived too slowly: its headers, and each {} KiB of its body, "
+                                 "may take {} ms",
+                                 progress_bytes >> 10, client_timeout().count())));
+  });
 }
 
 void Connection::advance() {
@@ -94,7 +118,7 @@ void Connection::wait(Transfer::Status status) {
   socket_.async_wait(for_writing ? boost::asio::socket_base::wait_write : boost::asio::socket_base::wait_read,
                      [self = shared_from_this(), for_writing](const boost::system::error_code&) {
                        (for_writing ? self->awaits_writable_ : self->awaits_readable_) = false;
-                       self->advance();
+                       self->attempt([&self] { self->advance(); });
                      });
 }
 
@@ -148,6 +172,7 @@ void Connection::dispatch() {
   };
   state_ = State::handling;
   deadline_ = SteadyClock::time_point::max();
+  is_answer_owed_ = true;
   Responder responder(shared_from_this());
   if (admission_.checks_host && !is_trusted_host(request.header("host"), shared.public_host))
     return responder(
@@ -238,7 +263,7 @@ void Connection::close() {
   close_on_fork_ = {};
   boost::system::error_code ignored;
   socket_.close(ignored);
-  if (Task undelivered = std::move(output_.undelivered)) undelivered();
+  if (Task undelivered = std::move(output_.undelivered)) run_logging_exceptions(loop_->shared(), undelivered);
   loop_->remove(shared_from_this());
 }
 

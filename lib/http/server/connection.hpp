@@ -1,6 +1,7 @@
 #pragma once
 // One client connection: reads a request, passes it to the handler, writes the response, and repeats.
 
+#include <atomic>
 #include <boost/asio/ip/tcp.hpp>
 #include <memory>
 #include <stop_token>
@@ -32,7 +33,9 @@ class Connection : public std::enable_shared_from_this<Connection> {
   void start();
   /// Ends the connection as soon as the request that is being handled, if any, has been answered.
   void shut_down();
-  SteadyClock::time_point deadline() const noexcept { return deadline_; }
+  SteadyClock::time_point deadline() const noexcept {
+    return is_response_lost_ ? SteadyClock::time_point() : deadline_;
+  }
   /// Called when the deadline has passed.
   void expire(SteadyClock::time_point now);
 
@@ -59,6 +62,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
     Task undelivered;
   };
 
+  void attempt(auto&& work) noexcept;
   /// Does the I/O that the state calls for, and arranges to be called again.
   void advance();
   void wait(Transfer::Status status);
@@ -97,6 +101,10 @@ class Connection : public std::enable_shared_from_this<Connection> {
   bool awaits_writable_ = false;
   /// The client closed its side while its request was being handled.
   bool has_client_left_ = false;
+  /// A `Responder` exists, or its response is on the way to the loop.
+  bool is_answer_owed_ = false;
+  /// There was no memory to pass the response to the loop. **Thread** any.
+  std::atomic<bool> is_response_lost_{false};
 };
 
 }  // namespace peerq::http::server

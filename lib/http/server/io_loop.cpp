@@ -2,12 +2,29 @@
 
 #include <algorithm>
 #include <boost/asio/post.hpp>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "http/server/connection.hpp"
+#include "os/exceptions.hpp"
 
 namespace peerq::http::server {
+
+/// Connections and listeners catch their own exceptions, so one that arrives here is the loop's.
+void IoLoop::run() noexcept {
+  for (;;) {
+    try {
+      if (is_stopping_) stop();
+      schedule_deadline_check();
+      context_.run();
+      return;
+    } catch (...) {
+      os::log_exception(*shared_->log, "an HTTP thread");
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+  }
+}
 
 void IoLoop::stop() {
   is_stopping_ = true;
@@ -29,7 +46,7 @@ void IoLoop::remove(const std::shared_ptr<Connection>& connection) {
 }
 
 void IoLoop::schedule_deadline_check() {
-  if (connections_.empty() || std::exchange(is_check_scheduled_, true)) return;
+  if (connections_.empty() || is_check_scheduled_) return;
   const auto shortest = std::min({shared_->client_timeout, shared_->idle_timeout, short_timeout});
   timer_.expires_after(std::max(shortest / 2, std::chrono::milliseconds(1)));
   timer_.async_wait([this](const boost::system::error_code&) {
@@ -37,6 +54,7 @@ void IoLoop::schedule_deadline_check() {
     check_deadlines();
     schedule_deadline_check();
   });
+  is_check_scheduled_ = true;
 }
 
 void IoLoop::check_deadlines() {

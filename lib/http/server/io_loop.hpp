@@ -23,7 +23,7 @@ class IoLoop {
   explicit IoLoop(std::shared_ptr<SharedState> shared) : shared_(std::move(shared)) {}
 
   /// Returns after `stop`, when no connection is left.
-  void run() { context_.run(); }
+  void run() noexcept;
   void stop();
   /// The caller must hold a reference to the loop, which could otherwise end before this call has returned.
   void post(Task task);

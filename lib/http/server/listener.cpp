@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <new>
 #include <utility>
 
 #include "http/server/connection.hpp"
@@ -77,7 +78,7 @@ Result<std::string> Listener::bind(ListenAddress address) {
   return address.url();
 }
 
-void Listener::accept() {
+void Listener::accept() try {
   if (!socket_.is_open()) return;
   os::reserve_standard_descriptors();
   for (int turn = 0; turn < accepts_per_turn; ++turn) {
@@ -98,6 +99,8 @@ void Listener::accept() {
     }
   }
   socket_.async_wait(ip::tcp::acceptor::wait_read, [this](const boost::system::error_code&) { accept(); });
+} catch (const std::bad_alloc&) {
+  pause();
 }
 
 void Listener::close() {

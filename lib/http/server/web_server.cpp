@@ -67,6 +67,8 @@ class AsioWebServer final : public WebServer {
   ~AsioWebServer() override { close(); }
 
   Result<void> open(const std::vector<ListenAddress>& addresses, const HttpOptions& options) {
+    loops_.reserve(options.threads);
+    threads_.reserve(options.threads);
     while (loops_.size() < options.threads) {
       if (auto added = add_loop(); !added) return added;
     }
@@ -85,9 +87,9 @@ class AsioWebServer final : public WebServer {
   void close() override {
     if (threads_.empty()) return;
     // From the listeners' thread, so that each loop has started all its connections before it stops.
-    loops_.front()->post([this] {
+    post_or_halt(*loops_.front(), [this] {
       for (const auto& listener : listeners_) listener->close();
-      for (const auto& loop : loops_) loop->post([loop] { loop->stop(); });
+      for (const auto& loop : loops_) post_or_halt(*loop, [loop] { loop->stop(); });
     });
     for (std::thread& thread : std::exchange(threads_, {})) thread.join();
     listeners_.clear();
@@ -95,6 +97,16 @@ class AsioWebServer final : public WebServer {
   }
 
  private:
+  /// If there is no memory for the task, all loops end at once, and their requests stay unanswered.
+  template <class Function>
+  void post_or_halt(IoLoop& target, Function function) noexcept {
+    try {
+      target.post(std::move(function));
+    } catch (const std::bad_alloc&) {
+      for (const auto& loop : loops_) loop->context().stop();
+    }
+  }
+
   Result<void> add_loop() {
     os::reserve_standard_descriptors();
     try {
