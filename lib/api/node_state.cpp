@@ -1,9 +1,9 @@
 #include "api/node_state.hpp"
 
 #include <algorithm>
+#include <exception>
 #include <future>
 #include <new>
-#include <system_error>
 #include <thread>
 
 #include "api/acting_user.hpp"
@@ -11,6 +11,7 @@
 #include "api/deadline.hpp"
 #include "api/ending_nodes.hpp"
 #include "node/completion.hpp"
+#include "node/guard/exception_guard.hpp"
 #include "node/monitoring/meters.hpp"
 #include "os/process_id.hpp"
 #include "peerq/engine/wording.hpp"
@@ -91,6 +92,19 @@ Error NodeState::check_request(const node::Request& request) const {
   return engine::out_of_range("the request number", origin.sequence, 1, limits::session_request_max);
 }
 
+bool NodeState::has_failed() const noexcept {
+  const node::ExceptionGuard* const guard = core().environment().guard.get();
+  return guard != nullptr && guard->has_failed();
+}
+
+Error NodeState::failure() const noexcept { return core().environment().guard->failure(); }
+
+void NodeState::report_exception() const {
+  node::ExceptionGuard* const guard = core().environment().guard.get();
+  if (guard == nullptr) throw;
+  guard->fail();
+}
+
 SessionId NodeState::new_session_id() {
   const std::lock_guard lock(root_.mutex_);
   std::uint64_t id = 0;
@@ -159,16 +173,17 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
   if (ended_.exchange(true)) return errc::closed;
   const SteadyTime now = core().clock().steady();
   const SteadyTime until = deadline_after(now, timeout);
-  stop_consumers(deadline_after(now, timeout - timeout / 4));
+  contain([&] { stop_consumers(deadline_after(now, timeout - timeout / 4)); });
   await_file_uses(until);
   auto closed = core().close(until);
-  if (!closed && closed.error() == errc::timeout) {
-    core().abandon();
-    closed = Error(errc::timeout,
-                   "the node is closed, but some operations were still in "
-                   "progress at the deadline; their outcome is unknown");
-  }
+  const bool is_late = closed.error() == errc::timeout;
+  if (is_late) core().abandon();
   const bool ended = end(std::max(until, core().clock().steady() + abandon_time));
+  if (is_late) {
+    return Error(errc::timeout,
+                 "the node is closed, but some operations were still in "
+                 "progress at the deadline; their outcome is unknown");
+  }
   if (closed && !ended) {
     return Error(errc::timeout,
                  "the node is closed, but a completion handler is still "
@@ -187,7 +202,7 @@ bool NodeState::end(SteadyTime until) noexcept {
   }
   try {
     return end_in_background(until);
-  } catch (const std::system_error&) {
+  } catch (const std::exception&) {
     end_inline();
     return true;
   }
@@ -195,7 +210,7 @@ bool NodeState::end(SteadyTime until) noexcept {
 
 /// Uses a separate thread, because the disk may be slow, and an executor thread may be blocked in a handler
 /// or be the caller itself.
-/// **Errors** as std::thread.
+/// **Errors** as std::thread; std::bad_alloc.
 bool NodeState::end_in_background(SteadyTime until) {
   std::promise<void> promise;
   const auto ended = promise.get_future();
@@ -215,7 +230,7 @@ bool NodeState::end_in_background(SteadyTime until) {
   return ended.wait_for(left) == std::future_status::ready;
 }
 
-/// The fallback when no thread can be started.
+/// The fallback when no thread can be started, or memory is short.
 void NodeState::end_inline() noexcept {
   if (parts_.executor->runs_caller()) {
     // This executor thread cannot join itself. Leak the node: it rejects all calls and keeps the directory

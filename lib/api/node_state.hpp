@@ -7,9 +7,11 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "api/queue/issued_receipts.hpp"
@@ -90,6 +92,23 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
     call_at(SteadyTime{}, std::move(answer_now), where);
   }
   void confirm_clock();
+
+  /// Runs code of the API layer that has no caller to throw to. An exception stops the node, and the result
+  /// is then false.
+  template <class Work>
+  bool contain(Work&& work) const {
+    try {
+      std::forward<Work>(work)();
+      return true;
+    } catch (...) {
+      report_exception();
+      return false;
+    }
+  }
+  /// Whether an exception has stopped the node; `failure` may then be called.
+  bool has_failed() const noexcept;
+  Error failure() const noexcept;
+
   /// Returns a random session id, which is never 0 or the maximum.
   SessionId new_session_id();
   ReceiveShares& shares() noexcept { return root_.shares_; }
@@ -124,6 +143,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   bool forked() const noexcept;
 
  private:
+  void report_exception() const;
   Error check_request(const node::Request& request) const;
   void prepare(node::Request& request, Milliseconds timeout) const;
   void stop_consumers(SteadyTime until);
@@ -153,6 +173,22 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   int file_uses_ = 0;
   std::condition_variable file_uses_changed_;
 };
+
+/// For a call whose result is lost. The text is short enough to need no allocation.
+inline Error out_of_memory() { return {errc::outcome_unknown, "out of memory"}; }
+
+/// Calls the handler of an asynchronous call with the result of `make`. The handler is owed an answer even if
+/// there is no memory for the result.
+template <class T, class Make>
+void answer_with(UniqueFunction<void(Result<T>)>& answer, Make make) {
+  answer([&make]() -> Result<T> {
+    try {
+      return make();
+    } catch (const std::bad_alloc&) {
+      return out_of_memory();
+    }
+  }());
+}
 
 inline engine::Origin origin_of(const RequestId& request) noexcept {
   return {.session = request.session, .sequence = request.number, .principal = {}};

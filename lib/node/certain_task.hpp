@@ -2,19 +2,25 @@
 // A task that runs even if its executor is stopped first.
 
 #include <optional>
+#include <utility>
+
+#include "node/guard/exception_guard.hpp"
 
 namespace peerq::node {
 
 /// Calls `function(false)` when it is run, or `function(true)` when it is destroyed without having run.
+/// It is dropped only if the `ExceptionGuard` in which it was made has failed, or is about to.
 template <class Function>
 class CertainTask {
  public:
   explicit CertainTask(Function function) noexcept : function_(std::move(function)) {}
-  CertainTask(CertainTask&& other) noexcept : function_(std::move(other.function_)) {
+  CertainTask(CertainTask&& other) noexcept : guard_(other.guard_), function_(std::move(other.function_)) {
     other.function_.reset();
   }
   CertainTask& operator=(CertainTask&&) = delete;
-  ~CertainTask() { run(true); }
+  ~CertainTask() {
+    if (function_ && !ExceptionGuard::is_unwinding()) guarded(guard_, [this] { run(true); });
+  }
 
   void operator()() { run(false); }
 
@@ -26,6 +32,7 @@ class CertainTask {
     function(is_stopped);
   }
 
+  ExceptionGuard* const guard_ = ExceptionGuard::current();
   std::optional<Function> function_;
 };
 

@@ -13,8 +13,13 @@ using Done = std::vector<RequestPointer>;
 
 /// Completes requests whose result is set, and empties `done`. Handlers that may block run on the callback
 /// lane, exactly once, even if the lane was stopped. Must not be called under a lock or on a strand.
-/// `now` is when they ended, or 0 if the caller has not read the clock.
+/// `now` is when they ended, or 0 if the caller has not read the clock. If a handler throws, the other
+/// requests are completed before the exception is passed on.
 void complete(port::Executor& executor, Done& done, SteadyTime now = {});
+
+/// The same for one request of a failed `ExceptionGuard`, on which nobody waits. Its handler runs on the
+/// calling thread if the callback lane cannot take it. `executor` may be null.
+void complete_failed(port::Executor* executor, const RequestPointer& request) noexcept;
 
 /// Whether the calling thread is inside a completion handler of this executor's requests.
 bool completes_here(const port::Executor& executor) noexcept;

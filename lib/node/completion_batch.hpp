@@ -13,12 +13,15 @@ namespace peerq::node {
 class CompletionBatch {
  public:
   CompletionBatch() noexcept : outer_(std::exchange(innermost(), this)) {}
-  ~CompletionBatch() {
-    innermost() = outer_;
-    for (Task& task : tasks_) task();
-  }
+  ~CompletionBatch() { innermost() = outer_; }
   CompletionBatch(const CompletionBatch&) = delete;
   CompletionBatch& operator=(const CompletionBatch&) = delete;
+
+  /// Ends the batch, and returns the tasks that the caller must run now.
+  std::vector<Task> end() noexcept {
+    innermost() = outer_;
+    return std::move(tasks_);
+  }
 
   /// Runs `task` when the calling thread's batch ends, or now if it has none.
   static void at_end(Task task) {

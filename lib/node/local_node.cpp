@@ -5,6 +5,7 @@
 #include <optional>
 #include <thread>
 
+#include "node/guard/exception_guard.hpp"
 #include "node/recovery.hpp"
 #include "node/shutdown.hpp"
 
@@ -33,6 +34,11 @@ struct LocalNode::Parts {
   /// One thread serves all connections, so it must not do the work of every spread shard.
   void poke_from_network(std::span<Strand* const> strands) {
     first == catalog_shard ? shared.scheduler.poke(strands) : shared.scheduler.poke_on_lane(strands);
+  }
+  /// After an exception: releases the store without another step.
+  void discard() {
+    for (const auto& loop : loops) loop->discard();
+    shared.resources.store.reset();
   }
   Runners own_runners() const { return Runners(runners).subspan(first.value); }
 
@@ -67,6 +73,8 @@ std::shared_ptr<StatusBoard> LocalNode::board() { return {shared_from_this(), &p
 Result<void> LocalNode::recover() {
   Scheduler& scheduler = parts_->shared.scheduler;
   scheduler.set_owner(weak_from_this());
+  if (const auto& guard = environment().guard)
+    guard->on_discard(shared_from_this(), [](LocalNode& failed) { failed.parts_->discard(); });
   if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
   parts_->shared.storage.refresh();
   // The links to other peers request timers as soon as they have the members' addresses.
@@ -135,8 +143,8 @@ bool LocalNode::quiet(SteadyTime deadline) { return parts_->shared.scheduler.awa
 
 /// Only callers' threads are left, and they release their strands soon.
 void LocalNode::shut() {
-  for (parts_->shared.scheduler.run_stopped(); !parts_->shutdown.has_released_store();
-       parts_->shared.scheduler.run_stopped())
+  const auto step = [this] { parts_->shared.scheduler.run_stopped(); };
+  while (guarded(environment().guard.get(), step) && !parts_->shutdown.has_released_store())
     std::this_thread::yield();
 }
 
@@ -185,7 +193,8 @@ void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
 
 void LocalNode::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor) {
   ShardRunner& runner = parts_->shard(shard).runner;
-  runner.services.strand.post(Task([&runner, visitor = std::move(visitor)]() mutable { visitor(runner); }));
+  Task task = [&runner, visitor = std::move(visitor)]() mutable { visitor(runner); };
+  guarded(environment().guard.get(), [&] { runner.services.strand.post(std::move(task)); });
 }
 
 /// Otherwise only a refused send would look for space, and a node that is not ready gets no sends.
@@ -199,7 +208,7 @@ Health LocalNode::check_health() {
   Strand* const strand = &parts_->shard(data_shard).strand;
   strand->mailbox().push(
       Task([&storage = parts_->shared.storage] { (void)storage.check_room(healthy_room_min); }));
-  parts_->shared.scheduler.poke_on_lane(std::span(&strand, 1));
+  guarded(environment().guard.get(), [&] { parts_->shared.scheduler.poke_on_lane(std::span(&strand, 1)); });
   return health;
 }
 

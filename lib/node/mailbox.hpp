@@ -12,12 +12,22 @@ namespace peerq::node {
 /// Lock-free and sequentially consistent. **Thread** `push` any; `drain` one at a time.
 class Mailbox {
  public:
+  /// Destroys the items that an exception has left unhandled.
+  struct Drop {
+    void operator()(Mail* oldest) const noexcept {
+      while (oldest != nullptr) {
+        Mail* const mail = std::exchange(oldest, oldest->next);
+        if (const RequestPointer request = std::move(mail->request); request == nullptr) delete mail;
+      }
+    }
+  };
+  /// A list of items, oldest first.
+  using Taken = std::unique_ptr<Mail, Drop>;
+
   Mailbox() = default;
   Mailbox(const Mailbox&) = delete;
   Mailbox& operator=(const Mailbox&) = delete;
-  ~Mailbox() {
-    drain([](const RequestPointer&) {}, [](Task&) {});
-  }
+  ~Mailbox() { clear(); }
 
   /// A request can be in only one mailbox at a time.
   void push(RequestPointer request) noexcept {
@@ -27,6 +37,7 @@ class Mailbox {
   }
   void push(Task task) { link(*new Mail{nullptr, nullptr, std::move(task)}); }
 
+  void clear() noexcept { take().reset(); }
   bool empty() const noexcept { return head_.load(std::memory_order_relaxed) == nullptr; }
 
   /// Removes everything that is there now and passes each item to its function, oldest first.
@@ -35,19 +46,19 @@ class Mailbox {
     handle(take(), on_request, on_task);
   }
 
-  /// The first half of `drain`. The result must be passed to `handle`.
-  [[nodiscard]] Mail* take() noexcept {
+  /// The first half of `drain`; `handle` is the second.
+  [[nodiscard]] Taken take() noexcept {
     Mail* oldest = nullptr;
     for (Mail* newest = head_.exchange(nullptr); newest != nullptr;) {
       Mail* const older = std::exchange(newest->next, oldest);
       oldest = std::exchange(newest, older);
     }
-    return oldest;
+    return Taken(oldest);
   }
   template <class OnRequest, class OnTask>
-  static void handle(Mail* oldest, OnRequest on_request, OnTask on_task) {
-    while (oldest != nullptr) {
-      Mail* const mail = std::exchange(oldest, oldest->next);
+  static void handle(Taken taken, OnRequest on_request, OnTask on_task) {
+    while (Mail* const mail = taken.release()) {
+      taken.reset(mail->next);
       if (RequestPointer request = std::move(mail->request)) {
         on_request(std::move(request));
       } else {

@@ -79,6 +79,7 @@ struct ChangeCondition {
   bool skipped = false;
 };
 
+class ExceptionGuard;
 struct Request;
 class SendPool;
 struct UserMeter;
@@ -88,6 +89,15 @@ struct Mail {
   Mail* next = nullptr;
   std::shared_ptr<Request> request;
   Task task;
+};
+
+/// A request's place among the open calls of an `ExceptionGuard`.
+struct Tracking {
+  ExceptionGuard* guard = nullptr;
+  /// Set while it is tracked.
+  std::shared_ptr<Request> self;
+  Request* older = nullptr;
+  Request* newer = nullptr;
 };
 
 struct Request {
@@ -200,6 +210,7 @@ struct Request {
   /// Its position among all requests that came to this peer, kept wherever it goes; 0 = none yet.
   std::uint64_t arrival = 0;
   Mail mail;
+  Tracking tracking;
 
   // The result.
 

@@ -16,6 +16,7 @@
 
 namespace peerq::node {
 
+class ExceptionGuard;
 class Meters;
 
 /// The ports that every service uses.
@@ -28,6 +29,8 @@ struct Environment {
   std::shared_ptr<Observer> observer;
   /// Null at a client.
   std::shared_ptr<Meters> meters = nullptr;
+  /// Null in a simulation.
+  std::shared_ptr<ExceptionGuard> guard = nullptr;
 };
 
 /// **Thread** any.

@@ -80,10 +80,11 @@ void ShardLoop::resume() {
 }
 
 void ShardLoop::step(Round& round) {
-  Mail* const mail = parts.strand.mailbox().take();
+  Mailbox::Taken mail = parts.strand.mailbox().take();
   if (context_.store == nullptr) {
     Mailbox::handle(
-        mail, [this](const RequestPointer& request) { context_.results.finish(request, errc::closed); },
+        std::move(mail),
+        [this](const RequestPointer& request) { context_.results.finish(request, errc::closed); },
         [](Task&) {});
     return pass_on_finished(round);
   }
@@ -92,7 +93,7 @@ void ShardLoop::step(Round& round) {
   if (raft != nullptr) raft->note_step(previous);
   see_others();
   take_written();
-  take_mail(mail);
+  take_mail(std::move(mail));
   expire();
   if (raft != nullptr && raft->poll()) snapshot_installed();
   poll_services();
@@ -152,7 +153,7 @@ void ShardLoop::take_written() {
   });
 }
 
-void ShardLoop::take_mail(Mail* mail) {
+void ShardLoop::take_mail(Mailbox::Taken mail) {
   Router& router = parts.router;
   const auto on_request = [&](const RequestPointer& request) {
     if (const auto* timer = request->as<TimerRequest>(); timer != nullptr && !timer->cancelled) {
@@ -164,7 +165,7 @@ void ShardLoop::take_mail(Mail* mail) {
   };
   router.drain();
   for (const auto& request : parts.sequencer.take_released()) on_request(request);
-  Mailbox::handle(mail, on_request, [&router](Task& task) {
+  Mailbox::handle(std::move(mail), on_request, [&router](Task& task) {
     task();
     router.drain();
   });
@@ -334,18 +335,27 @@ void ShardLoop::arm_timer() {
 
 void ShardLoop::shut_down() {
   runner_.end_all(errc::closed);
-  replica_.effects.clear();  // a grant keeps a read snapshot of the tables
   parts.sequencer.end_all(errc::closed);
   if (parts.spread != nullptr) parts.spread->sessions.reset();
-  if (parts.raft != nullptr) parts.raft->shut_down();
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
   parts.router.drain();
   if (parts.catalog != nullptr) parts.catalog->configurator.end_all(errc::closed);
   if (parts.catalog != nullptr) parts.catalog->barrier.end_all();
   if (parts.catalog != nullptr) parts.catalog->cluster.feature_admission().end_all();
   forwards_.publish(context_.forwards);
+  release_store();
+}
+
+void ShardLoop::discard() {
+  parts.strand.mailbox().clear();
+  release_store();
+}
+
+void ShardLoop::release_store() {
   timers_.clear();
-  // These can own parts of the store.
+  // These can own parts of the store. A grant keeps a read snapshot of the tables.
+  replica_.effects.clear();
+  if (parts.raft != nullptr) parts.raft->shut_down();
   parts.mover.reset();
   if (parts.backups != nullptr) parts.backups->reset();
   parts.strand.drop_unsent();

@@ -59,6 +59,8 @@ class ShardLoop final : Stepper {
   void start();
   /// Ends every request and releases the store. The executor has stopped, so no task is running.
   void shut_down();
+  /// After an exception: releases the store, and touches no request. No step may follow.
+  void discard();
 
   ShardComponents parts;
 
@@ -67,7 +69,7 @@ class ShardLoop final : Stepper {
   void pass_on_finished(Round& round);
   void see_others();
   void take_written();
-  void take_mail(Mail* mail);
+  void take_mail(Mailbox::Taken mail);
   void expire();
   void load_state(port::Freshness freshness);
   void snapshot_installed();
@@ -80,6 +82,7 @@ class ShardLoop final : Stepper {
   void resume();
   void end_waiting();
   void arm_timer();
+  void release_store();
 
   Context& context_ = parts.context;
   ShardRunner& runner_ = parts.runner;

@@ -17,7 +17,8 @@ namespace {
 /// What the host's tasks share: it lives until the last of them is gone, which may be after the executor.
 class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
  public:
-  Strand(HostExecutor& host, bool blocking) noexcept : host_(host), blocking_(blocking) {}
+  Strand(HostExecutor& host, port::Lane lane, std::function<void()> on_exception) noexcept
+      : host_(host), lane_(lane), on_exception_(std::move(on_exception)) {}
 
   void post(Task task) {
     queue_.push(std::move(task));
@@ -31,11 +32,12 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void ask_to_stop() noexcept { stopping_.store(true); }
 
-  /// After `ask_to_stop`: the running task ends; nothing runs after it. Then destroys what waits.
+  /// After `ask_to_stop`: the running task ends; nothing runs after it. Then destroys what waits. An
+  /// exception can make a task the last owner of its own executor, so it does not wait for itself.
   void finish() {
     for (;;) {
       std::uint32_t state = state_.load();
-      if (state == running) {
+      if (state == running && !runs_caller()) {
         futex_wait(state_, running, SteadyTime::never());
       } else if (state_.compare_exchange_strong(state, ended)) {
         break;
@@ -60,11 +62,25 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   }
 
   void hand_to_host() {
-    auto turn = [self = shared_from_this()] { self->run(); };
-    blocking_ ? host_.post_blocking(std::move(turn)) : host_.post(std::move(turn));
+    const auto turn = [self = shared_from_this()] { self->run(); };
+    const bool is_taken =
+        ask_host([&] { lane_ == port::Lane::core ? host_.post(turn) : host_.post_blocking(turn); });
+    if (!is_taken && lane_ == port::Lane::callback) turn();
   }
 
-  // As on a thread of our own, an exception that leaves a task ends the process.
+  template <class Ask>
+  bool ask_host(Ask ask) {
+    try {
+      ask();
+      return true;
+    } catch (...) {
+      if (!on_exception_) throw;
+      on_exception_();
+      return false;
+    }
+  }
+
+  // As on a thread of our own, tasks must catch their exceptions.
   void run() noexcept {
     std::uint32_t expected = scheduled;
     if (!state_.compare_exchange_strong(expected, running)) return;
@@ -84,7 +100,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     const SteadyTime at = std::min(timer_.at, steady_now() + longest_request);
     asked_for_.store(at);
     const auto delay = std::max(at - steady_now(), std::chrono::nanoseconds(0));
-    host_.post_after(delay, [self = shared_from_this(), at] { self->fired(at); });
+    ask_host([&] { host_.post_after(delay, [self = shared_from_this(), at] { self->fired(at); }); });
   }
 
   /// A request that an earlier one overtook changes nothing.
@@ -106,18 +122,17 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   }
 
   HostExecutor& host_;
-  const bool blocking_;
+  const port::Lane lane_;
+  const std::function<void()> on_exception_;
   std::atomic<SteadyTime> asked_for_{SteadyTime::never()};
   std::atomic<std::uint32_t> state_{idle};
 };
 
 class HostedExecutor final : public LaneExecutor<Strand> {
  public:
-  explicit HostedExecutor(HostExecutor& host) {
-    for (std::size_t i = 0; i < lanes_.size(); ++i) {
-      const bool blocking = static_cast<port::Lane>(i) != port::Lane::core;
-      lanes_[i] = std::make_shared<Strand>(host, blocking);
-    }
+  HostedExecutor(HostExecutor& host, const std::function<void()>& on_exception) {
+    for (std::size_t i = 0; i < lanes_.size(); ++i)
+      lanes_[i] = std::make_shared<Strand>(host, static_cast<port::Lane>(i), on_exception);
   }
   ~HostedExecutor() override { stop(); }
 
@@ -134,8 +149,9 @@ class HostedExecutor final : public LaneExecutor<Strand> {
 
 }  // namespace
 
-std::unique_ptr<port::Executor> make_hosted_executor(HostExecutor& host) {
-  return std::make_unique<HostedExecutor>(host);
+std::unique_ptr<port::Executor> make_hosted_executor(HostExecutor& host,
+                                                     const std::function<void()>& on_exception) {
+  return std::make_unique<HostedExecutor>(host, on_exception);
 }
 
 }  // namespace peerq::runtime

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <atomic>
+#include <new>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -43,6 +44,19 @@ class LaneThread : public LaneTasks {
       become(State::idle);
       throw;
     }
+  }
+
+  /// Runs the waiting tasks on the calling thread, unless the lane has a thread or is getting one.
+  void run_on_caller() {
+    do {
+      auto expected = State::idle;
+      if (!state_.compare_exchange_strong(expected, State::starting)) return;
+      runs_on_.store(std::this_thread::get_id());
+      while (!stopping_.load() && run_next()) {
+      }
+      runs_on_.store(std::thread::id());
+      become(State::idle);
+    } while (!stopping_.load() && !queue_.empty());
   }
 
   /// The running task ends, then the thread.
@@ -122,7 +136,13 @@ class ThreadExecutor final : public LaneExecutor<LaneThread> {
     if (stopping_.load()) return;
     LaneThread& thread = at(lane);
     thread.post(std::move(task));
-    if (lane == port::Lane::helper || lane == port::Lane::callback) start_late(thread);
+    if ((lane != port::Lane::helper && lane != port::Lane::callback) || start_late(thread)) return;
+    try {
+      at(port::Lane::checkpoint).post([&thread] { thread.run_on_caller(); });
+    } catch (const std::bad_alloc&) {
+      if (lane != port::Lane::callback) throw;
+      thread.run_on_caller();
+    }
   }
 
  private:
@@ -131,14 +151,18 @@ class ThreadExecutor final : public LaneExecutor<LaneThread> {
     for (auto& thread : lanes_) thread->destroy_waiting();
   }
 
-  /// If the thread cannot be created, the task stays queued and the next one tries again.
-  void start_late(LaneThread& thread) noexcept {
+  /// Returns false if the thread cannot be created.
+  bool start_late(LaneThread& thread) noexcept {
     try {
-      thread.start();
-    } catch (const std::system_error& error) {
-      if (observer_ == nullptr || has_warned_.exchange(true)) return;
-      observer_->log(LogLevel::warning,
-                     "callbacks or reads are delayed: " + os::shortage(error.code().value()).detail);
+      const Result<void> started = os::catch_shortage([&thread]() -> Result<void> {
+        thread.start();
+        return {};
+      });
+      if (!started && observer_ != nullptr && !has_warned_.exchange(true))
+        observer_->log(LogLevel::warning, "callbacks or reads may be delayed: " + started.error().detail);
+      return started.has_value();
+    } catch (const std::bad_alloc&) {
+      return false;
     }
   }
 

@@ -2,18 +2,15 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <deque>
 #include <list>
 #include <map>
 #include <memory>
 #include <mutex>
-#include <system_error>
 #include <thread>
 #include <tuple>
 #include <utility>
 #include <vector>
 
-#include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::runtime {
@@ -30,10 +27,10 @@ class ElasticPool final : public ThreadPool {
   ~ElasticPool() override { ElasticPool::stop(); }
 
   void post(Task task) override {
-    add([&] { short_tasks_.push_back(std::move(task)); });
+    add([&] { short_tasks_.emplace(at_once, std::move(task)); });
   }
   void post_blocking(Task task) override {
-    add([&] { blocking_tasks_.push_back(std::move(task)); });
+    add([&] { blocking_tasks_.emplace(at_once, std::move(task)); });
   }
   void post_after(std::chrono::nanoseconds delay, Task task) override {
     add([&] { timers_.emplace(Clock::now() + delay, std::move(task)); });
@@ -59,6 +56,10 @@ class ElasticPool final : public ThreadPool {
  private:
   using Clock = std::chrono::steady_clock;
   using Lock = std::unique_lock<std::mutex>;
+  /// In the order of their insertion if the times are equal. A timer joins the short tasks without an
+  /// allocation, which a worker could not report.
+  using Tasks = std::multimap<Clock::time_point, Task>;
+  static constexpr Clock::time_point at_once{};
 
   struct Worker {
     std::thread thread;
@@ -89,10 +90,10 @@ class ElasticPool final : public ThreadPool {
     if (!is_needed || searching_ != 0 || is_stopped_) return lock.unlock();
     ++searching_;
     if (!sleeping_.empty()) return wake_worker(lock);
-    const Error error = start_worker();
+    const bool warns = !start_worker() && !std::exchange(has_warned_, true);
     lock.unlock();
-    if (error.code != errc::ok && observer_ != nullptr)
-      observer_->log(LogLevel::warning, "the work of spread shards is delayed: " + error.detail);
+    if (warns && observer_ != nullptr)
+      observer_->log(LogLevel::warning, "the work of spread shards is delayed: cannot create more threads");
   }
 
   /// Unlocks first: on a busy machine the worker preempts this thread, and would block on the mutex.
@@ -104,17 +105,18 @@ class ElasticPool final : public ThreadPool {
     wake->notify_one();
   }
 
-  /// If no thread can be started, the work waits for a running one or for the next attempt. Only the first
-  /// such error is returned.
-  Error start_worker() {
-    const auto worker = workers_.emplace(workers_.end());
+  /// If no thread can be started, the work waits for a running one. Throws if there is none.
+  bool start_worker() {
     try {
-      worker->thread = os::start_thread("peerq-shard", [this, worker] { run(worker); });
-      return {};
-    } catch (const std::system_error& error) {
-      workers_.erase(worker);
+      sleeping_.reserve(workers_.size() + 1);
+      std::list<Worker> added(1);
+      added.front().thread = os::start_thread("peerq-shard", [this, worker = added.begin()] { run(worker); });
+      workers_.splice(workers_.end(), added);
+      return true;
+    } catch (...) {
       --searching_;
-      return std::exchange(has_warned_, true) ? Error() : os::shortage(error.code().value());
+      if (workers_.empty()) throw;
+      return false;
     }
   }
 
@@ -122,8 +124,11 @@ class ElasticPool final : public ThreadPool {
     Lock lock(mutex_);
     for (auto idle_until = Clock::now() + idle_time_; !is_stopped_;) {
       const auto now = Clock::now();
-      while (!timers_.empty() && timers_.begin()->first <= now)
-        short_tasks_.push_back(std::move(timers_.extract(timers_.begin()).mapped()));
+      while (!timers_.empty() && timers_.begin()->first <= now) {
+        auto timer = timers_.extract(timers_.begin());
+        timer.key() = at_once;
+        short_tasks_.insert(std::move(timer));
+      }
       if (can_run_short() || !blocking_tasks_.empty()) {
         run_task(lock);
         idle_until = Clock::now() + idle_time_;
@@ -145,8 +150,7 @@ class ElasticPool final : public ThreadPool {
   void run_task(Lock& lock) {
     const bool is_short = blocking_tasks_.empty();
     auto& tasks = is_short ? short_tasks_ : blocking_tasks_;
-    Task task = std::move(tasks.front());
-    tasks.pop_front();
+    Task task = std::move(tasks.extract(tasks.begin()).mapped());
     running_short_ += is_short ? 1 : 0;
     --searching_;
     delegate(lock);
@@ -179,10 +183,11 @@ class ElasticPool final : public ThreadPool {
   const std::chrono::nanoseconds idle_time_;
   const unsigned processors_ = std::max(std::thread::hardware_concurrency(), 1U);
   mutable std::mutex mutex_;
-  std::deque<Task> short_tasks_;
-  std::deque<Task> blocking_tasks_;
-  std::multimap<Clock::time_point, Task> timers_;
+  Tasks short_tasks_;
+  Tasks blocking_tasks_;
+  Tasks timers_;
   std::list<Worker> workers_;
+  /// It has the capacity for all workers.
   std::vector<Worker*> sleeping_;
   unsigned searching_ = 0;
   unsigned running_short_ = 0;

@@ -10,7 +10,8 @@
 namespace peerq::runtime {
 
 /// Starts threads as tasks need them, and ends each after it has been idle for `idle_time`. At most one short
-/// task per processor runs at once; blocking tasks are not limited.
+/// task per processor runs at once; blocking tasks are not limited. Posting throws if the pool has no thread
+/// and cannot start one.
 class ThreadPool : public HostExecutor {
  public:
   /// Waits for the running tasks and for all threads, and destroys the other tasks, including later ones.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/completion.hpp"
+#include "node/guard/exception_guard.hpp"
 #include "spread/node_queries.hpp"
 #include "spread/peer_words.hpp"
 
@@ -28,6 +29,12 @@ std::shared_ptr<ShardRouter> ShardRouter::make(const Dependencies& dependencies)
   router->core_->board()->observe([weak = router->weak_from_this()] {
     if (const auto self = weak.lock()) self->note_root_changed();
   });
+  if (const auto& guard = router->environment().guard) {
+    guard->on_discard(router, [](ShardRouter& failed) {
+      failed.timers_->stop();
+      (void)failed.routes_->stop();
+    });
+  }
   return router;
 }
 

@@ -58,14 +58,16 @@ Result<void> add_shard_metrics(const ShardProbe& probe, Metrics& out) {
 Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options) {
   if (state.forked()) return errc::forked;
   if (state.ended()) return errc::closed;
-  return state.monitor()->collect(options,
-                                  deadline_after(state.core().clock().steady(), state.call_timeout()));
+  auto metrics =
+      state.monitor()->collect(options, deadline_after(state.core().clock().steady(), state.call_timeout()));
+  return state.has_failed() ? state.failure() : std::move(metrics);
 }
 
 /// The reasons are shown without a login, so they name no paths or addresses.
 Readiness readiness_of_node(const NodeState& state) {
   using node::Health;
   if (state.forked()) return {.reason = "the node belongs to the parent of this process"};
+  if (state.has_failed() && !state.ended()) return {.reason = "the node has stopped after an exception"};
   const auto not_ready = [](const char* reason) { return Readiness{.alive = true, .reason = reason}; };
   const Health health = state.ended() ? Health::closed : state.monitor()->health();
   switch (health) {

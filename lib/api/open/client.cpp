@@ -2,6 +2,7 @@
 
 #include "peerq/client.hpp"
 
+#include <functional>
 #include <utility>
 
 #include "api/arguments.hpp"
@@ -11,6 +12,7 @@
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
+#include "node/guard/guarded_service.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"
@@ -31,7 +33,8 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
       .codec = wire::make_codec(),
       .digest = security::make_body_digest(),
       .calendar = calendar::make_calendar(),
-      .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>()};
+      .observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>(),
+      .guard = parts.guard};
   auto client = std::make_shared<remote::Client>(
       std::move(environment), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
                                                    .entropy = parts.entropy,
@@ -39,7 +42,8 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                    .transports = options.transports,
                                                    .addresses = addresses,
                                                    .allows_plain_secrets = options.credentials.insecure});
-  auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = client,
+  if (parts.guard != nullptr) parts.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
+  auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = node::make_guarded_service(client),
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = security::make_carried_receipts(),
                                                                  .entropy = parts.entropy,
@@ -48,7 +52,10 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                                  .identity = {},
                                                                  .call_timeout = options.call_timeout});
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
-  if (auto connected = client->connect(deadline); !connected) {
+  Result<void> connected;
+  if (!node::guarded(parts.guard.get(), [&] { connected = client->connect(deadline); }))
+    connected = state->failure();
+  if (!connected) {
     state->abandon();
     return std::move(connected).error();
   }
@@ -67,13 +74,15 @@ Result<Client> Client::connect_over(const std::vector<std::string>& addresses, c
     if (transport == nullptr) continue;  // reported by `connect`
     if (auto ready = transport->prepare_to_dial(); !ready) return std::move(ready).error();
   }
-  auto executor = detail::make_executor(options.executor, options.observer);
+  auto guard = std::make_shared<node::ExceptionGuard>("client", options.observer);
+  auto executor = detail::make_executor(options.executor, options.observer, guard);
   if (!executor) return std::move(executor).error();
   return detail::assemble_client({.clock = runtime::make_system_clock(),
                                   .executor = std::move(*executor),
                                   .entropy = security::make_system_entropy(),
                                   .identification = std::move(*identification),
-                                  .real_time = true},
+                                  .real_time = true,
+                                  .guard = std::move(guard)},
                                  standard, options);
 }
 

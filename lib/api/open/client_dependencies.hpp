@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "node/service.hpp"
 #include "peerq/client.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
@@ -20,6 +21,8 @@ struct ClientDependencies {
   std::shared_ptr<const remote::Identification> identification;
   /// See `NodeDependencies::real_time`.
   bool real_time = false;
+  /// Null in a simulation.
+  std::shared_ptr<node::ExceptionGuard> guard = nullptr;
 };
 
 /// Creates the client and makes its first connection. **Errors** as `Client::connect`.

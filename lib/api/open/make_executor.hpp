@@ -2,7 +2,9 @@
 // Chooses the executor that a node or a client runs on.
 
 #include <memory>
+#include <utility>
 
+#include "node/guard/guarded_executor.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/host_executor.hpp"
 #include "peerq/port/executor.hpp"
@@ -11,13 +13,27 @@
 
 namespace peerq::detail {
 
-/// Wraps the host's executor, or starts threads if `host` is null. **Errors** limit_exceeded.
-inline Result<std::shared_ptr<port::Executor>> make_executor(const std::shared_ptr<HostExecutor>& host,
-                                                             const std::shared_ptr<Observer>& observer) {
-  if (host != nullptr) return std::shared_ptr<port::Executor>(runtime::make_hosted_executor(*host));
-  auto threads = runtime::make_thread_executor(observer);
-  if (!threads) return std::move(threads).error();
-  return std::shared_ptr<port::Executor>(std::move(*threads));
+/// Lanes on the threads of `host`.
+inline std::shared_ptr<port::Executor> make_lanes_on(HostExecutor& host,
+                                                     const std::shared_ptr<node::ExceptionGuard>& guard) {
+  return node::make_guarded_executor(guard, runtime::make_hosted_executor(host, [guard] { guard->fail(); }));
+}
+
+/// The main executor of `guard`. Wraps the host's executor, or starts threads if `host` is null.
+/// **Errors** limit_exceeded.
+inline Result<std::shared_ptr<port::Executor>> make_executor(
+    const std::shared_ptr<HostExecutor>& host, const std::shared_ptr<Observer>& observer,
+    const std::shared_ptr<node::ExceptionGuard>& guard) {
+  std::shared_ptr<port::Executor> executor;
+  if (host != nullptr) {
+    executor = make_lanes_on(*host, guard);
+  } else {
+    auto threads = runtime::make_thread_executor(observer);
+    if (!threads) return std::move(threads).error();
+    executor = node::make_guarded_executor(guard, std::move(*threads));
+  }
+  guard->set_executor(executor);
+  return executor;
 }
 
 }  // namespace peerq::detail

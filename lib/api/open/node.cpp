@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <new>
 #include <string>
 #include <thread>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "api/open/peer.hpp"
 #include "api/open/shards.hpp"
 #include "calendar/system_calendar.hpp"
+#include "node/guard/guarded_service.hpp"
 #include "node/local_node.hpp"
 #include "node/monitoring/meters.hpp"
 #include "os/memory.hpp"
@@ -91,11 +93,11 @@ detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options
   };
   const std::shared_ptr<runtime::ThreadPool> pool =
       environment->host == nullptr ? runtime::make_thread_pool(parts.observer) : nullptr;
+  if (pool != nullptr) parts.guard->on_discard(pool, [](runtime::ThreadPool& threads) { threads.stop(); });
+  const std::shared_ptr<HostExecutor> host = pool != nullptr ? pool : environment->host;
   return {.stores = storage::make_replica_directories(options.directory, open),
           .store_options = options,
-          .make_executor = [host = pool != nullptr
-                                       ? pool
-                                       : environment->host] { return runtime::make_hosted_executor(*host); },
+          .make_executor = [host, guard = parts.guard] { return detail::make_lanes_on(*host, guard); },
           .stop_threads = pool != nullptr ? [pool] { pool->stop(); } : std::function<void()>()};
 }
 
@@ -157,7 +159,7 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
 }
 
 Result<void> start_threads(detail::NodeDependencies& parts, const HostEnvironment& environment) {
-  auto executor = detail::make_executor(environment.host, parts.observer);
+  auto executor = detail::make_executor(environment.host, parts.observer, parts.guard);
   if (!executor) return std::move(executor).error();
   parts.executor = std::move(*executor);
   return {};
@@ -206,6 +208,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.clock = std::move(parts.clock);
   resources.meters = std::make_shared<node::Meters>(resources.clock);
   resources.executor = parts.executor;
+  resources.guard = parts.guard;
   resources.codec = wire::make_codec();
   resources.digest = security::make_body_digest();
   resources.calendar = parts.calendar ? parts.calendar : calendar::make_calendar();
@@ -232,7 +235,7 @@ Result<Node> assemble(NodeDependencies parts) {
     service = router;
   }
   auto monitor = std::make_shared<NodeMonitor>(std::move(monitored));
-  auto recovered = core->recover();
+  service = node::make_guarded_service(std::move(service));
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = std::move(sealer),
@@ -242,6 +245,10 @@ Result<Node> assemble(NodeDependencies parts) {
                                                                  .identity = identity,
                                                                  .call_timeout = parts.call_timeout,
                                                                  .monitor = std::move(monitor)});
+  // From here on, tasks may be running, and only `state` can stop them.
+  Result<void> recovered;
+  node::guarded(parts.guard.get(), [&] { recovered = core->recover(); });
+  if (state->has_failed()) recovered = state->failure();
   if (!recovered) {
     state->discard();
     return std::move(recovered).error();
@@ -256,6 +263,7 @@ namespace {
 Result<Node> open_once(const NodeOptions& options) {
   detail::NodeDependencies parts;
   parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
+  parts.guard = std::make_shared<node::ExceptionGuard>("node", parts.observer);
   parts.clock = runtime::make_system_clock();
   parts.entropy = security::make_system_entropy();
   auto environment = std::make_shared<HostEnvironment>();
@@ -271,10 +279,13 @@ Result<Node> open_once(const NodeOptions& options) {
   if (!options.cluster) return open_standalone(store_options, std::move(parts), environment);
   if (auto started = start_threads(parts, *environment); !started) return started.error();
   const ClusterOptions cluster = with_standard_addresses(*options.cluster);
+  // Unless a node takes the executor, one of its tasks may hold the last other reference, and a thread cannot
+  // join itself.
+  const auto stop_executor = [](detail::NodeDependencies* left) {
+    if (left->executor != nullptr) left->executor->stop();
+  };
+  const std::unique_ptr<detail::NodeDependencies, decltype(stop_executor)> stopper(&parts, stop_executor);
   auto peer = open_peer(cluster, std::move(store_options), parts, environment);
-  // No node took ownership of the executor. One of its tasks may hold the last other reference, and a thread
-  // cannot join itself.
-  if (!peer && parts.executor != nullptr) parts.executor->stop();
   if (!peer) return with_recovery_advice(std::move(peer).error(), cluster.address);
   return peer;
 }
@@ -282,7 +293,7 @@ Result<Node> open_once(const NodeOptions& options) {
 }  // namespace
 
 /// The directory may be locked by a node that was just destroyed, which is worth waiting for.
-Result<Node> Node::open(const NodeOptions& options) {
+Result<Node> Node::open(const NodeOptions& options) try {
   constexpr auto ending_node_wait = std::chrono::seconds(5);
   constexpr auto ending_node_poll = std::chrono::milliseconds(10);
   if (Error error = check(options); error.code != errc::ok) return error;
@@ -293,6 +304,8 @@ Result<Node> Node::open(const NodeOptions& options) {
     if (node || node.error() != errc::data_dir_locked || !may_wait) return node;
     std::this_thread::sleep_for(ending_node_poll);
   }
+} catch (const std::bad_alloc&) {
+  return Error(errc::limit_exceeded, "out of memory");  // short enough to need no allocation
 }
 
 }  // namespace peerq

@@ -20,6 +20,7 @@
 #include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {
+class ExceptionGuard;
 class LocalNode;
 class Service;
 }  // namespace peerq::node
@@ -45,6 +46,8 @@ struct NodeDependencies {
   std::shared_ptr<port::Executor> executor;
   std::shared_ptr<Observer> observer;
   std::shared_ptr<port::Entropy> entropy;
+  /// The guard of `executor`; null in a simulation.
+  std::shared_ptr<node::ExceptionGuard> guard;
   std::unique_ptr<port::Store> store;
   /// Objects that must live as long as the node, such as the host's executor and the file system.
   std::shared_ptr<void> keep_alive;

@@ -169,7 +169,7 @@ Result<QueueStatistics> Queue::statistics() const {
 void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
   auto request = detail::make_query(*handle_, {.question = Question::facts});
   request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& finished) mutable {
-    answer(statistics_of(*queue, detail::take_answer(finished)));
+    detail::answer_with(answer, [&] { return statistics_of(*queue, detail::take_answer(finished)); });
   };
   handle_->node->submit(std::move(request), handle_->timeout, where);
 }

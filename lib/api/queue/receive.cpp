@@ -107,7 +107,7 @@ void receive_later(const HandlePointer& queue, const ReceiveOptions& options,
   auto request = make_request(*queue, options, erase);
   if (!request) return queue->node->respond(std::move(answer), std::move(request).error(), where);
   auto ended = [queue, answer = std::move(answer)](ReceiveRequest& finished) mutable {
-    answer(deliveries_of(finished, std::span(&queue, 1)));
+    answer_with(answer, [&] { return deliveries_of(finished, std::span(&queue, 1)); });
   };
   submit(queue->node, *request, whole_timeout(options, queue->timeout), options.stop, where,
          std::move(ended));

@@ -9,7 +9,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <atomic>
 #include <mutex>
+#include <new>
 
 #include "api/arguments.hpp"
 #include "api/queue/receive.hpp"
@@ -185,6 +187,18 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
     }
   };
 
+  /// If memory is short, the caller is answered at once, and the leases of what was received expire.
+  template <class Step>
+  void step(Step work) {
+    try {
+      work();
+    } catch (const std::bad_alloc&) {
+      if (has_answered_.exchange(true)) throw;
+      answer_(detail::out_of_memory());
+      cancel_running();
+    }
+  }
+
   /// Receives from shard `index` without waiting.
   void poll(std::size_t index) {
     auto options = options_;
@@ -197,7 +211,9 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
       running_.assign(1, request);
     }
     if (error_.code != errc::ok) return end();
-    request->on_done = [self = shared_from_this(), index](node::Request& done) { self->polled(index, done); };
+    request->on_done = [self = shared_from_this(), index](node::Request& done) {
+      self->step([&] { self->polled(index, done); });
+    };
     node_->submit(std::move(request), detail::whole_timeout(options_, node_->call_timeout()),
                   RunOn::any_thread);
   }
@@ -224,7 +240,9 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
     for (std::size_t i = 0; i < parts_.size(); ++i) {
       auto request = make_request(parts_[i], options_);
       request->wait_until = wait_until_;
-      request->on_done = [self = shared_from_this(), i](node::Request& done) { self->waited(i, done); };
+      request->on_done = [self = shared_from_this(), i](node::Request& done) {
+        self->step([&] { self->waited(i, done); });
+      };
       requests.push_back(std::move(request));
     }
     bool stopped = false;
@@ -294,7 +312,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
                                     ? Result<Deliveries>(std::move(error_))
                                     : Result<Deliveries>(std::move(got_));
     for (const Part& part : parts_) end_plan(*node_, part, result);
-    answer_(std::move(result));
+    if (!has_answered_.exchange(true)) answer_(std::move(result));
   }
 
   const std::shared_ptr<NodeState> node_;
@@ -302,6 +320,7 @@ class MultiShardReceive : public std::enable_shared_from_this<MultiShardReceive>
   const ReceiveOptions options_;
   const SteadyTime wait_until_;
   Answer answer_;
+  std::atomic<bool> has_answered_{false};
   std::optional<std::stop_callback<OnStop>> on_stop_;
   /// Guards the fields below while several requests are in flight. Never held during a call that may complete
   /// one.
@@ -361,15 +380,25 @@ void QueueService::receive_from_async(std::span<const WeightedQueue> queues, con
     Part& part = parts->front();
     const auto request = make_request(part, options);
     request->wait_until = detail::wait_until(*state_, options);
-    auto ended = [state = state_, part = std::move(part), answer = std::move(answer)](
-                     ReceiveRequest& finished) mutable { answer(part_result(*state, part, finished)); };
+    auto ended = [state = state_, part = std::move(part),
+                  answer = std::move(answer)](ReceiveRequest& finished) mutable {
+      detail::answer_with(answer, [&] { return part_result(*state, part, finished); });
+    };
     const Milliseconds whole = detail::whole_timeout(options, state_->call_timeout());
     return detail::submit(state_, request, whole, options.stop, where, std::move(ended));
   }
   rotate_by_weight(*state_, *parts);
-  auto deliver = [state = state_, answer = std::move(answer), where](Result<Deliveries> result) mutable {
-    if (where == RunOn::any_thread) return answer(std::move(result));
-    state->respond(std::move(answer), std::move(result), where);
+  // The request that carries the result to the callback lane is made now, when a failure can still be thrown.
+  const auto result = std::make_shared<Result<Deliveries>>(Deliveries());
+  auto carrier = std::make_shared<node::TimerRequest>();
+  carrier->on_done = [result, answer = std::move(answer)](node::Request&) mutable {
+    answer(std::move(*result));
+  };
+  auto deliver = [state = state_, result, carrier = std::move(carrier),
+                  where](Result<Deliveries> got) mutable {
+    *result = std::move(got);
+    if (where == RunOn::any_thread) return std::exchange(carrier->on_done, {})(*carrier);
+    state->submit(std::move(carrier), Milliseconds::max(), where);
   };
   std::make_shared<MultiShardReceive>(state_, std::move(*parts), options, std::move(deliver))->start();
 }

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
+#include <new>
 
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
@@ -139,14 +141,20 @@ Result<RequestOutcome> Queue::outcome(const MessageId& id, const OutcomeOptions&
 
 void Queue::request_async(std::string_view body, const RequestOptions& options,
                           UniqueFunction<void(Result<RequestOutcome>)> answer, RunOn where) const {
-  auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer), where,
-               until = deadline_of(*handle_, options)](Result<Sent> id) mutable {
-    if (!id) return answer(std::move(id).error());
-    auto ended = [queue, answer = std::move(answer)](QueryRequest& wait) mutable {
-      answer(requested(*queue, wait));
+  // Shared, so that it is not lost if the second request cannot be made.
+  auto owed = std::make_shared<UniqueFunction<void(Result<RequestOutcome>)>>(std::move(answer));
+  auto sent = [queue = handle_, stop = options.stop, owed = std::move(owed), where,
+               until = deadline_of(*handle_, options)](Result<Sent> id) {
+    if (!id) return (*owed)(std::move(id).error());
+    auto ended = [queue, owed](QueryRequest& wait) {
+      detail::answer_with(*owed, [&] { return requested(*queue, wait); });
     };
-    detail::submit(queue->node, make_wait(*queue, id->id), time_left(*queue, until), stop, where,
-                   std::move(ended));
+    try {
+      detail::submit(queue->node, make_wait(*queue, id->id), time_left(*queue, until), stop, where,
+                     std::move(ended));
+    } catch (const std::bad_alloc&) {
+      (*owed)(detail::out_of_memory());
+    }
   };
   send_request_async(body, options, std::move(sent), where);
 }
@@ -157,7 +165,7 @@ void Queue::send_request_async(std::string_view body, const RequestOptions& opti
     return handle_->node->respond(std::move(answer), std::move(error), where);
   }
   auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer)](SendRequest& send) mutable {
-    answer(sent_by(*queue, send, stop));
+    detail::answer_with(answer, [&] { return sent_by(*queue, send, stop); });
   };
   detail::submit(handle_->node, make_send(*handle_, body, options),
                  options.timeout.value_or(handle_->timeout), options.stop, where, std::move(sent));
@@ -169,7 +177,7 @@ void Queue::outcome_async(const MessageId& id, const OutcomeOptions& options,
     return handle_->node->respond(std::move(answer), std::move(error), where);
   }
   auto ended = [queue = handle_, answer = std::move(answer)](QueryRequest& wait) mutable {
-    answer(outcome_of(*queue, wait));
+    detail::answer_with(answer, [&] { return outcome_of(*queue, wait); });
   };
   detail::submit(handle_->node, make_wait(*handle_, id), options.timeout.value_or(handle_->timeout),
                  options.stop, where, std::move(ended));

@@ -212,7 +212,7 @@ void submit_settle(const QueueHandle& queue, MadeSettle request, Result<T> (*res
   (*request)->on_done = [answer = std::move(answer), extended = std::move(extended),
                          result](node::Request& ended) mutable {
     note_extended(extended, ended);
-    answer(result(ended));
+    detail::answer_with(answer, [&] { return result(ended); });
   };
   queue.node->submit(std::move(*request), queue.timeout, where);
 }
@@ -246,7 +246,7 @@ void settle_async(const QueueHandle& queue, const Delivery& delivery, const Sett
   auto request = lease_request(*state->queue, *state, action);
   request->on_done = [answer = std::move(answer), delivery](node::Request& ended) mutable {
     note_extended({&delivery, 1}, ended);
-    answer(lease_result<T>(ended));
+    detail::answer_with(answer, [&] { return lease_result<T>(ended); });
   };
   state->queue->node->submit(std::move(request), state->queue->timeout, where);
 }
@@ -278,13 +278,15 @@ class ReceiptBatch {
     if (request_->items.empty()) return state.respond(std::move(answer), std::move(results_), where);
     request_->on_done = [answer = std::move(answer),
                          results = std::move(results_)](node::Request& ended) mutable {
-      if (ended.error.code != errc::ok) return answer(ended.error);
-      auto item = ended.reply.items.begin();
-      std::string_view details = ended.error.detail;
-      for (Result<T>& result : results) {
-        if (result) result = item_result<T>(*item++, node::take_item_detail(details));
-      }
-      answer(std::move(results));
+      detail::answer_with(answer, [&]() -> Result<Results<T>> {
+        if (ended.error.code != errc::ok) return ended.error;
+        auto item = ended.reply.items.begin();
+        std::string_view details = ended.error.detail;
+        for (Result<T>& result : results) {
+          if (result) result = item_result<T>(*item++, node::take_item_detail(details));
+        }
+        return std::move(results);
+      });
     };
     state.submit(std::move(request_), queue_->timeout, where);
   }

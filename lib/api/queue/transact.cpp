@@ -181,7 +181,7 @@ void QueueService::transact_async(const Transaction& transaction, const Transact
   if (!made) return state_->respond(std::move(answer), std::move(made).error(), where);
   made->request->on_done = [queues = std::move(made->queues),
                             answer = std::move(answer)](node::Request& r) mutable {
-    answer(result_of(r.get<TransactRequest>(), queues));
+    detail::answer_with(answer, [&] { return result_of(r.get<TransactRequest>(), queues); });
   };
   state_->submit(std::move(made->request), options.timeout.value_or(state_->call_timeout()), where);
 }

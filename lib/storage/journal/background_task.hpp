@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <exception>
 #include <functional>
 #include <memory>
-#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -23,6 +23,9 @@ class BackgroundTask {
   BackgroundTask& operator=(const BackgroundTask&) = delete;
   ~BackgroundTask() { stop(); }
 
+  /// An exception ends the thread, which calls `report` from its catch block. Call it before `start`.
+  void report_exceptions_to(std::function<void()> report) noexcept { on_exception_ = std::move(report); }
+
   /// Does nothing if the thread is still running or cannot be created, so call it again while work remains.
   void start() {
     if (is_running_.load()) return;
@@ -31,11 +34,15 @@ class BackgroundTask {
     try {
       const port::SignalsBlocked blocked;
       thread_ = std::make_unique<std::thread>([this] {
-        while (!is_stopped_.load() && step_()) {
+        try {
+          while (!is_stopped_.load() && step_()) {
+          }
+        } catch (...) {
+          if (on_exception_) on_exception_();
         }
         is_running_ = false;
       });
-    } catch (const std::system_error&) {
+    } catch (const std::exception&) {
       is_running_ = false;
     }
   }
@@ -62,6 +69,7 @@ class BackgroundTask {
 
  private:
   std::function<bool()> step_;
+  std::function<void()> on_exception_;
   std::unique_ptr<std::thread> thread_;
   std::atomic<bool> is_running_{false};
   std::atomic<bool> is_stopped_{false};

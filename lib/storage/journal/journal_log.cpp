@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <exception>
 #include <utility>
 
 #include "peerq/base/assert.hpp"
@@ -63,6 +64,21 @@ Result<port::LogWrite> load_records(const JournalFile& file, ShardId shard,
 }
 
 }  // namespace
+
+/// Fails the log if an exception leaves its scope, because `journal_` may no longer describe the files.
+class JournalLog::ExceptionFence {
+ public:
+  explicit ExceptionFence(JournalLog& log) noexcept : log_(log) {}
+  ~ExceptionFence() {
+    if (std::uncaught_exceptions() > exceptions_) log_.fail(errc::node_failed);
+  }
+  ExceptionFence(const ExceptionFence&) = delete;
+  ExceptionFence& operator=(const ExceptionFence&) = delete;
+
+ private:
+  JournalLog& log_;
+  const int exceptions_ = std::uncaught_exceptions();
+};
 
 Result<void> JournalLog::create(LmdbLog& lmdb, std::uint64_t journal_id, DirectoryIdentity identity,
                                 const std::vector<port::LogWrite>& writes) {
@@ -217,6 +233,7 @@ Result<void> JournalLog::commit_exclusively(const std::vector<port::LogWrite>& w
 }
 
 Result<JournalLog::Appended> JournalLog::append(const std::vector<port::LogWrite>& writes) {
+  const ExceptionFence fence(*this);
   const std::uint64_t size = frame_size(writes);
   std::unique_lock lock(mutex_);
   if (failure_.code != errc::ok) return failure_;
@@ -357,6 +374,7 @@ Result<void> JournalLog::move_oldest(std::uint64_t bytes) {
 /// Moves the records of the frames before `sequence` to the LMDB log, with the newest hard states and
 /// snapshots, and frees these frames.
 Result<void> JournalLog::move_before(std::uint64_t sequence) {
+  const ExceptionFence fence(*this);
   std::vector<port::LogWrite> writes;
   std::array<std::vector<RecordPlace>, durable_shards> places;
   std::unique_lock lock(mutex_);
@@ -394,6 +412,7 @@ Result<void> JournalLog::move_before(std::uint64_t sequence) {
 /// Empties the journal and commits `writes` to the LMDB log. The journal then starts again at the beginning
 /// of its file, of which it relies on `kept_size` bytes. Only the committing thread may call this.
 Result<void> JournalLog::bypass(const std::vector<port::LogWrite>& writes, std::uint64_t kept_size) {
+  const ExceptionFence fence(*this);
   while (!journal_.ring.empty()) {
     if (auto moved = move_oldest(move_bytes_max); !moved) return moved;
   }

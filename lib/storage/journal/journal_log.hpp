@@ -76,6 +76,11 @@ class JournalLog final : public port::Log {
   /// to the LMDB log. **Thread** any.
   Result<port::ShrinkProgress> shrink_lmdb(const std::function<Result<port::ShrinkProgress>()>& step);
 
+  /// Sets what the background thread calls from its catch block after an exception. Call it before `start`.
+  void report_exceptions_to(std::function<void()> report) noexcept {
+    mover_.report_exceptions_to(std::move(report));
+  }
+
   /// Whether the journal ends with an incomplete frame, which is not part of the log.
   bool is_torn() const noexcept { return is_torn_; }
   /// Blocks until the background thread has ended.
@@ -83,6 +88,7 @@ class JournalLog final : public port::Log {
 
  private:
   enum class Appended : std::uint8_t { durable, needs_room, needs_bypass };
+  class ExceptionFence;
 
   JournalLog(LmdbLog& lmdb, DiskSpace& space, std::unique_ptr<JournalFile> file, DirectoryIdentity identity,
              JournalScan scan, std::uint64_t size_limit);
