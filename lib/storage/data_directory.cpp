@@ -148,6 +148,8 @@ Result<void> DataDirectory::allocate_lock_files() const {
     if (file.number() < 0) return file_error(errno, path, "cannot be opened");
     overwrite_lock_file_in_place(file.number());
     const std::uint64_t size = std::max(file_size(file.number()), lmdb_lock_file_size);
+    // On a full disk XFS refuses even a range that has all its blocks.
+    if (file_size(file.number()) == size && is_allocated(file.number(), size)) continue;
     const int code = posix_fallocate(file.number(), 0, static_cast<off_t>(size));
     if (code == ENOSPC || code == EDQUOT) return file_error(code, path, "cannot be allocated");
   }

@@ -10,6 +10,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <span>
@@ -32,21 +33,47 @@ bool is_copy_on_write_type(std::uint32_t type) noexcept {
   return type == btrfs_type || type == zfs || type == bcachefs || type == nilfs;
 }
 
-/// True after `cp --reflink`, which is what `cp` does by default on XFS.
-bool has_shared_extents(int descriptor) {
+/// The extents of a file that begin below `end`, in order. Empty if the file system does not list them.
+std::vector<fiemap_extent> extents_of(int descriptor, std::uint64_t end) {
   constexpr std::uint32_t batch = 256;
   std::vector<std::uint64_t> buffer((sizeof(fiemap) + batch * sizeof(fiemap_extent)) / sizeof(std::uint64_t));
   auto* map = reinterpret_cast<fiemap*>(buffer.data());
   map->fm_extent_count = batch;
-  for (;;) {
-    map->fm_length = FIEMAP_MAX_OFFSET - map->fm_start;
-    if (ioctl(descriptor, FS_IOC_FIEMAP, map) != 0 || map->fm_mapped_extents == 0) return false;
-    for (const fiemap_extent& extent : std::span(&map->fm_extents[0], map->fm_mapped_extents)) {
-      if ((extent.fe_flags & FIEMAP_EXTENT_SHARED) != 0) return true;
-      if ((extent.fe_flags & FIEMAP_EXTENT_LAST) != 0) return false;
-      map->fm_start = extent.fe_logical + extent.fe_length;
-    }
+  std::vector<fiemap_extent> extents;
+  while (map->fm_start < end) {
+    map->fm_length = end - map->fm_start;
+    if (ioctl(descriptor, FS_IOC_FIEMAP, map) != 0 || map->fm_mapped_extents == 0) break;
+    const std::span found(&map->fm_extents[0], map->fm_mapped_extents);
+    extents.insert(extents.end(), found.begin(), found.end());
+    if ((found.back().fe_flags & FIEMAP_EXTENT_LAST) != 0) break;
+    map->fm_start = found.back().fe_logical + found.back().fe_length;
   }
+  return extents;
+}
+
+/// True after `cp --reflink`, which is what `cp` does by default on XFS.
+bool has_shared_extents(int descriptor) {
+  return std::ranges::any_of(extents_of(descriptor, FIEMAP_MAX_OFFSET), [](const fiemap_extent& extent) {
+    return (extent.fe_flags & FIEMAP_EXTENT_SHARED) != 0;
+  });
+}
+
+struct FileGap {
+  std::uint64_t offset = 0;
+  std::uint64_t size = 0;
+};
+
+/// The parts of [0, size) that may have no blocks. XFS takes back a delayed allocation when it runs low.
+std::vector<FileGap> gaps_of(int descriptor, std::uint64_t size) {
+  std::vector<FileGap> gaps;
+  std::uint64_t covered = 0;
+  for (const fiemap_extent& extent : extents_of(descriptor, size)) {
+    if ((extent.fe_flags & FIEMAP_EXTENT_DELALLOC) != 0) continue;
+    if (extent.fe_logical > covered) gaps.push_back({covered, extent.fe_logical - covered});
+    covered = extent.fe_logical + extent.fe_length;
+  }
+  if (covered < size) gaps.push_back({covered, size - covered});
+  return gaps;
 }
 
 }  // namespace
@@ -131,11 +158,17 @@ void overwrite_lock_file_in_place(int descriptor) {
   ioctl(descriptor, FS_IOC_SETFLAGS, &flags);
 }
 
+bool is_allocated(int descriptor, std::uint64_t size) { return gaps_of(descriptor, size).empty(); }
+
+/// Asks only for the gaps, because XFS wants free space for the whole range, even where it has blocks.
 Result<void> SystemFileSystem::preallocate(int descriptor, std::uint64_t size) {
-  while (fallocate(descriptor, FALLOC_FL_KEEP_SIZE, 0, static_cast<off_t>(size)) != 0) {
-    if (errno == EINTR) continue;
-    if (errno == ENOSPC || errno == EDQUOT || errno == EFBIG) return errc::storage_full;
-    return errc::not_supported;
+  for (const FileGap& gap : gaps_of(descriptor, size)) {
+    while (fallocate(descriptor, FALLOC_FL_KEEP_SIZE, static_cast<off_t>(gap.offset),
+                     static_cast<off_t>(gap.size)) != 0) {
+      if (errno == EINTR) continue;
+      if (errno == ENOSPC || errno == EDQUOT || errno == EFBIG) return errc::storage_full;
+      return errc::not_supported;
+    }
   }
   return {};
 }

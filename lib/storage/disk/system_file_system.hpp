@@ -18,6 +18,9 @@ class SystemFileSystem final : public port::FileSystem {
 /// the file shares blocks with a copy of it.
 bool copies_on_write(int descriptor);
 
+/// Whether the file system confirms that all of [0, size) of an open file has blocks.
+bool is_allocated(int descriptor, std::uint64_t size);
+
 /// Makes btrfs overwrite LMDB's lock file in place. LMDB writes to it through a map, and a write that finds
 /// no free block kills the process with SIGBUS. Truncates the file if that is necessary and no process uses
 /// it.
