@@ -1,11 +1,17 @@
 #pragma once
 // What the listeners of all transports have in common.
 
+#include <unistd.h>
+
+#include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "os/descriptors.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::os {
@@ -23,6 +29,18 @@ inline std::unique_ptr<port::Listener> make_listener(std::string address, Task s
     Task stop_;
   };
   return std::make_unique<Handle>(std::move(address), std::move(stop));
+}
+
+/// Whether a listener may take another descriptor. The last eighth of `ulimit -n`, at most 128, is left to
+/// the application and the node's files. The system hands out the lowest free number, so all below it are in
+/// use.
+inline bool has_descriptor_for_client() noexcept {
+  const auto limit = resource_limit(RLIMIT_NOFILE);
+  if (!limit) return true;
+  const int lowest_free = open_placeholder();
+  if (lowest_free < 0) return true;  // `accept` reports the cause
+  ::close(lowest_free);
+  return static_cast<std::uint64_t>(lowest_free) < *limit - std::min<std::uint64_t>(*limit / 8, 128);
 }
 
 /// How long a listener pauses for lack of descriptors or memory. The system does not signal the end of that.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "os/descriptors.hpp"
+#include "os/listeners.hpp"
 #include "os/resource_limits.hpp"
 
 namespace peerq::shm {
@@ -102,6 +103,7 @@ void Listening::resume() {
 void Listening::accept_one() {
   if (is_ended_ || is_backing_off_ || is_full()) return;
   os::reserve_standard_descriptors();
+  if (!os::has_descriptor_for_client()) return back_off(os::error_text(EMFILE));
   Descriptor socket = Descriptor::closed_on_fork(
       ::accept4(file_.socket().get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
   if (!socket) {

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include "os/descriptors.hpp"
+#include "os/listeners.hpp"
 
 namespace peerq::tcp {
 
@@ -60,6 +61,7 @@ boost::system::error_code accept_socket(boost::asio::ip::tcp::acceptor& listener
                                         boost::asio::ip::tcp::socket& socket,
                                         boost::asio::ip::tcp::endpoint& from) {
   os::reserve_standard_descriptors();
+  if (!os::has_descriptor_for_client()) return {EMFILE, boost::system::system_category()};
   for (;;) {
     auto size = static_cast<socklen_t>(from.capacity());
     const int descriptor = ::accept4(listener.native_handle(), from.data(), &size, socket_flags);

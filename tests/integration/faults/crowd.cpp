@@ -25,7 +25,7 @@ constexpr std::size_t crowd_size = 10'000;
 /// Besides those: so many drip a login, and so many say nothing.
 constexpr std::size_t strangers_count = 500;
 /// For everything else that a process has open.
-constexpr std::size_t spare_descriptors = 100;
+constexpr std::size_t spare_descriptors = 256;
 
 /// The process that all of them come from. It says how many have logged in; and how many of these are left
 /// when the server has ended all others.

@@ -11,8 +11,10 @@
 #include <chrono>
 #include <cstdlib>
 #include <ctime>
+#include <list>
 #include <optional>
 #include <thread>
+#include <vector>
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
@@ -47,12 +49,12 @@ TEST_CASE("descriptors: a listener logs that it has reached its limit of connect
 
 using Catch::Matchers::ContainsSubstring;
 
-/// While it lives, the process cannot open a descriptor, however many it closes.
+/// While it lives, the process cannot open a descriptor with the number `limit` or above.
 class NoDescriptors {
  public:
-  NoDescriptors() {
+  explicit NoDescriptors(rlim_t limit = 0) {
     REQUIRE(::getrlimit(RLIMIT_NOFILE, &before_) == 0);
-    const rlimit none{0, before_.rlim_max};
+    const rlimit none{limit, before_.rlim_max};
     REQUIRE(::setrlimit(RLIMIT_NOFILE, &none) == 0);
   }
   NoDescriptors(const NoDescriptors&) = delete;
@@ -110,6 +112,23 @@ TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients,
   auto late = Client::connect({address}).value();
   CHECK(late.open_queue("orders").value().receive().value().at(0).body() == "during the shortage");
   CHECK(log->count(LogLevel::info, address + ": accepting connections again") == 1);
+}
+
+TEST_CASE("descriptors: clients leave the last descriptors to the application", "[no_descriptors]") {
+  const std::string scheme = GENERATE("tcp", "shm");
+  CAPTURE(scheme);
+  const TemporaryDirectory directory;
+  const auto log = std::make_shared<RecordedLog>();
+  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  auto server = Server::start(node, {address_to_listen_at(scheme, directory)}, {.insecure = true}).value();
+  std::list<LateCaller> callers;
+  for (int i = 0; i < 100; ++i) callers.emplace_back(server.addresses().front());
+  const rlim_t lowest_free = static_cast<rlim_t>(shm::Descriptor(::dup(0)).get());
+  const NoDescriptors shortage(lowest_free + 50);
+  for (const LateCaller& caller : callers) REQUIRE(caller.connect());
+  CHECK(eventually([&] { return log->count(LogLevel::warning, "Too many open files") > 0; }));
+  std::vector<shm::Descriptor> own;
+  for (int i = 0; i < 10; ++i) CHECK(own.emplace_back(::dup(0)).get() >= 0);
 }
 
 TEST_CASE("descriptors: a paused listener stays idle when one of its connections ends", "[no_descriptors]") {
