@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <locale>
 #include <sstream>
 
 #include "checksum/checksum.hpp"
@@ -74,6 +75,7 @@ Result<BackupManifest> BackupManifest::read(const std::string& directory) {
     return wrong_directory_error(directory, "not a backup: it has no BACKUP file");
   }
   std::istringstream in(text.substr(backup_heading.size()));
+  in.imbue(std::locale::classic());  // the application's locale may take a space for a thousands separator
   std::uint32_t version = 0;
   in >> version;
   if (version > backup_version) {
