@@ -10,11 +10,12 @@ if(LMDB_INCLUDE_DIR)
   endforeach()
   list(JOIN LMDB_VERSION "." LMDB_VERSION)
 endif()
-# peerq reads LMDB's pages itself. Version 1.0 has another page format, and so has its development branch,
-# which calls itself 0.9.90. The same check at run time: lib/storage/lmdb/lmdb_version.cpp.
+# peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
+# page format. The same check at run time: lib/storage/lmdb/lmdb_version.cpp.
 set(LMDB_SUPPORTED TRUE)
-set(_lmdb_reason "peerq needs LMDB 0.9.24 or a later 0.9 release.")
-if(LMDB_INCLUDE_DIR AND (LMDB_VERSION VERSION_LESS 0.9.24 OR LMDB_VERSION VERSION_GREATER_EQUAL 0.9.90))
+set(_lmdb_reason
+  "peerq needs LMDB 0.9.24 or a later 0.9 release. 0.9.70 and 0.9.90 are development branches.")
+if(LMDB_INCLUDE_DIR AND (LMDB_VERSION VERSION_LESS 0.9.24 OR LMDB_VERSION VERSION_GREATER_EQUAL 0.9.70))
   set(LMDB_SUPPORTED FALSE)
   string(PREPEND _lmdb_reason "LMDB ${LMDB_VERSION} in ${LMDB_INCLUDE_DIR} is not supported: ")
 endif()

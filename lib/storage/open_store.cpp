@@ -52,9 +52,12 @@ Result<void> reserve_upgrade_space(const DataDirectory& directory) {
 class DirectoryStore final : public port::Store {
  public:
   DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps,
-                 std::unique_ptr<DiskShare::Member> share, std::shared_ptr<DeltaShare> memory)
+                 OpenNodeCount count, std::unique_ptr<DiskShare::Member> share,
+                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink)
       : directory_(options.directory),
         maps_(std::move(maps)),
+        count_(std::move(count)),
+        shrink_(shrink),
         memory_(std::move(memory)),
         space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {
     space_->set_share(std::move(share));
@@ -115,6 +118,8 @@ class DirectoryStore final : public port::Store {
 
   DataDirectory directory_;
   MapPlan maps_;
+  OpenNodeCount count_;
+  const ShrinkOptions shrink_;
   const std::shared_ptr<DeltaShare> memory_;
   /// Shared with copiers, which may outlive the store.
   std::shared_ptr<DiskSpace> space_;
@@ -132,10 +137,12 @@ class DirectoryStore final : public port::Store {
 };
 
 std::string DirectoryStore::capacity_limit() {
-  if (!maps_.is_limited() || !space_->is_bound_by_file_limit()) return {};
-  return fmt::format("{}; the state can grow to {} MiB and the log to {} MiB", maps_.limit,
-                     (maps_.state.max_bytes != 0 ? maps_.state.max_bytes : maps_.state.map_size) >> 20,
-                     (maps_.log.max_bytes != 0 ? maps_.log.max_bytes : maps_.log.map_size) >> 20);
+  if (!space_->is_bound_by_file_limit()) return {};
+  return fmt::format(
+      "{}; the state can grow to {} MiB and the log to {} MiB",
+      maps_.is_limited() ? maps_.limit : "the memory maps were sized for the disk at the last open",
+      (maps_.state.max_bytes != 0 ? maps_.state.max_bytes : maps_.state.map_size) >> 20,
+      (maps_.log.max_bytes != 0 ? maps_.log.max_bytes : maps_.log.map_size) >> 20);
 }
 
 Result<void> DirectoryStore::open_environments(std::uint32_t format, std::shared_ptr<void> lock) {
@@ -250,7 +257,8 @@ Result<void> DirectoryStore::open(const port::StoreOptions& options, const Direc
                                                                   .journal = journal_.get(),
                                                                   .space = space_.get(),
                                                                   .budget = budget_.get(),
-                                                                  .surplus_min = plan.surplus_min});
+                                                                  .surplus_min = plan.surplus_min,
+                                                                  .options = shrink_});
   return {};
 }
 
@@ -339,12 +347,22 @@ Result<std::unique_ptr<DiskShare::Member>> join_share(std::shared_ptr<DiskShare>
                            options.directory, reserves / 1024));
 }
 
+/// Only a node's own store warns of an untested LMDB, and not each of its replicas.
+ShrinkOptions supported_shrink(ShrinkOptions shrink, const port::StoreOptions& options, Observer& observer) {
+  const auto tested = check_lmdb_compaction();
+  if (tested || !shrink.compact_files) return shrink;
+  if (!options.has_only_data)
+    observer.log(LogLevel::warning, options.directory + ": " + tested.error().detail);
+  shrink.compact_files = false;
+  return shrink;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer, std::shared_ptr<DiskShare> share,
-                                                std::shared_ptr<DeltaShare> memory) {
+                                                std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
@@ -353,9 +371,11 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   const DataFileSizes sizes{
       file_size(directory.log_folder() + "/data.mdb") + 2 * file_size(journal_path(directory.log_folder())),
       file_size(directory.state_folder() + "/data.mdb")};
+  OpenNodeCount count(options.has_only_data);
   const MapBounds bounds{.max_disk_bytes = options.max_disk_bytes,
                          .disk_size = facts->disk_size,
-                         .is_one_of_many = options.has_only_data};
+                         .is_one_of_many = options.has_only_data,
+                         .other_nodes = count.others()};
   auto maps = plan_maps(sizes, bounds);
   // When address space is scarce, stores open one at a time, so that each sees what the others have mapped.
   static std::mutex limited_open;
@@ -370,8 +390,10 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
   if (!facts->complete()) {
     if (auto made = directory.make(); !made) return std::move(made).error();
   }
-  auto store = std::make_unique<DirectoryStore>(options, file_system, std::move(*maps), std::move(*member),
-                                                std::move(memory));
+  const bool is_limited = maps->is_limited();
+  auto store = std::make_unique<DirectoryStore>(options, file_system, std::move(*maps), std::move(count),
+                                                std::move(*member), std::move(memory),
+                                                supported_shrink(shrink, options, observer));
   if (auto opened = store->open(options, *facts, entropy, observer); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();
@@ -381,7 +403,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                         ": is on a FUSE file system; messages can be lost unless it honours "
                                         "fsync and file locks and keeps memory maps coherent");
   }
-  if (const std::string limit = store->capacity_limit(); !limit.empty()) {
+  if (const std::string limit = store->capacity_limit(); is_limited && !limit.empty()) {
     observer.log(LogLevel::warning, fmt::format("{}: {}", options.directory, limit));
   }
   observer.log(LogLevel::info,

@@ -9,6 +9,7 @@
 #include "peerq/port/observer.hpp"
 #include "peerq/port/store.hpp"
 #include "storage/disk/disk_share.hpp"
+#include "storage/shrink/shrink_options.hpp"
 
 namespace peerq::storage {
 
@@ -29,6 +30,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer,
                                                 std::shared_ptr<DiskShare> share = nullptr,
-                                                std::shared_ptr<DeltaShare> memory = nullptr);
+                                                std::shared_ptr<DeltaShare> memory = nullptr,
+                                                ShrinkOptions shrink = {});
 
 }  // namespace peerq::storage

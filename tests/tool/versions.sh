@@ -26,10 +26,10 @@ refused() {
 
 accepted() { "$@" >output 2>&1 </dev/null || fail "refused: $* ($(cat output))"; }
 
-# Creates the directory `data` by serving it for a moment.
+# Creates the directory `data` by serving it for a moment. The arguments precede the command.
 create_data() {
   : >served
-  "$tool" serve data --listen "shm://$work/socket" >served 2>&1 &
+  "$@" "$tool" serve data --listen "shm://$work/socket" >served 2>&1 &
   server=$!
   until grep -q '^listening on ' served; do
     kill -0 "$server" || fail "no server: $(cat served)"
@@ -66,17 +66,22 @@ with_lmdb() {
 
 lmdb() {
   project LMDB NONE
-  for version in 0.9.23 0.9.90 1.0.0; do
+  for version in 0.9.23 0.9.70 0.9.90 1.0.0; do
     refused "LMDB $version.*0.9.24" configure_with_lmdb $(echo $version | tr . ' ')
     refused "version_mismatch.*LMDB $version.*0.9.24" \
       with_lmdb $version serve data --listen "shm://$work/socket"
     [ ! -e data ] || fail "a directory was created with LMDB $version"
   done
   create_data
-  for version in 0.9.24 0.9.33 0.9.70; do
+  for version in 0.9.24 0.9.35 0.9.69; do
     accepted configure_with_lmdb $(echo $version | tr . ' ')
     accepted with_lmdb $version -d data queue create orders
   done
+  # A release that is newer than the tested ones works, but its files are not compacted.
+  create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.35
+  ! grep 'compaction is tested' served || fail "a warning with a tested LMDB"
+  create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.69
+  grep -q 'compaction is tested.*0.9.69' served || fail "no warning: $(cat served)"
   accepted "$tool" backup data copy
   refused "LMDB 1.0.0" with_lmdb 1.0.0 -d data queue list
   refused "LMDB 1.0.0" with_lmdb 1.0.0 backup data second

@@ -1,10 +1,13 @@
 #include "storage/disk/map_plan.hpp"
 
 #include <fmt/format.h>
+#include <sys/auxv.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <bit>
 #include <charconv>
 #include <utility>
 
@@ -41,6 +44,8 @@ constexpr std::uint64_t log_growth_min = std::uint64_t{2} << 20;
 /// When address space is scarce, one store of many takes its share divided by this.
 constexpr std::uint64_t many_stores_divisor = 8;
 
+std::atomic<std::uint64_t> open_nodes{0};
+
 bool can_map(std::uint64_t bytes) noexcept {
   void* const start = mmap(nullptr, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (start == MAP_FAILED) return false;  // ENOMEM from the kernel, EINVAL from valgrind
@@ -55,6 +60,9 @@ std::uint64_t address_space_used() {
   std::from_chars(text.data(), text.data() + text.size(), pages);
   return pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
 }
+
+/// The size of the virtual address range. AT_RANDOM points into the initial stack, which lies near its end.
+std::uint64_t address_range() noexcept { return std::bit_ceil<std::uint64_t>(getauxval(AT_RANDOM)); }
 
 std::uint64_t slack_of(std::uint64_t map_size) noexcept { return std::min(map_slack_max, map_size / 8); }
 
@@ -88,13 +96,26 @@ Result<void> apply_file_size_limit(MapPlan& plan, DataFileSizes files) {
 
 }  // namespace
 
-AddressShare address_share(std::uint64_t wanted) {
+OpenNodeCount::OpenNodeCount(bool is_replica) noexcept
+    : is_counted_(!is_replica),
+      others_(is_counted_ ? open_nodes++ : std::max<std::uint64_t>(open_nodes, 1) - 1) {}
+
+OpenNodeCount::~OpenNodeCount() {
+  if (is_counted_) --open_nodes;
+}
+
+AddressShare address_share(std::uint64_t wanted, std::uint64_t other_nodes) {
   AddressShare share{.bytes = wanted, .limit = {}};
+  const std::uint64_t used = address_space_used();
+  const auto share_of = [&](std::uint64_t all) { return (all - std::min(all, used)) / (2 + other_nodes); };
+  // Under an emulator, `used` includes its own memory and may exceed the range.
+  if (const std::uint64_t range = address_range();
+      other_nodes > 0 && used < range && share_of(range) < wanted)
+    share = {share_of(range),
+             fmt::format("{} nodes share the address space of the process", other_nodes + 1)};
   const auto limit = os::resource_limit(RLIMIT_AS);
-  if (limit) {
-    const std::uint64_t half = (*limit - std::min(*limit, address_space_used())) / 2;
-    if (half < wanted) share = {half, "the address space is limited: " + os::limit_text(RLIMIT_AS)};
-  }
+  if (limit && share_of(*limit) < share.bytes)
+    share = {share_of(*limit), "the address space is limited: " + os::limit_text(RLIMIT_AS)};
   // Under a limit, probing all the free address space would make other threads' allocations fail meanwhile.
   const std::uint64_t probe_factor = limit ? 1 : 2;
   while (share.bytes > map_min && !can_map(probe_factor * share.bytes)) {
@@ -112,14 +133,16 @@ Result<MapPlan> plan_maps(DataFileSizes files, const MapBounds& bounds) {
     plan.state.map_size = std::min(state_map_max, most + map_slack_max);
   }
   // Twice the disk, which may be enlarged while the store is open.
-  const std::uint64_t part = std::clamp(2 * bounds.disk_size, state_map_max / 16, shared_map_max);
-  if (bounds.is_one_of_many && part < plan.state.map_size)
-    plan.state = limited_map(part, files.state, files.log);
-  if (bounds.is_one_of_many && part / 4 < plan.log.map_size)
-    plan.log = limited_map(part / 4, files.log + log_growth_min, 0);
+  const std::uint64_t part = std::clamp(2 * bounds.disk_size, state_map_max / 16,
+                                        bounds.is_one_of_many ? shared_map_max : state_map_max);
+  if (bounds.is_one_of_many || (bounds.max_disk_bytes == 0 && bounds.disk_size != 0)) {
+    if (part < plan.state.map_size) plan.state = limited_map(part, files.state, files.log);
+    if (part / 4 < plan.log.map_size) plan.log = limited_map(part / 4, files.log + log_growth_min, 0);
+  }
   // PageGuard maps the state a second time, and also the log at the size it has when it is opened.
   const std::uint64_t log_guard = files.log + files.log / 2;
-  AddressShare share = address_share(plan.log.map_size + 2 * plan.state.map_size + log_guard);
+  AddressShare share =
+      address_share(plan.log.map_size + 2 * plan.state.map_size + log_guard, bounds.other_nodes);
   if (!share.limit.empty()) {
     const std::uint64_t fifth = share.bytes / (bounds.is_one_of_many ? 5 * many_stores_divisor : 5);
     plan.log = limited_map(std::min(plan.log.map_size, fifth), files.log + log_growth_min, 0);

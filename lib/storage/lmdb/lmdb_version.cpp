@@ -5,17 +5,39 @@
 
 namespace peerq::storage {
 
-/// peerq reads LMDB's pages itself. Version 1.0 has another page format, and so has its development branch,
-/// which calls itself 0.9.90. The same check at configure time: cmake/FindLMDB.cmake.
+namespace {
+
+constexpr int lmdb_patch_min = 24;
+constexpr int lmdb_patch_tested_max = 35;
+/// LMDB's development branches call themselves 0.9.70 and 0.9.90.
+constexpr int lmdb_patch_development = 70;
+
+}  // namespace
+
+/// peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
+/// page format. The same check at configure time: cmake/FindLMDB.cmake.
 Result<void> check_lmdb_version() {
   int major = 0;
   int minor = 0;
   int patch = 0;
   mdb_version(&major, &minor, &patch);
-  if (major == 0 && minor == 9 && patch >= 24 && patch < 90) return {};
+  if (major == 0 && minor == 9 && patch >= lmdb_patch_min && patch < lmdb_patch_development) return {};
   return Error(errc::version_mismatch,
-               fmt::format("LMDB {}.{}.{} is not supported: peerq needs LMDB 0.9.24 or a later 0.9 release",
-                           major, minor, patch));
+               fmt::format("LMDB {}.{}.{} is not supported: peerq needs LMDB 0.9.{} or a later 0.9 release; "
+                           "0.9.70 and 0.9.90 are development branches",
+                           major, minor, patch, lmdb_patch_min));
+}
+
+Result<void> check_lmdb_compaction() {
+  int major = 0;
+  int minor = 0;
+  int patch = 0;
+  mdb_version(&major, &minor, &patch);
+  if (patch <= lmdb_patch_tested_max) return {};
+  return Error(errc::not_supported,
+               fmt::format("the data files will reuse their free space but not return it: compaction is "
+                           "tested with LMDB up to 0.9.{}, and this is 0.9.{}",
+                           lmdb_patch_tested_max, patch));
 }
 
 }  // namespace peerq::storage

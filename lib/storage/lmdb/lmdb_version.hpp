@@ -8,4 +8,8 @@ namespace peerq::storage {
 /// **Errors** version_mismatch.
 Result<void> check_lmdb_version();
 
+/// Compaction writes LMDB's pages itself, so it runs only with the supported versions that were tested.
+/// **Errors** not_supported.
+Result<void> check_lmdb_compaction();
+
 }  // namespace peerq::storage

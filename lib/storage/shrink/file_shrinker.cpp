@@ -32,7 +32,7 @@ Result<port::ShrinkProgress> FileShrinker::step() {
   if (!has_begun_) {
     const auto pages = measure();
     if (!pages) return pages.error();
-    if (is_worth_compacting(pages->end_bytes, pages->live_bytes) &&
+    if (may_compact_ && is_worth_compacting(pages->end_bytes, pages->live_bytes) &&
         pages->end_bytes - pages->live_bytes >= compacted_pages_min * pages->size) {
       compaction_.emplace(*environment_, compaction_step_bytes / pages->size);
     }

@@ -13,8 +13,8 @@ namespace peerq::storage {
 /// **Thread** one at a time, while nothing else commits to the environment.
 class FileShrinker {
  public:
-  FileShrinker(LmdbEnvironment& environment, DiskSpace& space, DataFile file) noexcept
-      : environment_(&environment), space_(&space), file_(file) {}
+  FileShrinker(LmdbEnvironment& environment, DiskSpace& space, DataFile file, bool may_compact) noexcept
+      : environment_(&environment), space_(&space), file_(file), may_compact_(may_compact) {}
 
   /// See port::Store::shrink.
   Result<port::ShrinkProgress> step();
@@ -28,6 +28,7 @@ class FileShrinker {
   LmdbEnvironment* environment_;
   DiskSpace* space_;
   DataFile file_;
+  bool may_compact_;
   bool has_begun_ = false;
   /// Set until the compaction is done.
   std::optional<Compaction> compaction_;

@@ -31,7 +31,8 @@ void StoreShrinker::begin() {
   follows_backlog_ = surplus().bytes >= backlog_surplus_min;
   logged_at_begin_ = dependencies_.journal->activity().logged_bytes;
   phase_ = Phase::state;
-  file_.emplace(*dependencies_.state, *dependencies_.space, DataFile::state);
+  file_.emplace(*dependencies_.state, *dependencies_.space, DataFile::state,
+                dependencies_.options.compact_files);
 }
 
 Result<port::ShrinkProgress> StoreShrinker::step_in_phase() {
@@ -46,10 +47,12 @@ Result<port::ShrinkProgress> StoreShrinker::step_in_phase() {
 
 /// A checkpoint's dirty pages are only estimated, and branches and free lists come on top.
 void StoreShrinker::release_memory() const {
-  if (!follows_backlog_) return os::release_regrown_memory();
-  release_page_buffers(*dependencies_.state, 2 * dependencies_.budget->limits().dirty_pages_max);
-  release_page_buffers(*dependencies_.log, log_page_buffers_max);
-  os::release_free_memory();
+  if (follows_backlog_) {
+    release_page_buffers(*dependencies_.state, 2 * dependencies_.budget->limits().dirty_pages_max);
+    release_page_buffers(*dependencies_.log, log_page_buffers_max);
+  }
+  if (!dependencies_.options.trim_heap) return;
+  follows_backlog_ ? os::release_free_memory() : os::release_regrown_memory();
 }
 
 Result<port::ShrinkProgress> StoreShrinker::step() {
@@ -60,7 +63,8 @@ Result<port::ShrinkProgress> StoreShrinker::step() {
     journal_end_ = dependencies_.journal->activity().end_sequence;
   } else if (phase_ == Phase::journal) {
     phase_ = Phase::log;
-    file_.emplace(*dependencies_.log, *dependencies_.space, DataFile::log);
+    file_.emplace(*dependencies_.log, *dependencies_.space, DataFile::log,
+                  dependencies_.options.compact_files);
   } else {
     phase_ = Phase::done;
     release_memory();

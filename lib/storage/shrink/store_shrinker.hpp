@@ -9,6 +9,7 @@
 #include "peerq/port/store.hpp"
 #include "storage/journal/journal_log.hpp"
 #include "storage/shrink/file_shrinker.hpp"
+#include "storage/shrink/shrink_options.hpp"
 #include "storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
@@ -24,6 +25,7 @@ class StoreShrinker {
     const DeltaBudget* budget = nullptr;
     /// A smaller surplus is reported as 0.
     std::uint64_t surplus_min = 0;
+    ShrinkOptions options = {};
   };
 
   explicit StoreShrinker(const Dependencies& dependencies) noexcept : dependencies_(dependencies) {}

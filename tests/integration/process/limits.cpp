@@ -20,6 +20,7 @@
 #include <cerrno>
 #include <cstddef>
 #include <filesystem>
+#include <list>
 #include <string>
 
 #include "integration/support/child_process.hpp"
@@ -27,11 +28,14 @@
 #include "integration/support/interposed.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "integration/support/warning_log.hpp"
+#include "os/resource_limits.hpp"
 #include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/disk/map_plan.hpp"
 #include "support/net/process_facts.hpp"
+#include "support/sanitized.hpp"
 
 namespace peerq::test {
 namespace {
@@ -106,6 +110,19 @@ TEST_CASE("process: the maps take at most half of a limited address space", "[pr
              ContainsSubstring("ulimit -v is"));
 }
 
+TEST_CASE("process: each further node takes a smaller part of the free address space", "[process]") {
+  const TemporaryDirectory directory;
+  CHECK(in_child([&] {
+          const auto first = Node::open({.data_dir = directory.inside("first")}).value();
+          const auto second = Node::open({.data_dir = directory.inside("second")}).value();
+          const std::size_t before = mapped_data_bytes();
+          leave_address_space(4096 * one_mib);
+          const auto third = Node::open({.data_dir = directory.inside("third")}).value();
+          const std::size_t mapped = (mapped_data_bytes() - before) / one_mib;
+          return mapped >= 900 && mapped <= 1024 + 2 ? "a quarter" : fmt::format("{} MiB", mapped);
+        }) == "a quarter");
+}
+
 TEST_CASE("process: a full map is storage_full, names ulimit -v, and can be drained", "[process]") {
   const TemporaryDirectory directory;
   // The limit is lifted at the first log line, when the maps exist: a sanitizer needs much more to run.
@@ -144,6 +161,46 @@ TEST_CASE("process: a directory that does not fit the address space names ulimit
                return Node::open(options).error().text();
              }),
              StartsWith("limit_exceeded") && ContainsSubstring("ulimit -v is"));
+}
+
+TEST_CASE("process: the maps are sized by the disk", "[process]") {
+  const TemporaryDirectory directory;
+  const auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const std::size_t disk = std::filesystem::space(directory.path()).capacity;
+  // The state gets twice the disk and at least 64 GiB, and the log a quarter of that.
+  CHECK(mapped_data_bytes() <= std::max(2 * disk, std::size_t{64} << 30) / 4 * 5 + 512 * one_mib);
+}
+
+TEST_CASE("process: the maps of 1,000 nodes on a huge disk leave address space to each and to the host",
+          "[process]") {
+  if (is_sanitized) return;  // a sanitizer keeps most of the address space for itself
+  CHECK(in_child([]() -> std::string {
+          const auto can_map = [](std::uint64_t size) {
+            return ::mmap(nullptr, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0) != MAP_FAILED;
+          };
+          std::list<storage::OpenNodeCount> nodes;
+          while (nodes.size() < 1'000) {
+            const storage::MapBounds bounds{.disk_size = std::uint64_t{1} << 50,
+                                            .other_nodes = nodes.emplace_back(false).others()};
+            const auto plan = storage::plan_maps({}, bounds).value();
+            const bool is_mapped = can_map(plan.log.map_size) && can_map(plan.state.map_size) &&
+                                   (!plan.is_limited() || can_map(plan.state.map_size));
+            if (!is_mapped || plan.state.map_size < 512 * one_mib)
+              return fmt::format("node {} gets {} bytes", nodes.size(), plan.state.map_size);
+          }
+          return can_map(std::uint64_t{256} << 30) ? "" : "the host cannot map 256 GiB";
+        }) == "");
+}
+
+TEST_CASE("process: a thread that finds no address space does not blame the limits on processes",
+          "[process]") {
+  if (is_sanitized) return;  // a sanitizer ends the process when it cannot map memory
+  CHECK_THAT(
+      in_child([] {
+        leave_address_space(one_mib / 2);
+        return os::shortage(EAGAIN).text();
+      }),
+      ContainsSubstring("no address space or memory left for a stack") && ContainsSubstring("ulimit -v is"));
 }
 
 /// Makes `mmap` of 32 GiB or more fail with EINVAL, as valgrind does. Sanitizers use MAP_FIXED, which passes.

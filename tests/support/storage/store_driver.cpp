@@ -38,7 +38,7 @@ Result<void> StoreDriver::open() {
                            .memory_budget = memory_budget_,
                            .initial_configuration = replication::encode_configuration({{PeerId(1), "local"}}),
                            .has_only_data = has_only_data_},
-                          *file_system_, *entropy, silent, share_);
+                          *file_system_, *entropy, silent, share_, nullptr, shrink_);
   if (!opened) return std::move(opened).error();
   store_ = std::move(*opened);
   auto replayed = has_only_data_ ? Result<void>() : replay(catalog_shard);

@@ -12,6 +12,7 @@
 #include "peerq/port/codec.hpp"
 #include "peerq/port/store.hpp"
 #include "storage/disk/disk_share.hpp"
+#include "storage/shrink/shrink_options.hpp"
 #include "testkit/machine_of.hpp"
 
 namespace peerq::test {
@@ -33,6 +34,7 @@ class StoreDriver {
   /// Another seam than the system's; before `open`.
   void use(port::FileSystem& file_system) { file_system_ = &file_system; }
   void use(std::shared_ptr<storage::DiskShare> share) { share_ = std::move(share); }
+  void use(storage::ShrinkOptions shrink) { shrink_ = shrink; }
   /// See port::StoreOptions::has_only_data; before `open`.
   void use_only_data() { has_only_data_ = true; }
 
@@ -66,6 +68,7 @@ class StoreDriver {
   std::size_t memory_budget_;
   port::FileSystem* file_system_;
   std::shared_ptr<storage::DiskShare> share_;
+  storage::ShrinkOptions shrink_;
   bool has_only_data_ = false;
   std::unique_ptr<port::Codec> codec_;
   std::unique_ptr<port::EntryDecoder> decoder_;

@@ -1,6 +1,7 @@
 // A store shrinks while it is read, backed up, inspected and given a snapshot.
 #include <fcntl.h>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
 #include <string>
 #include <vector>
@@ -27,7 +28,8 @@ struct DrainedStore {
   /// The reserves of the smallest memory budget take 5 MiB.
   static constexpr std::uint64_t shrunk_bytes_max = std::uint64_t{7} << 20;
 
-  explicit DrainedStore(bool has_only_data = false) {
+  explicit DrainedStore(bool has_only_data = false, storage::ShrinkOptions options = {}) {
+    driver.use(options);
     if (has_only_data) driver.use_only_data();
     driver.open().value();
     driver.create_queue(0).value();
@@ -66,10 +68,26 @@ TEST_CASE("a shrink keeps the state row for row, and the records that are logged
   CHECK(test.driver.drain().value() == sent);
 }
 
-TEST_CASE("a small shrink returns the free memory that was touched since the end of a backlog") {
+TEST_CASE("a shrink without compaction truncates the journal and writes no page of the state") {
+  DrainedStore test(false, {.compact_files = false});
+  const std::string state = test.directory + "/state/data.mdb";
+  const std::uint64_t size = storage::file_size(state);
+  const std::string pages = storage::read_short_file(state, size).value();
+  CHECK(shrink(test.driver.store()).value() == ShrinkProgress::done);
+  CHECK((storage::read_short_file(state, size).value() == pages));
+  CHECK(storage::file_size(test.directory + "/log/journal") == 4096);
+  CHECK(test.driver.drain(1).value() == DrainedStore::kept);
+}
+
+TEST_CASE("a shrink trims the heap only if asked to, also of memory touched since the end of a backlog") {
   constexpr std::size_t block_bytes = std::size_t{32} << 10;
-  DrainedStore test;
+  const bool trim_heap = GENERATE(false, true);
+  CAPTURE(trim_heap);
+  DrainedStore test(false, {.trim_heap = trim_heap});
+  const std::uint64_t marker = 1;
+  os::bytes_after_release() = marker;
   shrink(test.driver.store()).value();
+  if (!trim_heap) CHECK(os::bytes_after_release() == marker);
   os::release_free_memory();
 
   std::vector<std::string> blocks(2'000, std::string(block_bytes, 'x'));
@@ -78,7 +96,8 @@ TEST_CASE("a small shrink returns the free memory that was touched since the end
   const std::size_t before = size_in_status("RssAnon");
   CHECK(shrink(test.driver.store()).value() == ShrinkProgress::done);
   // The sanitizers have allocators of their own.
-  if (!is_sanitized) CHECK(size_in_status("RssAnon") + blocks.size() / 4 * block_bytes < before);
+  if (!is_sanitized)
+    CHECK((size_in_status("RssAnon") + blocks.size() / 4 * block_bytes < before) == trim_heap);
 }
 
 TEST_CASE("a shrink that was interrupted after any step is completed after the next open") {
