@@ -81,9 +81,10 @@ class DirectoryStore final : public port::Store {
   port::QueueMachine& queues(ShardId shard) noexcept override { return machines_->queues(shard); }
   Result<void> refresh(ShardId shard) override { return machines_->refresh(shard); }
   port::StoreUsage usage() override {
-    const std::uint64_t available_bytes = space_->send_capacity(budget_->total());
-    return {journal_->usage().file_bytes, space_->end_bytes(DataFile::state), available_bytes > 0,
-            available_bytes};
+    port::StoreUsage usage = space_->measure_room(budget_->total());
+    usage.log_bytes = journal_->usage().file_bytes;
+    usage.state_bytes = space_->end_bytes(DataFile::state);
+    return usage;
   }
   std::string capacity_limit() override;
   std::shared_ptr<port::StoreCopier> copier() override {

@@ -41,6 +41,22 @@ TEST_CASE("who leads and has no room on its disk lets one lead that has some (S5
   CHECK(stage.queue(*second).send("two"));
 }
 
+TEST_CASE("a leader with space refuses sends at once while a majority has none (S54)") {
+  Leading stage;
+  const Queue queue = stage.queue(stage.first);
+  const auto fill = [&](std::size_t follower, bool is_full) {
+    stage.cluster.disk((stage.first + follower) % 3).set_full(is_full);
+    if (is_full) stage.send();
+    stage.cluster.scheduler().run_for(2s);
+  };
+  fill(1, true);
+  CHECK(queue.send("a majority has space"));
+  fill(2, true);
+  CHECK(queue.send("no majority", {.timeout = 1s}).error() == errc::storage_full);
+  fill(1, false);
+  CHECK(stage.queue(stage.cluster.leader().value()).send("a majority again"));
+}
+
 TEST_CASE("who leads goes on leading when nobody has room (S54)") {
   Leading stage;
   for (std::size_t i = 0; i < 3; ++i) stage.cluster.disk(i).set_full(true);

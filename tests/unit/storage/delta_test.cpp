@@ -235,6 +235,60 @@ TEST_CASE("a checkpoint that found the disk full is written later, with what cha
   CHECK(delta.tables().find<ReadyRow>(key_of(2)).has_value());
 }
 
+TEST_CASE("a thawed checkpoint is written with the later changes, whichever level has a row (S54)") {
+  test::MemoryState state;
+  DeltaBudget budget({}, {});
+  ShardDelta delta(data_shard, state.store(), budget);
+  REQUIRE(delta.open().has_value());
+  auto& tables = delta.tables();
+  // Each message is present or not at each of three stages: on disk, when frozen, and when thawed.
+  const auto change = [&](std::uint32_t stage) {
+    for (std::uint64_t number = 0; number < 8; ++number) {
+      if (tables.find<MessageRow>(key_of(number))) {
+        tables.erase<MessageRow>(key_of(number));
+        tables.erase<NoteRow>(key_of(number));
+        tables.erase_payload(id_of(number));
+      }
+      if ((number >> stage & 1U) == 0) continue;
+      MessageRow row;
+      row.attempt = stage;
+      NoteRow note;
+      note.attempts = stage;
+      tables.insert<MessageRow>(key_of(number), row);
+      tables.insert<NoteRow>(key_of(number), note);
+      tables.insert_payload(id_of(number), SharedBytes::copy(as_bytes(std::to_string(stage))));
+    }
+    apply(delta);
+  };
+  const auto check_rows = [&] {
+    for (std::uint64_t number = 0; number < 8; ++number) {
+      CAPTURE(number);
+      REQUIRE(tables.find<MessageRow>(key_of(number)).has_value() == (number >= 4));
+      REQUIRE(tables.find<NoteRow>(key_of(number)).has_value() == (number >= 4));
+      if (number < 4) continue;
+      CHECK(tables.find<MessageRow>(key_of(number))->attempt == 2);
+      CHECK(tables.find<NoteRow>(key_of(number))->attempts == 2);
+    }
+  };
+  change(0);
+  REQUIRE((delta.freeze(LogIndex(1)) && delta.write() && delta.finish()));
+  change(1);
+  REQUIRE(delta.freeze(LogIndex(2)));
+  delta.thaw();
+  REQUIRE(delta.freeze(LogIndex(2)));
+  change(2);
+  const StateDigest digest = delta.digest();
+  delta.thaw();
+  CHECK(tables.frozen() == nullptr);
+  CHECK(delta.digest() == digest);
+  check_rows();
+  CHECK(as_text(tables.payload(id_of(7)).bytes.bytes()) == "2");
+  REQUIRE((delta.freeze(LogIndex(3)) && delta.write()));
+  CHECK(delta.finish()->index == LogIndex(3));
+  check_rows();
+  CHECK(budget.total() == 0);
+}
+
 TEST_CASE("a payload asked for stays readable after it was erased and the erase was checkpointed") {
   test::MemoryState state;
   DeltaBudget budget({}, {});
@@ -282,6 +336,16 @@ TEST_CASE("entries wait while a checkpoint runs and the next would make too many
   CHECK(budget.exceeded());
   budget.set_active(data_shard, 1, 49);
   CHECK_FALSE(budget.exceeded());
+}
+
+TEST_CASE("on a full disk entries wait before the next checkpoint outgrows the space that is left (S54)") {
+  DeltaBudget budget(limits_of(1000, 4096), [] { return std::uint64_t{200} * 4096; });
+  budget.poll_disk_space();
+  budget.set_frozen(data_shard, 1);
+  budget.set_active(data_shard, 1, 99);
+  CHECK_FALSE(budget.exceeded());
+  budget.set_active(data_shard, 1, 100);
+  CHECK(budget.exceeded());
 }
 
 TEST_CASE("a small checkpoint is due at a sixteenth of the bytes or the dirty pages") {
