@@ -8,6 +8,7 @@
 
 #include "node/node_budgets.hpp"
 #include "node/service.hpp"
+#include "peerq/port/clock_records.hpp"
 #include "peerq/port/consensus.hpp"
 
 namespace peerq::node {
@@ -37,6 +38,8 @@ struct NodeResources : Environment {
   /// Of a root: its peer can store replicas of spread shards.
   bool has_replica_stores = false;
   NodeBudgets budgets = {};
+  /// Without them, lease time does not count the time that the node was closed.
+  std::shared_ptr<port::ClockRecords> clock_records = nullptr;
 };
 
 /// When a shard's entries become durable.

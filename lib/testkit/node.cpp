@@ -17,7 +17,8 @@ Result<Node> open_node(Simulation& simulation, const SimNodeOptions& options) {
                            .store = std::move(*store),
                            .keep_alive = nullptr,
                            .max_waiting_bytes = options.max_waiting_bytes,
-                           .call_timeout = options.call_timeout});
+                           .call_timeout = options.call_timeout,
+                           .clock_records = simulation.clock_records()});
 }
 
 }  // namespace peerq::testkit

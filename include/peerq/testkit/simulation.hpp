@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "peerq/testkit/clock_records.hpp"
 #include "peerq/testkit/disk.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "peerq/testkit/executor.hpp"
@@ -42,15 +43,17 @@ class Simulation {
   const std::shared_ptr<SimExecutor>& executor() const noexcept { return executor_; }
   const std::shared_ptr<SeededEntropy>& entropy() const noexcept { return entropy_; }
   const std::shared_ptr<RecordingObserver>& observer() const noexcept { return observer_; }
+  const std::shared_ptr<SimClockRecords>& clock_records() const noexcept { return clock_records_; }
 
   /// Starts a new process. No task of the previous one runs again.
   void boot() {
     if (executor_ != nullptr) executor_->stop();
     executor_ = std::make_shared<SimExecutor>(scheduler_, options_.executor);
   }
-  /// Cuts the machine's power now. No task of the process runs again.
+  /// Cuts the machine's power now, and it starts again at once. No task of the process runs again.
   void cut_power() {
     disk_.cut_power();
+    clock_records_->reboot(scheduler_.now());
     executor_->stop();
   }
   /// Kills the process now.
@@ -68,6 +71,7 @@ class Simulation {
   std::shared_ptr<SeededEntropy> entropy_;
   std::shared_ptr<RecordingObserver> observer_;
   std::shared_ptr<SimExecutor> executor_;
+  std::shared_ptr<SimClockRecords> clock_records_ = std::make_shared<SimClockRecords>();
 };
 
 }  // namespace peerq::testkit

@@ -32,6 +32,7 @@
 #include "security/receipt_sealer.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/bootstrap_id.hpp"
+#include "storage/clock_file.hpp"
 #include "storage/disk/disk_share.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/lmdb/lmdb_version.hpp"
@@ -123,6 +124,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
+  parts.clock_records = storage::open_clock_file(options.directory, storage::read_boot());
   parts.measure_host = [options, environment](Metrics& out) { measure_host(options, *environment, out); };
   parts.spread = spread_dependencies(options, parts, environment);
   return {};
@@ -220,6 +222,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.entry_versions = parts.entry_versions;
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
+  resources.clock_records = std::move(parts.clock_records);
   auto made = make_local_node(resources, parts.entropy, {parts.log_cache_bytes});
   if (!made) return std::move(made).error();
   const auto core = std::move(*made);

@@ -13,6 +13,7 @@
 #include "peerq/node.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/clock.hpp"
+#include "peerq/port/clock_records.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/executor.hpp"
 #include "peerq/port/observer.hpp"
@@ -63,6 +64,8 @@ struct NodeDependencies {
   node::NodeBudgets budgets = {};
   /// Adds the figures of the file system and the process, and the limits on them. Null in a simulation.
   std::function<void(Metrics&)> measure_host = nullptr;
+  /// See `node::NodeResources`.
+  std::shared_ptr<port::ClockRecords> clock_records = nullptr;
 
   // Only for a member of a cluster.
 
