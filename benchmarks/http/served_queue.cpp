@@ -42,7 +42,7 @@ double ServedQueue::memory_mib(std::string_view field) const {
 
 int run_http_server() {
   test::raise_descriptors();
-  Node node = Node::open({.data_dir = "peerq"}).value();
+  Node node = Node::open({.data_dir = "peerq", .trim_heap = true}).value();
   node.create_queue("bench", {.visibility_timeout = std::chrono::minutes(10)}).value();
   node.add_user("bench", {.password = "unused"}).value();
   node.grant("bench", "bench", Right::send | Right::receive).value();

@@ -91,7 +91,8 @@ int run_scale_peer(const std::vector<std::string>& arguments) {
   const Node node = Node::open({.data_dir = arguments.at(0),
                                 .max_disk_bytes = std::stoull(arguments.at(1)),
                                 .observer = std::make_shared<ProblemPrinter>(cluster.address),
-                                .cluster = cluster})
+                                .cluster = cluster,
+                                .trim_heap = true})
                         .value();
   for (;;) ::pause();
 }

@@ -34,7 +34,7 @@ double mebibytes(std::uint64_t kibibytes) { return static_cast<double>(kibibytes
 }
 
 Node open(const std::string& directory, std::uint64_t memory_budget) {
-  return Node::open({.data_dir = directory, .memory_budget = memory_budget}).value();
+  return Node::open({.data_dir = directory, .memory_budget = memory_budget, .trim_heap = true}).value();
 }
 
 /// fill DIRECTORY MESSAGES QUEUES BUDGET: sends to the queues in turns, then dies.

@@ -117,7 +117,7 @@ void live_with_feature(const std::vector<std::string>& arguments) {
   Load load{.messages = std::stoull(arguments.at(3)), .body_bytes = 100, .batch = 250, .outstanding = 8};
   const Feature feature = feature_of(kind, load.messages);
   load.vary = feature.vary;
-  Node node = Node::open({.data_dir = arguments.at(2)}).value();
+  Node node = Node::open({.data_dir = arguments.at(2), .trim_heap = true}).value();
   const Queue queue = node.create_queue("bench-0", feature.options).value();
   const std::uint64_t before = process_status("RssAnon");
   say("fill_seconds", fill(std::span(&queue, 1), load));
@@ -138,7 +138,7 @@ void repeat_sends(const std::vector<std::string>& arguments) {
   const std::uint64_t messages = std::stoull(arguments.at(2));
   const std::uint64_t before = process_status("RssAnon");
   const auto begin = Clock::now();
-  Node node = Node::open({.data_dir = arguments.at(1)}).value();
+  Node node = Node::open({.data_dir = arguments.at(1), .trim_heap = true}).value();
   const Queue queue = node.open_queue("bench-0").value();
   std::vector<Message> batch(100, Message{.body = "again"});
   for (std::uint64_t round = 0; round < 100; ++round) {
@@ -160,7 +160,7 @@ void purge_beside(const std::vector<std::string>& arguments) {
   Load load{.messages = std::stoull(arguments.at(3)), .body_bytes = 100, .batch = 250, .outstanding = 8};
   const Feature feature = feature_of(arguments.at(1), load.messages);
   load.vary = feature.vary;
-  Node node = Node::open({.data_dir = arguments.at(2)}).value();
+  Node node = Node::open({.data_dir = arguments.at(2), .trim_heap = true}).value();
   const Queue deep = node.create_queue("deep", feature.options).value();
   const Queue beside = node.create_queue("beside").value();
   const Milliseconds length(std::stoll(arguments.at(5)));

@@ -39,6 +39,12 @@ struct NodeOptions {
   Milliseconds call_timeout = limits::timeout_default;
   /// If set, the node is a peer of a cluster; otherwise it is a single node.
   std::optional<ClusterOptions> cluster = {};
+  /// Calls `malloc_trim` after a backlog is drained, so that glibc returns free memory to the system. That
+  /// affects the whole process: with a large, fragmented heap it can block every allocation for seconds.
+  bool trim_heap = false;
+  /// Compacts the data files after a backlog is drained, for which peerq writes LMDB's pages itself. If
+  /// false, the files reuse their free space but do not return it.
+  bool compact_files = true;
 };
 
 /// An open data directory. A node is movable. Its queue handles and deliveries may outlive it; their calls

@@ -51,6 +51,7 @@ struct HostEnvironment {
   std::shared_ptr<HostExecutor> host;
   std::shared_ptr<storage::DiskShare> disk = std::make_shared<storage::DiskShare>();
   std::shared_ptr<storage::DeltaShare> memory;
+  storage::ShrinkOptions shrink;
 };
 
 /// Some files are opened later, when the working directory may have changed.
@@ -90,7 +91,7 @@ detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options
   const auto open = [environment, entropy = parts.entropy,
                      observer = parts.observer](const port::StoreOptions& own) {
     return storage::open_store(own, environment->file_system, *entropy, *observer, environment->disk,
-                               environment->memory);
+                               environment->memory, environment->shrink);
   };
   const std::shared_ptr<runtime::ThreadPool> pool =
       environment->host == nullptr ? runtime::make_thread_pool(parts.observer) : nullptr;
@@ -120,7 +121,7 @@ std::vector<std::shared_ptr<node::LocalNode>> replica_nodes_of(const spread::Sha
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
                             const std::shared_ptr<HostEnvironment>& environment) {
   auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
-                                   environment->disk, environment->memory);
+                                   environment->disk, environment->memory, environment->shrink);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
@@ -271,6 +272,7 @@ Result<Node> open_once(const NodeOptions& options) {
   parts.entropy = security::make_system_entropy();
   auto environment = std::make_shared<HostEnvironment>();
   environment->host = options.executor;
+  environment->shrink = {.trim_heap = options.trim_heap, .compact_files = options.compact_files};
   environment->memory = std::make_shared<storage::DeltaShare>(options.memory_budget);
   port::StoreOptions store_options{.directory = absolute_path(options.data_dir),
                                    .max_disk_bytes = options.max_disk_bytes,

@@ -44,6 +44,7 @@ struct Serve {
   std::uint64_t max_disk_bytes = 0;
   std::uint64_t memory_budget = limits::memory_budget_default;
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+  bool no_compact = false;
   // Only for a peer of a cluster, which `peers` makes it.
   std::vector<std::string> peers;
   std::string address;
@@ -213,7 +214,9 @@ void serve(const Serve& wanted, const Common& common, const CLI::App& command) {
                                    .memory_budget = wanted.memory_budget,
                                    .max_waiting_bytes = wanted.max_waiting_bytes,
                                    .observer = log,
-                                   .cluster = cluster_of(wanted, common)},
+                                   .cluster = cluster_of(wanted, common),
+                                   .trim_heap = true,
+                                   .compact_files = !wanted.no_compact},
                                   stop_signals, *log);
   std::optional<Servers> servers = start_listening(node, wanted, common, *log);
   int signal = 0;
@@ -349,6 +352,7 @@ void add_serve(CLI::App& app, const Common& common) {
                                 "Limit the size of the data files; 0 means the whole disk"));
   take_size(command->add_option("--memory", wanted->memory_budget, "Memory for state not yet checkpointed"));
   take_size(command->add_option("--max-waiting", wanted->max_waiting_bytes, "Memory for pending sends"));
+  command->add_flag("--no-compact", wanted->no_compact, "Do not compact the data files after a backlog");
   take_word(command->add_option("--log-level", wanted->log_level, "Log nothing less severe than this"),
             {"info", "warning", "error"});
   add_cluster_options(*command, *wanted);
