@@ -62,9 +62,15 @@ std::size_t CheckedNode::send(const Queue& queue, std::span<const Message> messa
   return acknowledged;
 }
 
+Space CheckedNode::space_for_leases(const Queue& queue) {
+  const auto statistics = call("statistics", Space::not_needed, [&] { return queue.statistics(); });
+  return statistics && statistics->in_flight >= limits::batch_max ? Space::needed : Space::not_needed;
+}
+
 std::vector<Delivery> CheckedNode::receive(const Queue& queue, const ReceiveOptions& options) {
+  const Space space = space_for_leases(queue);
   const auto asked = true_time();
-  auto deliveries = call("receive", Space::not_needed, [&] { return queue.receive(options); });
+  auto deliveries = call("receive", space, [&] { return queue.receive(options); });
   if (!deliveries) return {};
   for (const Delivery& delivery : *deliveries)
     ledger_.delivered(delivery, asked, options.visibility_timeout.value());

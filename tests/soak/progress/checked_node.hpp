@@ -48,6 +48,8 @@ class CheckedNode {
   std::optional<Queue> find(QueueKind kind);
   /// Sends messages of the ledger, and returns how many were acknowledged.
   std::size_t send(const Queue& queue, std::span<const Message> messages, const BatchOptions& options = {});
+  /// A full disk must have room for the leases of one whole batch, but not for more.
+  Space space_for_leases(const Queue& queue);
   /// `options` must name the visibility timeout.
   std::vector<Delivery> receive(const Queue& queue, const ReceiveOptions& options);
   void erase(const Queue& queue, std::span<const Delivery> deliveries);

@@ -173,8 +173,10 @@ void receive_from_several(Step& step) {
   const auto other = step.checked.find(step.kind == QueueKind::work ? QueueKind::dead : QueueKind::work);
   if (!other) return;
   const std::array<WeightedQueue, 2> queues = {{{step.queue, 2}, {*other, 1}}};
+  const Space space =
+      std::min(step.checked.space_for_leases(step.queue), step.checked.space_for_leases(*other));
   const auto asked = true_time();
-  const auto deliveries = step.checked.call("receive_from", Space::not_needed, [&] {
+  const auto deliveries = step.checked.call("receive_from", space, [&] {
     return step.node.receive_from(queues, {.max_messages = 5, .visibility_timeout = 1min});
   });
   if (!deliveries) return;
