@@ -33,6 +33,7 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
       spread(context.is_spread() ? std::make_unique<SpreadServices>(runner, raft.get()) : nullptr),
       mover(runner),
       checkpointer(runner, raft != nullptr ? &raft->sender : nullptr),
+      end_recorder(runner.services, runner.replica),
       shrinker(id == data_shard ? std::make_unique<Shrinker>(runner.services) : nullptr),
       backups(id == data_shard ? std::make_unique<BackupSource>(runner) : nullptr),
       sequencer(runner, shared.forwards),
@@ -101,6 +102,7 @@ void ShardLoop::step(Round& round) {
   make_progress();
   runner_.watchers.poll();
   parts.checkpointer.poll();
+  parts.end_recorder.poll();
   if (parts.shrinker != nullptr) parts.shrinker->poll();
   if (parts.backups != nullptr) parts.backups->poll();
   if (parts.catalog != nullptr) parts.catalog->collector.poll();
@@ -314,8 +316,9 @@ void ShardLoop::end_waiting() {
 }
 
 void ShardLoop::arm_timer() {
-  SteadyTime at = std::min({context_.next_deadline, parts.checkpointer.next_deadline(),
-                            parts.mover.next_deadline(), runner_.next_deadline()});
+  SteadyTime at =
+      std::min({context_.next_deadline, parts.checkpointer.next_deadline(),
+                parts.end_recorder.next_deadline(), parts.mover.next_deadline(), runner_.next_deadline()});
   if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
   if (parts.shrinker != nullptr) at = std::min(at, parts.shrinker->next_deadline());
   if (parts.backups != nullptr) at = std::min(at, parts.backups->next_deadline());

@@ -11,6 +11,7 @@
 
 #include "node/disk/backup_source.hpp"
 #include "node/disk/checkpointer.hpp"
+#include "node/disk/end_recorder.hpp"
 #include "node/disk/shrinker.hpp"
 #include "node/routing/router.hpp"
 #include "node/shared_parts.hpp"
@@ -35,6 +36,7 @@ struct ShardComponents {
   const std::unique_ptr<SpreadServices> spread;
   MessageMover mover;
   Checkpointer checkpointer;
+  EndRecorder end_recorder;
   /// These two are null except for the data shard.
   const std::unique_ptr<Shrinker> shrinker;
   const std::unique_ptr<BackupSource> backups;

@@ -102,6 +102,12 @@ class Log {
   virtual Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) = 0;
 
   virtual LogUsage usage() const = 0;
+
+  /// Whether this log needs `record_end` to tell the loss of its newest commits from a torn write.
+  virtual bool records_end() const noexcept { return false; }
+  /// From now on, the next open reports `corrupt` if a commit that has returned so far is missing.
+  /// **Durable** on return. **Errors** those of `commit`. **Thread** any; blocks on the disk.
+  virtual Result<void> record_end() { return {}; }
 };
 
 }  // namespace peerq::port

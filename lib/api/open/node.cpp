@@ -186,11 +186,16 @@ Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDepe
   return detail::assemble(std::move(parts));
 }
 
-/// Adds advice to an error about corruption that the peer cannot repair in place.
-Error with_recovery_advice(Error error, const std::string& address) {
+/// Adds advice to an error about corruption that the node cannot repair in place. `address` is empty for a
+/// single node.
+Error with_recovery_advice(Error error, const std::string& directory, const std::string& address) {
   if (error.code != errc::corrupt) return error;
-  error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " + address +
-                  "\" against one of them, then start this one as a new peer on an empty directory";
+  if (!address.empty()) {
+    error.detail += "; if the cluster has other peers, run \"peerq cluster replace " + address + " " +
+                    address +
+                    "\" against one of them, then start this one as a new peer on an empty directory";
+  }
+  error.detail += "; to copy what is intact to a new directory, run \"peerq salvage " + directory + " NEW\"";
   return error;
 }
 
@@ -281,7 +286,11 @@ Result<Node> open_once(const NodeOptions& options) {
   parts.max_waiting_bytes = options.max_waiting_bytes;
   parts.real_time = true;
   parts.call_timeout = options.call_timeout;
-  if (!options.cluster) return open_standalone(store_options, std::move(parts), environment);
+  if (!options.cluster) {
+    auto node = open_standalone(store_options, std::move(parts), environment);
+    if (!node) return with_recovery_advice(std::move(node).error(), options.data_dir, {});
+    return node;
+  }
   if (auto started = start_threads(parts, *environment); !started) return started.error();
   const ClusterOptions cluster = with_standard_addresses(*options.cluster);
   // Unless a node takes the executor, one of its tasks may hold the last other reference, and a thread cannot
@@ -291,7 +300,7 @@ Result<Node> open_once(const NodeOptions& options) {
   };
   const std::unique_ptr<detail::NodeDependencies, decltype(stop_executor)> stopper(&parts, stop_executor);
   auto peer = open_peer(cluster, std::move(store_options), parts, environment);
-  if (!peer) return with_recovery_advice(std::move(peer).error(), cluster.address);
+  if (!peer) return with_recovery_advice(std::move(peer).error(), options.data_dir, cluster.address);
   return peer;
 }
 

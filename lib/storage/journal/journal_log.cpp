@@ -126,6 +126,7 @@ JournalLog::JournalLog(LmdbLog& lmdb, DiskSpace& space, std::unique_ptr<JournalF
       file_(std::move(file)),
       identity_(identity),
       size_limit_(std::clamp(size_limit / journal_block * journal_block, scan.file_size, journal_size_max)),
+      recorded_end_(identity.journal->durable_end),
       journal_(std::move(scan)),
       is_torn_(journal_.is_torn),
       mover_([this] { return move_if_due(); }) {
@@ -170,6 +171,17 @@ Result<void> JournalLog::commit(const std::vector<port::LogWrite>& writes) {
   logged_bytes_.fetch_add(frame_size(writes), std::memory_order_relaxed);
   schedule_moves();
   return {};
+}
+
+/// Every move stores the end in its mark. This one copies no records.
+Result<void> JournalLog::record_end() {
+  const std::lock_guard moving(moving_);
+  std::unique_lock lock(mutex_);
+  if (failure_.code != errc::ok) return failure_;
+  if (journal_.ring.end_sequence() == recorded_end_) return {};
+  const std::uint64_t needed = oldest_needed_sequence();
+  lock.unlock();
+  return move_before(needed);
 }
 
 Result<port::ShrinkProgress> JournalLog::shrink(std::uint64_t end_sequence) {
@@ -442,6 +454,7 @@ Result<StoredStates> JournalLog::commit_to_lmdb(const std::vector<port::LogWrite
   auto committed = lmdb_->commit(writes, identity);  // durable: the frames before the mark may be overwritten
   secured_bytes_ = 0;
   if (!committed) return fail(std::move(committed).error());
+  recorded_end_ = mark.durable_end;
   auto stored = stored_states(*lmdb_);
   if (!stored) return fail(Error(errc::node_failed, stored.error().detail));
   return stored;

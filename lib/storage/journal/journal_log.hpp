@@ -56,6 +56,8 @@ class JournalLog final : public port::Log {
   Result<void> commit(const std::vector<port::LogWrite>& writes) override;
   Result<void> read(ShardId shard, LogIndex first, LogIndex last, Visitor visit) override;
   port::LogUsage usage() const override;
+  bool records_end() const noexcept override { return true; }
+  Result<void> record_end() override;
 
   struct Activity {
     std::uint64_t file_bytes = 0;
@@ -134,6 +136,8 @@ class JournalLog final : public port::Log {
   /// Held around every commit to the LMDB log and the update of `journal_` that follows. Taken before
   /// `mutex_`.
   std::mutex moving_;
+  /// The `durable_end` of the stored mark. Guarded by `moving_`.
+  std::uint64_t recorded_end_;
   /// Guards the next two fields. Never held during I/O.
   mutable std::mutex mutex_;
   /// The durable frames. Only the committing thread changes `file_size`, so it reads that without the lock.
