@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/base/export.hpp"
+#include "peerq/base/ids.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/queue_views.hpp"
@@ -92,6 +93,10 @@ struct DamagedPlace {
   /// Byte offset of the corrupt page.
   std::uint64_t offset = 0;
   std::string what = {};
+  /// Set if only the body of this message is corrupt. `queue` holds it as of the last checkpoint, and is
+  /// empty if that is unknown.
+  std::optional<MessageId> message = {};
+  std::string queue = {};
 };
 
 /// One shard of a directory: `catalog`, `data`, `interval`, or `data-<id>` for a replica of a spread shard.

@@ -2,6 +2,8 @@
 // Payloads that are still on disk. `Rows` is a range of structs with a field `payload`.
 
 #include <algorithm>
+#include <cstddef>
+#include <map>
 #include <utility>
 
 #include "peerq/base/result.hpp"
@@ -13,16 +15,25 @@ bool has_cold_payload(const Rows& rows) {
   return std::any_of(rows.begin(), rows.end(), [](const auto& row) { return row.payload.cold != nullptr; });
 }
 
-/// Reads them into memory. Blocks on the disk.
+/// The errors of corrupt payloads, by the position of their row.
+using CorruptPayloads = std::map<std::size_t, Error>;
+
+/// Reads them into memory, and continues past corrupt ones. Blocks on the disk. **Errors** node_failed.
 template <class Rows>
-Error fetch_payloads(Rows& rows) {
-  for (auto& row : rows) {
-    if (row.payload.cold == nullptr) continue;
-    auto bytes = std::exchange(row.payload.cold, nullptr)->fetch();
-    if (!bytes) return std::move(bytes).error();
-    row.payload.bytes = std::move(*bytes);
+Result<CorruptPayloads> fetch_payloads(Rows& rows) {
+  CorruptPayloads corrupt;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    auto& payload = rows[i].payload;
+    if (payload.cold == nullptr) continue;
+    auto bytes = std::exchange(payload.cold, nullptr)->fetch();
+    if (!bytes && bytes.error() != errc::corrupt) return std::move(bytes).error();
+    if (bytes) {
+      payload.bytes = std::move(*bytes);
+    } else {
+      corrupt.emplace(i, std::move(bytes).error());
+    }
   }
-  return {};
+  return corrupt;
 }
 
 }  // namespace peerq::node

@@ -10,7 +10,7 @@
 
 #include "catalog/placement.hpp"
 #include "node/replies.hpp"
-#include "shard/cold_payloads.hpp"
+#include "shard/corrupt_messages.hpp"
 
 namespace peerq::node {
 namespace {
@@ -205,15 +205,32 @@ void MessageMover::fetch_and_offer() {
   if (!has_cold_payload(messages)) return offer(std::move(messages));
   shard_.services.strand.offload(
       port::Lane::helper,
-      [messages = std::move(messages)]() mutable -> Result<Messages> {
-        if (Error error = fetch_payloads(messages); error != errc::ok) return error;
-        return std::move(messages);
+      [messages = std::move(messages)]() mutable {
+        auto corrupt = fetch_payloads(messages);
+        return std::pair(std::move(messages), std::move(corrupt));
       },
-      unless_reset([this](Result<Messages> fetched) {
-        if (fetched) return offer(std::move(*fetched));
+      unless_reset([this](std::pair<Messages, Result<CorruptPayloads>> fetched) {
         batch_.in_flight = 0;
-        shard_.stop(fetched.error());
+        if (!fetched.second) return shard_.stop(fetched.second.error());
+        offer_intact(std::move(fetched.first), *fetched.second);
       }));
+}
+
+/// Offers the messages before the first corrupt one. At the front of its chain, that one returns to its queue
+/// as if the target had refused it.
+void MessageMover::offer_intact(Messages messages, const CorruptPayloads& corrupt) {
+  if (!corrupt.contains(0)) {
+    if (!corrupt.empty()) messages.resize(corrupt.begin()->first);
+    batch_.in_flight = messages.size();
+    return offer(std::move(messages));
+  }
+  if (replica_.is_stopped()) return;
+  batch_.returning.reset();
+  messages.resize(1);
+  const engine::QueueConfig* const queue = replica_.queues->config(messages.front().key.queue);
+  const Error error =
+      corrupt_message_error(queue != nullptr ? queue->name : "", messages.front().row.id, corrupt.at(0));
+  if (report_corrupt_message(shard_, error)) refuse(messages, errc::corrupt);
 }
 
 /// The first message of a batch goes alone. A target that has nothing of the chain yet would accept a later

@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "shard/cold_payloads.hpp"
 #include "shard/move_chains.hpp"
 #include "shard/shard_runner.hpp"
 
@@ -57,6 +58,7 @@ class MessageMover {
   void prepare(MoveChain chain);
   void hold(MoveChain chain, Messages messages, std::optional<std::size_t> fitting);
   void fetch_and_offer();
+  void offer_intact(Messages messages, const CorruptPayloads& corrupt);
   void offer(Messages messages);
   void offer_routed(Messages messages, std::uint64_t after);
   void answered(const engine::MovingRow::Key& key, std::optional<errc> code);

@@ -38,6 +38,37 @@ auto with_payload_rows(Request& request, Use use) {
                                                 : use(request.reply.grants);
 }
 
+/// One for each row of the request's answer.
+std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayloads& corrupt,
+                                             const std::map<QueueId, std::string>& names) {
+  const auto* receive = request.as<ReceiveRequest>();
+  std::vector<FetchedMessage> out;
+  for (std::size_t i = 0; i < with_payload_rows(
+                                  request, [](auto& rows) { return rows.size(); });
+       ++i) {
+    FetchedMessage message{.queue = receive != nullptr ? request.reply.grants[i].queue : request.queue};
+    const auto cause = corrupt.find(i);
+    if (cause != corrupt.end()) {
+      const auto name = names.find(message.queue);
+      const MessageId id = with_payload_rows(request, [i](auto& rows) { return rows[i].id; });
+      message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
+    }
+    // The intact messages of a repeated receive may have been delivered by the first one.
+    if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
+      message.lease = request.reply.grants[i].lease;
+      message.group_id = request.reply.grants[i].group_id;
+    }
+    out.push_back(std::move(message));
+  }
+  return out;
+}
+
+bool may_remove_parked(const engine::Command& command) {
+  return std::holds_alternative<engine::Cancel>(command.body) ||
+         std::holds_alternative<engine::Purge>(command.body) ||
+         std::holds_alternative<engine::Configure>(command.body);
+}
+
 }  // namespace
 
 ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& shard_services,
@@ -122,6 +153,9 @@ Result<void> ShardRunner::apply(const InFlightEntry& entry) {
           : replica.decode(entry.bytes);
   if (!decoded) return decoded.error();
   auto applied = replica.apply(entry, &*decoded);
+  // Backups fail until a checkpoint has taken the corrupt payload out of the tables.
+  if (has_corrupt_message && std::ranges::any_of(decoded->commands, may_remove_parked))
+    replica.unsaved.is_pressed = true;
   if (applied)
     guard_ != nullptr ? guard_->note_applied(decoded->commands) : view.note_applied(decoded->commands);
   return applied;
@@ -219,20 +253,58 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
   if (!with_payload_rows(*request, [](const auto& rows) { return has_cold_payload(rows); }))
     return context_.results.finish(request);
   request->stage = Stage::fetching;
-  const auto fetch = [this, alive = services.strand.keep_alive(), request](bool is_stopped) {
-    Error error = is_stopped ? errc::closed
-                             : with_payload_rows(*request, [](auto& rows) { return fetch_payloads(rows); });
-    if (error != errc::ok && error != errc::closed)
-      services.strand.post(Task([this, error] { stop(error); }));
-    const auto* receive = request->as<ReceiveRequest>();
-    if (error != errc::ok && receive != nullptr && receive->erase)
+  std::map<QueueId, std::string> names;  // for errors; the helper lane cannot look them up
+  const auto add_name = [&](QueueId queue) {
+    if (const auto* config = replica.queues->config(queue)) names.emplace(queue, config->name);
+  };
+  const auto* receive = request->as<ReceiveRequest>();
+  receive != nullptr ? receive->visit_queues(add_name) : add_name(request->queue);
+  auto task = [this, alive = services.strand.keep_alive(), request = request,
+               names = std::move(names)](bool is_stopped) {
+    std::vector<FetchedMessage> messages;
+    Error error = is_stopped ? errc::closed : fetch(*request, names, messages);
+    const auto* received = request->as<ReceiveRequest>();
+    if (error != errc::ok && received != nullptr && received->erase)
       error = {errc::outcome_unknown,
                "the messages were deleted, but could not be returned: " + error.text()};
     request->error = std::move(error);
-    Done done{request};
-    complete(*context_.executor, done);
+    const auto finish = [executor = context_.executor, request](bool /*is_stopped*/) {
+      Done done{request};
+      complete(*executor, done);
+    };
+    if (messages.empty()) return finish(false);
+    // The caller's next receive must find the intact messages ready again.
+    services.strand.post(Task([this, messages = std::move(messages), deadline = request->deadline,
+                               then = Task(CertainTask(finish))]() mutable {
+      set_corrupt_messages_aside(*this, messages, deadline, std::move(then));
+    }));
   };
-  context_.executor->post(port::Lane::helper, CertainTask(fetch));
+  context_.executor->post(port::Lane::helper, CertainTask(std::move(task)));
+}
+
+/// Runs on the helper lane. Fills `messages` if one of them is corrupt.
+Error ShardRunner::fetch(Request& request, const std::map<QueueId, std::string>& names,
+                         std::vector<FetchedMessage>& messages) {
+  const auto corrupt = with_payload_rows(request, [](auto& rows) { return fetch_payloads(rows); });
+  if (!corrupt) {
+    services.strand.post(Task([this, error = corrupt.error()] { stop(error); }));
+    return corrupt.error();
+  }
+  if (corrupt->empty()) return {};
+  messages = fetched_messages(request, *corrupt, names);
+  Error error = messages[corrupt->begin()->first].error;
+  const auto* receive = request.as<ReceiveRequest>();
+  if (receive != nullptr && receive->erase) {
+    // The intact messages are deleted too, so failing the call would lose them.
+    auto& grants = request.reply.grants;
+    for (auto one = corrupt->rbegin(); one != corrupt->rend(); ++one)
+      grants.erase(grants.begin() + static_cast<std::ptrdiff_t>(one->first));
+    return grants.empty() ? error : Error();
+  }
+  if (context_.is_clustered()) return error;
+  error.detail += receive != nullptr ? "; it was set aside, and the next receive continues without it"
+                                     : "; cancel it to continue without it";
+  return error;
 }
 
 void ShardRunner::cancel(const RequestPointer& request) {
@@ -316,7 +388,9 @@ void ShardRunner::stop(Error error) {
   std::string why = replica.raft.repair.lost_through ? replica.stopped.detail : replica.stopped.text();
   if (replica.stopped == errc::corrupt && replica.group == nullptr &&
       replica.persistence != Persistence::memory)
-    why += "; nothing was deleted. Keep the directory, check the disk and restore a backup";
+    why +=
+        "; nothing was deleted. Keep the directory and check the disk; then restore a backup, or "
+        "save what is intact with peerq salvage";
   context_.observer->log(LogLevel::error, replica.name + " shard stopped: " + why);
   context_.observer->event(NodeEvent::shard_stopped, replica.name, 1);
   end_all(replica.stopped);

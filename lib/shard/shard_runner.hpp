@@ -7,12 +7,14 @@
 
 #include <map>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "shard/availability_watchers.hpp"
 #include "shard/batcher.hpp"
 #include "shard/blocked_senders.hpp"
+#include "shard/corrupt_messages.hpp"
 #include "shard/outcome_waiters.hpp"
 #include "shard/rate_meter.hpp"
 #include "shard/schedule_resolver.hpp"
@@ -105,6 +107,8 @@ class ShardRunner {
   std::map<SessionId, SessionUse> sessions;
   /// The messages sent, received or settled by the requests that this peer has answered.
   RateMeter operations;
+  /// A corrupt payload was found since the open, and the shard has continued.
+  bool has_corrupt_message = false;
 
  private:
   Result<void> apply(const InFlightEntry& entry);
@@ -112,6 +116,8 @@ class ShardRunner {
   void deliver_send(const std::shared_ptr<SendRequest>& send);
   void deliver_receive(const std::shared_ptr<ReceiveRequest>& receive);
   void deliver_settle(const std::shared_ptr<SettleRequest>& settle);
+  Error fetch(Request& request, const std::map<QueueId, std::string>& names,
+              std::vector<FetchedMessage>& messages);
   void wake_after_entry();
   void remove_pending(const RequestPointer& request, errc code);
   std::vector<RequestPointer> take_waiting();

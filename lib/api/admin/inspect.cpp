@@ -102,7 +102,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
   }
   for (const auto& queue : root.queues) out.queues.push_back(shown(queue, *found));
   for (const auto& damage : found->damages.first())
-    out.damages.push_back({damage.file, damage.offset, damage.what});
+    out.damages.push_back({damage.file, damage.offset, damage.what, damage.message, damage.queue});
   return out;
 }
 

@@ -7,6 +7,8 @@
 #include <iterator>
 #include <utility>
 
+#include "shard/corrupt_messages.hpp"
+
 namespace peerq::detail {
 
 namespace {
@@ -184,7 +186,7 @@ ConsumerPipeline::HeldList ConsumerPipeline::drop_surplus() {
 }
 
 void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error& error) {
-  const bool is_final = ends_consumer(error.code);
+  const bool is_final = ends_consumer(error.code) && !node::is_corrupt_message(error);
   const bool was_cancelled = error.code == errc::cancelled && options.stop.stop_requested();
   const bool pauses = !is_final && !was_cancelled;
   if (is_final) stop(error);

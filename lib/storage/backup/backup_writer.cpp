@@ -139,8 +139,11 @@ class BackupWriter {
       if (found->damages.count() == 0) continue;
       if (found->damages.has_unreadable()) return found->damages.to_error("verifying the copy in " + path);
       const Damage& first = found->damages.first().front();
-      return Error(errc::corrupt, fmt::format("the copy of {}{}, at byte {}: {}", copy.folder(), first.file,
-                                              first.offset, first.what));
+      const char* const advice =
+          first.message ? "; without other peers to repair it from, cancel the message and restart the node"
+                        : "";
+      return Error(errc::corrupt, fmt::format("the copy of {}{}, at byte {}: {}{}", copy.folder(), first.file,
+                                              first.offset, first.what, advice));
     }
     return {};
   }

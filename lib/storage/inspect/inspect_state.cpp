@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <map>
 
 #include "peerq/engine/commands/spread_ids.hpp"
@@ -111,21 +112,30 @@ class BucketComparison {
   std::string key_;
 };
 
+/// A payload that does not match its checksum.
+struct CorruptPayload {
+  std::uint64_t page = 0;
+  /// The queue that holds its message; 0 if that is unknown.
+  QueueId queue = {};
+};
+using CorruptPayloadsById = std::map<MessageId, CorruptPayload>;
+
 /// Verifies payloads, whether stored whole or in parts. **Source** payload_parts.hpp.
 class PayloadCheck {
  public:
-  PayloadCheck(InspectedFile& file, ShardId shard) : file_(&file), shard_(shard) {}
+  PayloadCheck(InspectedFile& file, ShardId shard, CorruptPayloadsById& corrupt)
+      : file_(&file), shard_(shard), corrupt_(&corrupt) {}
 
   void add(const PageRow& row) {
     if (row.key.size() == payload_key_size) {
       end();
-      if (!verify_row(shard_, engine::TableId::payloads, row.key, row.value)) report(row.page);
+      if (!verify_row(shard_, engine::TableId::payloads, row.key, row.value)) report(row.key, row.page);
       return;
     }
     const std::string_view key = as_text(row.key);
     const bool first = key.size() == part_key_size && key.ends_with(std::string_view("\0\0\0\0", 4));
     if (first) begin(row);
-    if (!first && (key_.empty() || !belongs_to(row.key, as_bytes(key_)))) return report(row.page);
+    if (!first && (key_.empty() || !belongs_to(row.key, as_bytes(key_)))) return report(row.key, row.page);
     if (!first) bytes_ += as_text(row.value);
     if (bytes_.size() > size_) end();
   }
@@ -136,7 +146,7 @@ class PayloadCheck {
     const bool whole = bytes_.size() == size_ &&
                        expected_checksum_ ==
                            row_checksum(shard_, engine::TableId::payloads, as_bytes(key_), as_bytes(bytes_));
-    if (!whole) report(page_);
+    if (!whole) report(as_bytes(key_), page_);
     key_.clear();
     bytes_.clear();
     size_ = 0;
@@ -145,7 +155,7 @@ class PayloadCheck {
  private:
   void begin(const PageRow& row) {
     end();
-    if (row.value.size() < chain_head_size) return report(row.page);
+    if (row.value.size() < chain_head_size) return report(row.key, row.page);
     key_ = as_text(row.key.first(payload_key_size));
     page_ = row.page;
     std::uint32_t size = 0;
@@ -156,13 +166,19 @@ class PayloadCheck {
     bytes_ = as_text(row.value.subspan(chain_head_size));
   }
 
-  void report(std::uint64_t page) {
-    file_->damaged(
-        page, fmt::format("shard {}: the payload of a message does not match its checksum", shard_.value));
+  void report(Bytes key, std::uint64_t page) {
+    if (key.size() != payload_key_size && key.size() != part_key_size)
+      return file_->damaged(page, fmt::format("shard {}: the key of a payload is damaged", shard_.value));
+    MessageId id;
+    engine::KeyReader reader(key);
+    reader.field(id.incarnation);
+    reader.field(id.sequence);
+    corrupt_->try_emplace(id, CorruptPayload{page});
   }
 
   InspectedFile* file_;
   ShardId shard_;
+  CorruptPayloadsById* corrupt_;
   /// The multi-part payload being collected; `key_` is empty if there is none.
   std::string key_;
   std::uint64_t page_ = 0;
@@ -236,6 +252,10 @@ class StateInspection {
       if (auto checked = check_shard(ShardId(shard)); !checked) return checked;
     }
     if (out_->damages.count() == damages) check_commit();
+    // Last, so that a corrupt payload, which affects nothing else, does not end the other checks.
+    for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
+      if (auto reported = report_payloads(ShardId(shard)); !reported) return reported;
+    }
     return {};
   }
 
@@ -302,7 +322,7 @@ class StateInspection {
     BucketComparison sums(*file_, tables);
     for (const engine::TableId table : tables_of(shard)) {
       const std::string name = tables.name(table);
-      PayloadCheck payloads(*file_, shard);
+      PayloadCheck payloads(*file_, shard, corrupt_payloads_[shard.value]);
       sums.begin_table();
       auto read = file_->each(name, [&](const PageRow& row) {
         if (table == engine::TableId::payloads) return payloads.add(row);
@@ -366,6 +386,40 @@ class StateInspection {
     return each<engine::MovingRow>(shard, [&](auto&, const engine::MovingRow& row) { need(row.id); });
   }
 
+  /// Names the queue and the message of each corrupt payload. One that is marked as erased is never read.
+  Result<void> report_payloads(ShardId shard) {
+    CorruptPayloadsById& corrupt = corrupt_payloads_[shard.value];
+    if (corrupt.empty()) return {};
+    file_->set_quiet(true);  // these tables have been checked
+    ErasedRowSet erased;
+    std::map<QueueId, std::string> names;
+    const auto place = [&](MessageId id, QueueId queue) {
+      if (const auto found = corrupt.find(id); found != corrupt.end()) found->second.queue = queue;
+    };
+    auto read = file_->each(in_use(shard).name(erased_table), [&](const PageRow& row) {
+      if (verify_row(shard, erased_table, row.key, row.value)) erased.add(row);
+    });
+    if (!read) return read;
+    read = each<engine::MessageRow>(shard, [&](const engine::MessageKey& key, const engine::MessageRow& row) {
+      if (!erased.contains(engine::TableId::messages, {key.queue, key.sequence}))
+        place(row.id(key), key.queue);
+    });
+    if (!read) return read;
+    read = each<engine::MovingRow>(shard, [&](auto& key, auto& row) { place(row.id, key.queue); });
+    if (!read) return read;
+    read = each<engine::ConfigRow>(shard, [&](auto& key, auto& row) { names[key.queue] = row.config.name; });
+    if (!read) return read;
+    for (const auto& [id, payload] : corrupt) {
+      if (erased.contains(engine::TableId::payloads, id)) continue;
+      const std::string& queue = names[payload.queue];
+      const std::string what = fmt::format(
+          "shard {}: the payload of message {:016x}{:016x}{} does not match its checksum", shard.value,
+          id.incarnation.value, id.sequence.value, queue.empty() ? "" : " of queue \"" + queue + '"');
+      out_->damages.add({file_->name(), payload.page * file_->meta().page_size, what, id, queue});
+    }
+    return {};
+  }
+
   void check_commit() {
     CommitRecord record;
     for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
@@ -377,6 +431,7 @@ class StateInspection {
   InspectedStore* out_;
   std::map<QueueId, engine::QueueRow> counters_;
   BucketChecksum contents_;
+  std::array<CorruptPayloadsById, InspectedStore::shards> corrupt_payloads_;
 };
 
 }  // namespace

@@ -45,6 +45,7 @@ class InspectedFile {
   InspectedFile(const InspectedFile&) = delete;
   InspectedFile& operator=(const InspectedFile&) = delete;
 
+  const std::string& name() const noexcept { return name_; }
   const PageMeta& meta() const noexcept { return meta_; }
   const PageTrees& trees() const noexcept { return tables_.trees; }
   const std::string& commit_record() const noexcept { return tables_.commit_record; }

@@ -23,6 +23,9 @@ struct Damage {
   /// The offset in the file at which the corrupt page starts.
   std::uint64_t offset = 0;
   std::string what;
+  /// Set if only the payload of this message is corrupt; `queue` is empty if it is unknown.
+  std::optional<MessageId> message = {};
+  std::string queue = {};
 };
 
 /// Counts all findings and keeps the first `kept_max`. **Thread** one at a time.
@@ -44,7 +47,7 @@ class Damages {
     count_ += others.count_;
     if (!unreadable_) unreadable_ = others.unreadable_;
     for (const Damage& one : others.first_) {
-      if (first_.size() < kept_max_) first_.push_back({folder + one.file, one.offset, one.what});
+      if (first_.size() < kept_max_) first_.emplace_back(one).file.insert(0, folder);
     }
   }
   std::uint64_t count() const noexcept { return count_; }

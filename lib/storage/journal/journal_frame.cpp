@@ -142,6 +142,7 @@ std::optional<std::uint64_t> read_frame_contents(const FrameAddress& address, By
   contents.writes.clear();
   contents.records.clear();
   std::uint64_t sum = 0;
+  bool is_intact = true;
   for (std::size_t at = frame_header_size; at < frame.size();) {
     FrameContents::Write& write = contents.writes.emplace_back();
     LogIndex index;
@@ -156,13 +157,13 @@ std::optional<std::uint64_t> read_frame_contents(const FrameAddress& address, By
       if (frame.size() - at < size) return std::nullopt;
       const Bytes encoded = frame.subspan(at, size);
       const auto term = read_record_term(write.shard, index, encoded);
-      if (!term) return std::nullopt;
+      is_intact = is_intact && term.has_value();
       sum = checksum(sum, encoded.first(record_header_size));
-      contents.records.push_back(place_of(address, at, index, *term, encoded));
+      contents.records.push_back(place_of(address, at, index, term.value_or(Term()), encoded));
       at += size;
     }
   }
-  return sum;
+  return is_intact ? std::optional(sum) : std::nullopt;
 }
 
 }  // namespace peerq::storage

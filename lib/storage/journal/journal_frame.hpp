@@ -93,6 +93,7 @@ std::optional<FrameHeader> read_frame_header(std::uint64_t journal_id, std::uint
 
 /// Decodes a frame, given without its padding, and verifies its records. Replaces `contents`. Returns the
 /// value that `FrameHeader::contents` must have; none if the frame is malformed or a record is corrupt.
+/// `contents` then has the places of all records that could be delimited, including corrupt ones.
 std::optional<std::uint64_t> read_frame_contents(const FrameAddress& address, Bytes frame,
                                                  FrameContents& contents);
 

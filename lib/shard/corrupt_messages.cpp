@@ -1,0 +1,97 @@
+#include "shard/corrupt_messages.hpp"
+
+#include <fmt/format.h>
+
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "shard/shard_runner.hpp"
+
+namespace peerq::node {
+namespace {
+
+constexpr std::string_view corrupt_message_reason = "its stored body is corrupt";
+
+RequestPointer settle_fetched(ShardRunner& shard, QueueId queue, engine::Verb verb,
+                              const std::vector<engine::LeaseRef>& leases) {
+  auto settle = std::make_shared<SettleRequest>();
+  settle->queue = queue;
+  settle->shard = shard.replica.id;
+  settle->verb = verb;
+  const Bytes reason = verb == engine::Verb::reject ? as_bytes(corrupt_message_reason) : Bytes();
+  for (const engine::LeaseRef lease : leases) settle->items.push_back({.lease = lease, .reason = reason});
+  settle->epochs.assign(leases.size(), shard.replica.queues->receipt_epoch(queue));
+  settle->seals.assign(leases.size(), 0);
+  shard.intake.push(settle, 128 + leases.size() * (24 + reason.size()));
+  return settle;
+}
+
+/// Whether later messages of a group must not overtake one that fails (S45).
+bool parks_failing_groups(const engine::QueueConfig* queue) {
+  return queue != nullptr && queue->options.type == QueueType::fifo &&
+         queue->options.poison == Poison::park_group;
+}
+
+}  // namespace
+
+Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause) {
+  return {errc::corrupt, fmt::format("message {:016x}{:016x} of queue \"{}\" cannot be read: {}",
+                                     id.incarnation.value, id.sequence.value, queue, cause.detail)};
+}
+
+bool report_corrupt_message(ShardRunner& shard, const Error& error) {
+  Replica& replica = shard.replica;
+  if (replica.is_stopped()) return false;
+  if (replica.group != nullptr && replica.group->members().size() > 1) {
+    shard.stop({errc::corrupt, "the stored " + error.detail});
+    return false;
+  }
+  shard.has_corrupt_message = true;
+  shard.services.context.observer->log(
+      LogLevel::error, error.text() +
+                           "; the other messages are still served. Check the disk, and cancel this message "
+                           "where it is parked or dead-lettered");
+  return replica.serves;
+}
+
+void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMessage>& messages,
+                                SteadyTime deadline, Task then) {
+  struct Leases {
+    std::vector<engine::LeaseRef> rejected;
+    std::vector<engine::LeaseRef> released;
+  };
+  std::map<QueueId, Leases> leases;
+  for (const FetchedMessage& message : messages) {
+    const bool is_corrupt = message.error != errc::ok;
+    if (is_corrupt && !report_corrupt_message(shard, message.error)) {
+      leases.clear();
+      break;
+    }
+    if (message.lease == engine::LeaseRef{}) continue;
+    const bool parks_group = is_corrupt && parks_failing_groups(shard.replica.queues->config(message.queue));
+    if (parks_group) {
+      shard.intake.push(make_command(engine::ChangeGroup{message.queue, engine::GroupVerb::park,
+                                                         as_bytes(message.group_id)}),
+                        256);
+    }
+    Leases& of_queue = leases[message.queue];
+    (is_corrupt && !parks_group ? of_queue.rejected : of_queue.released).push_back(message.lease);
+  }
+  // In this order, because a release also ends the later leases of a FIFO group.
+  RequestPointer last;
+  for (const auto& [queue, of_queue] : leases) {
+    if (!of_queue.rejected.empty())
+      last = settle_fetched(shard, queue, engine::Verb::reject, of_queue.rejected);
+    if (!of_queue.released.empty())
+      last = settle_fetched(shard, queue, engine::Verb::release, of_queue.released);
+  }
+  Context& context = shard.services.context;
+  if (last == nullptr) return context.executor->post(port::Lane::helper, std::move(then));
+  last->deadline = deadline;
+  context.note_deadline(deadline);
+  last->inline_done = true;
+  last->on_done = [then = std::move(then)](Request&) mutable { then(); };
+}
+
+}  // namespace peerq::node
