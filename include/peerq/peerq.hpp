@@ -6,6 +6,7 @@
 #include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
+#include "peerq/salvage.hpp"
 #include "peerq/session.hpp"
 #include "peerq/transaction.hpp"
 #include "peerq/typed.hpp"

@@ -80,7 +80,11 @@ void write_first_block(std::uint64_t journal_id, std::span<std::byte> block) noe
 
 bool is_first_block(std::uint64_t journal_id, Bytes block) noexcept {
   return block.size() >= journal_block && as_text(block).starts_with(journal_heading) &&
-         get_little_endian<std::uint64_t>(block.data() + journal_heading.size()) == journal_id;
+         journal_id_of(block) == journal_id;
+}
+
+std::uint64_t journal_id_of(Bytes block) noexcept {
+  return get_little_endian<std::uint64_t>(block.data() + journal_heading.size());
 }
 
 std::uint64_t frame_size(const std::vector<port::LogWrite>& writes) noexcept {

@@ -78,6 +78,8 @@ struct FrameContents {
 /// Fills `block` with the first block of a journal.
 void write_first_block(std::uint64_t journal_id, std::span<std::byte> block) noexcept;
 bool is_first_block(std::uint64_t journal_id, Bytes block) noexcept;
+/// The id in a first block, which is not verified.
+std::uint64_t journal_id_of(Bytes block) noexcept;
 
 /// The size of the frame for `writes`, in whole blocks.
 std::uint64_t frame_size(const std::vector<port::LogWrite>& writes) noexcept;

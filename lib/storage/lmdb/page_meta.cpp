@@ -105,6 +105,17 @@ Result<PageMeta> read_newest_meta(const std::string& path, Bytes start) {
   return even->transaction > odd->transaction ? even : odd;
 }
 
+std::optional<PageMeta> read_surviving_meta(Bytes start) {
+  std::optional<PageMeta> newest;
+  for (std::uint64_t page_size = 512; page_size <= meta_pages_size / 2; page_size *= 2) {
+    for (const std::uint64_t number : {0U, 1U}) {
+      const auto meta = read_meta({}, start, number, page_size);
+      if (meta && (!newest || meta->transaction > newest->transaction)) newest = *meta;
+    }
+  }
+  return newest;
+}
+
 std::string write_meta_pages(const PageMeta& meta, Bytes page) {
   std::string out;
   for (std::uint64_t number = 0; number < 2; ++number) {

@@ -57,6 +57,9 @@ void write_page_tree(std::byte* at, const PageTree& tree) noexcept;
 /// **Errors** corrupt, version_mismatch.
 Result<PageMeta> read_newest_meta(const std::string& path, Bytes start);
 
+/// For a salvage: the newest meta page that is readable, even if the other one is not.
+std::optional<PageMeta> read_surviving_meta(Bytes start);
+
 /// Builds both meta pages for a copy of the file as of the commit `meta`, whose own meta page is `page`. The
 /// other page, which is LMDB's fallback, gets the same contents under the preceding commit id.
 std::string write_meta_pages(const PageMeta& meta, Bytes page);

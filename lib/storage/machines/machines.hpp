@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "peerq/base/result.hpp"
+#include "peerq/base/unique_function.hpp"
 #include "peerq/port/state_machine.hpp"
 #include "storage/state/state_store.hpp"
 #include "storage/tables/delta_budget.hpp"
@@ -21,6 +22,14 @@ Result<std::unique_ptr<port::QueueMachine>> make_queue_machine(ShardId shard, St
 Result<std::unique_ptr<port::CatalogMachine>> make_catalog_machine(QueueId first_queue, StateStore& store,
                                                                    DeltaBudget& budget,
                                                                    bool may_be_damaged = false);
+
+class DiskBase;
+template <class Base>
+class DeltaTables;
+
+/// For a salvage: a function that applies entries to `tables`, which must outlive it. It throws
+/// engine::TablesFailure.
+UniqueFunction<void(LogIndex, const engine::EntryView&)> make_queue_replayer(DeltaTables<DiskBase>& tables);
 
 /// The machine of an empty in-memory shard of queues.
 std::unique_ptr<port::QueueMachine> make_memory_queue_machine();

@@ -14,4 +14,12 @@ Result<std::unique_ptr<port::QueueMachine>> make_queue_machine(ShardId shard, St
   return std::unique_ptr<port::QueueMachine>(std::move(machine));
 }
 
+UniqueFunction<void(LogIndex, const engine::EntryView&)> make_queue_replayer(DeltaTables<DiskBase>& tables) {
+  return [&tables, queues = std::make_unique<engine::QueueEngine<ShardDelta::Tables>>(tables),
+          effects = engine::Effects()](LogIndex index, const engine::EntryView& entry) mutable {
+    tables.begin_entry(entry.bytes.bytes());
+    queues->apply(index, entry, effects);
+  };
+}
+
 }  // namespace peerq::storage

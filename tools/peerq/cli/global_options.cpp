@@ -20,7 +20,8 @@ bool prints_a_document(const std::string& path) {
 
 bool works_on_local_files(const std::string& path) {
   static const std::set<std::string> paths{"peerq backup",     "peerq restore",         "peerq inspect",
-                                           "peerq cluster id", "peerq cluster recover", "peerq user key"};
+                                           "peerq cluster id", "peerq cluster recover", "peerq user key",
+                                           "peerq salvage"};
   return paths.contains(path);
 }
 

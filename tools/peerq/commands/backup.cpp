@@ -1,4 +1,4 @@
-// peerq backup, restore and inspect, which work on the files of a data directory or a backup.
+// peerq backup, restore, inspect and salvage, which work on the files of a data directory or a backup.
 
 #include <fmt/format.h>
 
@@ -7,6 +7,7 @@
 #include <stop_token>
 
 #include "peerq/backup.hpp"
+#include "peerq/salvage.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -33,8 +34,8 @@ void show_bytes(std::string_view activity, const Progress& progress) {
                             static_cast<double>(progress.all_bytes) / mib, percent));
 }
 
-/// Runs a backup or a restore with progress. SIGINT or SIGTERM lets it remove its files, and then ends the
-/// process. A second signal ends it at once.
+/// Runs a backup, a restore or a salvage with progress. SIGINT or SIGTERM lets it remove its files, and then
+/// ends the process. A second signal ends it at once.
 template <class Options, class Copy>
 auto run_copy(std::string_view activity, const CopyArguments& wanted, Options options, Copy copy) {
   const auto note = [](int number) {
@@ -45,7 +46,7 @@ auto run_copy(std::string_view activity, const CopyArguments& wanted, Options op
     if (std::signal(number, note) == SIG_IGN) std::signal(number, SIG_IGN);
   }
   std::stop_source stop;
-  options.bytes_per_second = wanted.bytes_per_second;
+  if constexpr (requires { options.bytes_per_second; }) options.bytes_per_second = wanted.bytes_per_second;
   options.stop = stop.get_token();
   options.progress = [&](const Progress& progress) {
     if (copy_interrupted_by != 0) stop.request_stop();
@@ -106,6 +107,31 @@ void restore_backup(const Common& common, const CopyArguments& wanted) {
   print(common, Json{{"directory", wanted.to}, {"bytes", made.bytes}, {"cluster", made.cluster_id}});
 }
 
+void salvage_directory(const Common& common, const CopyArguments& wanted) {
+  const auto made = run_copy("salvaging", wanted, SalvageOptions(), &salvage);
+  std::uint64_t messages = 0;
+  std::vector<Json> queues;
+  for (const SalvagedQueue& queue : made.queues) {
+    messages += queue.messages;
+    queues.push_back({{"queue", queue.name}, {"messages", queue.messages}});
+  }
+  print(common, Json{{"directory", wanted.to}, {"messages", messages}, {"losses", made.losses.size()}});
+  say(common, "");
+  print(common, queues);
+  if (made.losses.empty()) return;
+  say(common, "");
+  for (const SalvageLoss& loss : made.losses) {
+    const std::string id = loss.message ? to_string(*loss.message) : "";
+    const std::string subject =
+        (loss.queue.empty() ? "" : "queue " + loss.queue + ": ") + (id.empty() ? "" : "message " + id + ": ");
+    say(common, printable("loss: " + subject + loss.what),
+        {{"loss", loss.what},
+         {"queue", loss.queue.empty() ? Json() : Json(loss.queue)},
+         {"id", id.empty() ? Json() : Json(id)}});
+  }
+  warn(common, fmt::format("not everything could be saved; keep {}, which is unchanged", wanted.from));
+}
+
 Json shard_row(const ShardInspection& shard) {
   return {{"shard", shard.name},
           {"first", shard.first_index},
@@ -163,8 +189,11 @@ void inspect_directory(const Common& common, const CopyArguments& wanted) {
   for (const auto& queue : found.queues) queues.push_back(queue_row(common, queue, has_spread_queues));
   say(common, "");
   print(common, queues);
-  for (const auto& place : found.damages)
-    print(common, Json{{"file", place.file}, {"offset", place.offset}, {"what", place.what}});
+  for (const auto& place : found.damages) {
+    Json row{{"file", place.file}, {"offset", place.offset}, {"what", place.what}};
+    if (place.message) row.update({{"queue", place.queue}, {"id", to_string(*place.message)}});
+    print(common, row);
+  }
   if (found.damage_count == 0) return;
   throw Failure{{errc::corrupt, fmt::format("{} is damaged in {} {}", wanted.from, found.damage_count,
                                             found.damage_count == 1 ? "place" : "places")}};
@@ -212,6 +241,14 @@ void add_copy_commands(CLI::App& app, const Common& common) {
   inspection->add_flag("--check", wanted->check, "Verify every checksum, and list the damage");
   examples(inspection, {"peerq inspect /var/lib/peerq", "peerq inspect /backups/monday --check"});
   inspection->callback([wanted, &common] { inspect_directory(common, *wanted); });
+
+  auto* rescue = app.add_subcommand(
+      "salvage", "Copy what is intact in a corrupt data directory to a new one, and list what is not");
+  rescue->add_option("directory", wanted->from, "The data directory or backup, which is only read")
+      ->required();
+  rescue->add_option("to", wanted->to, "The new data directory, which must be empty or absent")->required();
+  examples(rescue, {"peerq salvage /var/lib/peerq /var/lib/peerq.new"});
+  rescue->callback([wanted, &common] { salvage_directory(common, *wanted); });
 }
 
 }  // namespace peerq::tool

@@ -1,0 +1,54 @@
+#pragma once
+// Saving what is intact in a corrupt data directory. See docs/operations.md.
+
+#include <cstdint>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <vector>
+
+#include "peerq/backup.hpp"
+
+namespace peerq {
+
+struct SalvageOptions {
+  ProgressCallback progress = {};
+  /// Ends the task with `cancelled` and removes the partial copy.
+  std::stop_token stop = {};
+};
+
+/// Something that was not saved, or was saved only in part.
+struct SalvageLoss {
+  /// Empty if it is unknown, as for a lost commit.
+  std::string queue = {};
+  /// The id in the original directory, if the loss concerns one known message.
+  std::optional<MessageId> message = {};
+  std::string what = {};
+};
+
+struct SalvagedQueue {
+  std::string name = {};
+  std::uint64_t messages = 0;
+};
+
+struct SalvageSummary {
+  /// The queues of the new directory, sorted by name.
+  std::vector<SalvagedQueue> queues = {};
+  /// Empty if nothing was damaged.
+  std::vector<SalvageLoss> losses = {};
+};
+
+/// Creates the data directory of a single node from what is intact in `from`, a closed data directory or a
+/// backup: queues, messages, schedules and users. `from` is only read. `to` must be empty or missing.
+///
+/// As with an export, messages get new ids and lose their receive counts, and those in flight or parked
+/// become ready. Messages that were deleted in a damaged part of the files, or after it, appear again.
+/// Corruption is reported in the result, not as an error.
+/// **Errors** invalid_argument: `to` is not empty, or is inside `from`; data_dir_locked: `from` is in use;
+/// data_dir_unsupported: `from` is not a data directory or cannot be opened; version_mismatch, storage_full,
+/// cancelled, node_failed. After an error `to` is unchanged.
+/// **Durable** on return. **Thread** any; blocks on disk I/O.
+PEERQ_API Result<SalvageSummary> salvage(const std::string& from, const std::string& to,
+                                         const SalvageOptions& options = {});
+
+}  // namespace peerq

@@ -1,0 +1,321 @@
+// Salvage: loads what is intact in a corrupt directory into a new node.
+
+#include "peerq/salvage.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <utility>
+
+#include "api/admin/progress.hpp"
+#include "api/calls.hpp"
+#include "peerq/node.hpp"
+#include "storage/backup/backup_directory.hpp"
+#include "storage/disk/files.hpp"
+#include "storage/salvage/salvage_directory.hpp"
+#include "wire/codec.hpp"
+#include "wire/message.hpp"
+
+namespace peerq {
+
+namespace {
+
+/// A slow disk is no reason to give up.
+constexpr auto salvage_call_timeout = std::chrono::minutes(10);
+
+/// Options under which the queue accepts every message as it is.
+QueueOptions options_while_salvaging(QueueOptions options) {
+  options.max_messages = options.max_bytes = std::nullopt;
+  options.max_message_size = limits::max_message_size_max;
+  options.time_to_live = std::nullopt;
+  options.delay = {};
+  options.content_based_deduplication = false;
+  return options;
+}
+
+Result<Message> decode_salvaged(const SharedBytes& payload, std::string group, std::uint8_t priority) {
+  const auto view = wire::read_message(payload);
+  if (!view) return view.error();
+  Message message{.body = std::string(as_text(view->body)),
+                  .options = {.reply_to = std::string(view->reply_to),
+                              .correlation_id = std::string(as_text(view->correlation_id)),
+                              .priority = priority,
+                              .group_id = std::move(group)}};
+  for (const port::AttributeView& attribute : view->attributes)
+    message.options.attributes.emplace(attribute.key, as_text(attribute.value));
+  return message;
+}
+
+/// Whether the new node has refused one item, and can still take the others.
+bool refuses_one_item(const Error& error) {
+  return error == errc::invalid_argument || error == errc::not_supported || error == errc::limit_exceeded ||
+         error == errc::message_too_large || error == errc::queue_not_found;
+}
+
+/// Sends the messages as they come, and applies the settings in `finish`.
+class SalvageLoader final : public storage::SalvageSink {
+ public:
+  /// `look` gets the bytes of the messages so far.
+  SalvageLoader(Node& node, port::Look look) : node_(node), look_(std::move(look)) {}
+
+  /// The options of a part have only its share of the limits, so they never replace the catalog's.
+  void add_queue(const engine::QueueConfig& config) override {
+    const QueueId id = engine::queue_of(config.id);
+    names_[id] = config.name;
+    if (config.name.starts_with("_sys.")) return;
+    engine::QueueConfig& known = targets_[config.name].config;
+    if (known.id == id && engine::is_spread(id)) return;
+    if (std::pair(id, config.version) <= std::pair(known.id, known.version)) return;
+    known = config;
+    known.id = id;
+    known.options.home = 0;
+    known.options.placement = QueuePlacement::unset;
+  }
+  void add_user(engine::UserInfo user) override { users_.push_back(std::move(user)); }
+  void add_held_group(QueueId queue, engine::GroupRow group) override {
+    groups_.emplace_back(queue, std::move(group));
+  }
+  void add_schedule(engine::ScheduleKey key, engine::ScheduleRow schedule, SharedBytes payload) override {
+    schedules_.push_back({std::move(key), std::move(schedule), std::move(payload)});
+  }
+  void add_loss(QueueId queue, std::optional<MessageId> message, std::string what) override {
+    summary_.losses.push_back({queue != QueueId() ? name_of(queue) : "", message, std::move(what)});
+  }
+
+  Result<void> add_message(storage::SalvagedMessage found) override {
+    const bool is_full = batch_.size() == limits::send_entries_max ||
+                         batch_bytes_ + found.payload.size() > limits::page_bytes_max;
+    if (auto sent = is_full || found.queue != batch_queue_ ? flush() : Result<void>(); !sent) return sent;
+    auto message = decode_salvaged(found.payload, std::move(found.group), found.priority);
+    if (!message) return add_loss(found.queue, found.id, message.error().text()), Result<void>();
+    const auto now = std::chrono::system_clock::now();
+    const auto due = std::max<std::chrono::system_clock::time_point>(detail::to_time_point(found.due), now);
+    if (due > now) message->options.deliver_at = due;
+    if (found.expires != WallTime()) {
+      const auto left = std::chrono::ceil<Milliseconds>(detail::to_time_point(found.expires) - due);
+      message->options.time_to_live = std::clamp(left, limits::time_to_live_min, limits::expiry_max);
+    }
+    batch_queue_ = found.queue;
+    batch_bytes_ += found.payload.size();
+    batch_.push_back(std::move(*message));
+    batch_ids_.push_back(found.id);
+    return {};
+  }
+
+  Result<SalvageSummary> finish() {
+    auto done = flush();
+    for (auto& [name, target] : targets_) {
+      if (done) done = finish_queue(target);
+      summary_.queues.push_back({name, target.messages});
+    }
+    for (const auto& [queue, group] : groups_) {
+      if (done) done = tolerate(hold_group(queue, group), queue, "the state of group " + group.name);
+    }
+    for (const Schedule& schedule : schedules_) {
+      if (done) done = tolerate(put_schedule(schedule), schedule.key.queue, "schedule " + schedule.key.name);
+    }
+    for (const engine::UserInfo& user : users_) {
+      if (done) done = tolerate(put_user(user), {}, "user " + user.name);
+    }
+    if (!done) return std::move(done).error();
+    return std::move(summary_);
+  }
+
+ private:
+  struct Target {
+    engine::QueueConfig config;
+    bool is_begun = false;
+    std::optional<Queue> queue;
+    bool is_fifo = false;
+    std::uint64_t messages = 0;
+  };
+  struct Schedule {
+    engine::ScheduleKey key;
+    engine::ScheduleRow row;
+    SharedBytes payload;
+  };
+
+  /// A queue whose configuration is lost gets a name of its own.
+  std::string name_of(QueueId part) {
+    const QueueId id = engine::queue_of(part);
+    if (!names_.contains(id)) {
+      const std::string name = fmt::format("salvaged-{:016x}", id.value);
+      add_queue({.id = id, .version = 0, .name = name, .options = {}});
+      summary_.losses.push_back({name, {}, "the name and the options of this queue are lost"});
+    }
+    return names_.at(id);
+  }
+
+  /// Lists what the new node refuses as a loss, and returns any other error.
+  Result<void> tolerate(Result<void> result, QueueId queue, const std::string& what) {
+    if (!refuses_one_item(result.error())) return result;
+    add_loss(queue, {}, what + " could not be saved: " + result.error().text());
+    return {};
+  }
+
+  /// Creates the queue after its dead-letter queue, which takes the messages that have expired.
+  Result<void> create(Target& target) {
+    if (std::exchange(target.is_begun, true)) return {};
+    const engine::QueueConfig& config = target.config;
+    if (const auto dead = targets_.find(config.options.dead_letter_queue); dead != targets_.end()) {
+      if (auto created = create(dead->second); !created) return created;
+    }
+    auto queue = node_.create_or_update_queue(config.name, options_while_salvaging(config.options));
+    if (refuses_one_item(queue.error())) {  // `finish_queue` reports it
+      queue =
+          node_.create_or_update_queue(config.name, options_while_salvaging({.type = config.options.type}));
+    }
+    if (!queue) return std::move(queue).error();
+    target.queue = std::move(*queue);
+    target.is_fifo = config.options.type == QueueType::fifo;
+    return {};
+  }
+
+  Result<void> flush() {
+    if (batch_.empty()) return {};
+    std::vector<Message> batch = std::exchange(batch_, {});
+    const auto ids = std::exchange(batch_ids_, {});
+    const auto target = targets_.find(name_of(batch_queue_));
+    if (target == targets_.end()) {
+      for (const auto& id : ids) add_loss(batch_queue_, id, "the reply queue of a session is not saved");
+    } else if (auto sent = send(target->second, batch, ids); !sent) {
+      return sent;
+    }
+    done_bytes_ += std::exchange(batch_bytes_, 0);
+    return look_(done_bytes_, 0);
+  }
+
+  Result<void> send(Target& target, std::vector<Message>& batch,
+                    const std::vector<std::optional<MessageId>>& ids) {
+    if (auto created = create(target); !created) return created;
+    for (Message& message : batch) {
+      if (target.is_fifo && message.options.group_id.empty()) message.options.group_id = "salvaged";
+    }
+    const auto results = target.queue->send(std::span<const Message>(batch));
+    if (!results) return results.error();
+    for (std::size_t i = 0; i < results->size(); ++i) {
+      const Result<Sent>& sent = (*results)[i];
+      if (!sent && !refuses_one_item(sent.error())) return sent.error();
+      sent ? void(++target.messages) : add_loss(batch_queue_, ids[i], sent.error().text());
+    }
+    return {};
+  }
+
+  Result<void> finish_queue(Target& target) {
+    const engine::QueueConfig& config = target.config;
+    auto done = create(target);
+    if (done) done = tolerate(node_.update_queue(config.name, config.options), config.id, "its options");
+    return done && config.paused ? target.queue->pause() : done;
+  }
+
+  Result<void> hold_group(QueueId id, const engine::GroupRow& group) {
+    const auto queue = node_.open_queue(name_of(id));
+    if (!queue) return queue.error();
+    auto done = group.paused ? queue->pause_group(group.name) : Result<void>();
+    return done && group.parked ? queue->park_group(group.name) : done;
+  }
+
+  Result<void> put_schedule(const Schedule& schedule) {
+    const engine::ScheduleRow& row = schedule.row;
+    auto message = decode_salvaged(schedule.payload, row.group, row.priority);
+    if (!message) return Error(errc::invalid_argument, message.error().detail);
+    if (row.time_to_live_ms > 0) message->options.time_to_live = Milliseconds(row.time_to_live_ms);
+    const auto queue = node_.open_queue(name_of(schedule.key.queue));
+    if (!queue) return queue.error();
+    return queue->put_schedule(schedule.key.name, {row.specification, row.zone, row.missed,
+                                                   std::move(message->body), std::move(message->options)});
+  }
+
+  /// The API takes no password hash.
+  Result<void> put_user(const engine::UserInfo& user) {
+    std::vector<engine::CommandBody> commands{engine::PutUser{.name = user.name,
+                                                              .create = true,
+                                                              .administrator = user.row.administrator,
+                                                              .password = user.row.password,
+                                                              .keys = user.row.keys}};
+    for (const auto& [pattern, rights] : user.rights)
+      commands.emplace_back(engine::GrantRights{user.name, pattern, rights});
+    for (const engine::StoredAccessKey& key : user.row.access_keys)
+      commands.emplace_back(engine::AddAccessKey{user.name, key.id, key.secret});
+    for (engine::CommandBody& command : commands) {
+      if (auto done = detail::execute(*detail::Access::state(node_), std::move(command)); !done)
+        return std::move(done).error();
+    }
+    return {};
+  }
+
+  Node& node_;
+  port::Look look_;
+  SalvageSummary summary_;
+  std::map<QueueId, std::string> names_;
+  /// Queues that had the same name at different times become one.
+  std::map<std::string, Target> targets_;
+  std::vector<std::pair<QueueId, engine::GroupRow>> groups_;
+  std::vector<Schedule> schedules_;
+  std::vector<engine::UserInfo> users_;
+  /// The messages that are not sent yet, all of one queue.
+  QueueId batch_queue_;
+  std::vector<Message> batch_;
+  std::vector<std::optional<MessageId>> batch_ids_;
+  std::size_t batch_bytes_ = 0;
+  std::uint64_t done_bytes_ = 0;
+};
+
+/// The progress counts the files twice: they are verified first, and then copied.
+Result<SalvageSummary> load_salvaged(const std::string& from, const std::string& to,
+                                     const SalvageOptions& options) {
+  auto node = Node::open({.data_dir = to, .call_timeout = salvage_call_timeout});
+  if (!node) return std::move(node).error();
+  auto report = detail::progress_hook(options.progress, options.stop);
+  std::uint64_t size = 0;
+  SalvageLoader loader(*node, [&](std::uint64_t done, std::uint64_t) {
+    return report(size + std::min(done, size), 2 * size);
+  });
+  const auto read = storage::salvage_directory(from, *wire::make_codec()->make_decoder(), loader,
+                                               [&](std::uint64_t done, std::uint64_t all) {
+                                                 size = all;
+                                                 return report(done, 2 * all);
+                                               });
+  auto summary = read ? loader.finish() : Result<SalvageSummary>(read.error());
+  const auto closed = node->close(salvage_call_timeout);  // durable: also the messages of interval queues
+  if (summary && !closed) return closed.error();
+  return summary;
+}
+
+bool lies_within(const std::string& inner, const std::string& outer) {
+  std::error_code ignored;
+  const auto resolved = [&](const std::string& path) {
+    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
+        .string();
+  };
+  return resolved(inner).starts_with(resolved(outer));
+}
+
+}  // namespace
+
+/// No node opens a directory that has the marker of a copy in progress, so the new one is built in a folder
+/// of the target and then moved up.
+Result<SalvageSummary> salvage(const std::string& from, const std::string& to,
+                               const SalvageOptions& options) {
+  if (from.empty() || to.empty()) return Error(errc::invalid_argument, "a salvage needs two directories");
+  if (lies_within(to, from))
+    return Error(errc::invalid_argument, to + " is within " + from + ", which a salvage never changes");
+  auto target = storage::CopyTarget::make(to);
+  if (!target) return std::move(target).error();
+  const std::filesystem::path scratch = to + "/salvaging";
+  auto summary = load_salvaged(from, scratch.string(), options);
+  if (!summary) return summary;
+  std::error_code failed;
+  for (const char* name : {"log", "state", "FORMAT"}) {
+    if (!failed) std::filesystem::rename(scratch / name, to + '/' + name, failed);
+  }
+  if (!failed) std::filesystem::remove_all(scratch, failed);
+  if (failed) return storage::file_error(failed.value(), to, "cannot be completed");
+  if (auto synced = storage::sync_path(to); !synced) return std::move(synced).error();
+  if (auto finished = target->finish_restore(); !finished) return std::move(finished).error();
+  return summary;
+}
+
+}  // namespace peerq

@@ -1,0 +1,248 @@
+#include "storage/salvage/salvage_directory.hpp"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <limits>
+#include <memory>
+#include <utility>
+
+#include "os/descriptors.hpp"
+#include "peerq/engine/catalog/catalog_engine.hpp"
+#include "storage/journal/journal_file.hpp"
+#include "storage/machines/machines.hpp"
+#include "storage/salvage/intact_log.hpp"
+#include "storage/salvage/salvaged_tables.hpp"
+#include "storage/shards/inspect_replicas.hpp"
+#include "storage/shards/replica_directories.hpp"
+#include "storage/state/state_table_names.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+/// Salvages the root of a directory, or one replica.
+class StoreSalvage {
+ public:
+  /// `folder` is empty for the root, and else the replica's with a slash.
+  StoreSalvage(std::string folder, port::EntryDecoder& decoder, SalvageSink& sink)
+      : folder_(std::move(folder)), decoder_(decoder), sink_(sink) {}
+
+  Result<void> run(const std::string& directory, const InspectedStore& inspected) {
+    try {
+      return save_store(directory + '/' + folder_, inspected);
+    } catch (const engine::TablesFailure& failure) {
+      return failure.error;  // an intact row that this version cannot decode
+    }
+  }
+
+  /// After `run` of the root: the spread queues that the catalog knows.
+  const std::vector<engine::QueueConfig>& spread_queues() const noexcept { return spread_queues_; }
+
+ private:
+  using Tables = DeltaTables<DiskBase>;
+
+  Result<void> save_store(const std::string& path, const InspectedStore& inspected) {
+    const auto log_file = DamagedFile::open(path + "log/data.mdb");
+    if (!log_file) return log_file.error();
+    const auto state_file = DamagedFile::open(path + "state/data.mdb");
+    if (!state_file) return state_file.error();
+    const IntactLogHead head = read_intact_log_head(*log_file);
+    if (head.identity) first_queue_ = head.identity->identity.first_queue;
+    lacks_rows_ =
+        !state_file->trees.empty() && std::ranges::any_of(inspected.damages.first(), [](auto& found) {
+          return found.file == "state/data.mdb" && !found.message;
+        });
+    const IntactState state(*state_file, choose_sets(*state_file, head.sets, inspected));
+    for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
+      const auto row = DiskBase(ShardId(shard), state).find<engine::ShardRow>({});
+      applied_[shard] = row ? row->applied : LogIndex();
+    }
+    const auto log = read_intact_log(*log_file, head, journal_path(path + "log"), applied_);
+    if (!log) return log.error();
+    for (const std::string& loss : log->losses) sink_.add_loss({}, {}, folder_ + "log/journal: " + loss);
+    if (auto saved = save_catalog(state, log->records[catalog_shard.value]); !saved) return saved;
+    if (auto saved = save_queues(data_shard, state, log->records[data_shard.value]); !saved) return saved;
+    return save_queues(interval_shard, state, log->records[interval_shard.value]);
+  }
+
+  /// If the log no longer says which set is in use, it is the one that has a checkpoint.
+  SetsInUse choose_sets(const DamagedFile& file, SetsInUse sets, const InspectedStore& inspected) {
+    for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
+      const auto has_checkpoint = [&](TableSet set) {
+        return file.rows(state_table_name(ShardId(shard), set, "shard")) != 0;
+      };
+      if (!has_checkpoint(sets[shard]) && has_checkpoint(other_set(sets[shard])))
+        sets[shard] = other_set(sets[shard]);
+      const bool is_verified = sets[shard] == set_of(inspected.shard[shard].log.snapshot.generation);
+      lacks_rows_ = lacks_rows_ || !is_verified;
+    }
+    return sets;
+  }
+
+  /// Applies the records that continue the checkpoint without a gap, and returns the first other one. The
+  /// engine relies on its rows, so nothing is applied if some may be missing.
+  template <class Apply>
+  Result<IntactRecords::const_iterator> replay(ShardId shard, const IntactRecords& records, Apply apply) {
+    auto at = records.begin();
+    for (LogIndex index = next(applied_[shard.value]);
+         !lacks_rows_ && at != records.end() && at->first == index; ++at, index = next(index)) {
+      if (at->second.type != port::EntryType::command) continue;
+      const auto entry = decoder_.decode(at->second.body);
+      if (!entry) return entry.error();
+      try {
+        apply(index, *entry);
+      } catch (const engine::TablesFailure& failure) {
+        return failure.error;
+      }
+    }
+    return at;
+  }
+
+  void report_unapplied(ShardId shard, const IntactRecords& records, IntactRecords::const_iterator rest,
+                        std::string_view consequence) {
+    if (rest == records.end()) return;
+    const auto report = [&](const std::string& what) {
+      sink_.add_loss({}, {}, fmt::format("{}log of shard {}: {}", folder_, shard.value, what));
+    };
+    LogIndex expected = next(rest == records.begin() ? applied_[shard.value] : std::prev(rest)->first);
+    for (auto at = rest; at != records.end(); expected = next(at->first), ++at) {
+      if (at->first != expected)
+        report(fmt::format("entries {} to {} are lost", expected.value, at->first.value - 1));
+    }
+    report(fmt::format("entries from {} on cannot be applied, so {}", rest->first.value, consequence));
+  }
+
+  Result<void> save_catalog(const IntactState& state, const IntactRecords& records) {
+    if (!folder_.empty()) return {};
+    for (;; lacks_rows_ = true) {
+      Tables tables(DiskBase(catalog_shard, state), false);
+      engine::CatalogEngine<Tables> catalog(tables, first_queue_.value_or(QueueId()));
+      engine::Effects effects;
+      // Without the first queue id, new queues could get other ids than their messages have.
+      const bool assigns_ids = first_queue_ || tables.find<engine::CatalogCountersRow>({});
+      const auto rest = assigns_ids ? replay(catalog_shard, records,
+                                             [&](LogIndex index, const engine::EntryView& entry) {
+                                               catalog.apply(index, entry, effects);
+                                             })
+                                    : records.begin();
+      if (rest.error() == errc::corrupt) continue;
+      if (!rest) return rest.error();
+      report_unapplied(catalog_shard, records, *rest, "their changes of users and memory queues are lost");
+      try {
+        for (engine::QueueConfig& queue : catalog.list("", "", limits::queues_max)) {
+          sink_.add_queue(queue);
+          if (!queue.shards.empty()) spread_queues_.push_back(std::move(queue));
+        }
+        for (engine::UserInfo& user : catalog.users()) sink_.add_user(std::move(user));
+      } catch (const engine::TablesFailure& failure) {
+        sink_.add_loss({}, {}, "the rest of the catalog cannot be read: " + failure.error.detail);
+      }
+      return {};
+    }
+  }
+
+  Result<void> save_queues(ShardId shard, const IntactState& state, const IntactRecords& records) {
+    for (;; lacks_rows_ = true) {
+      Tables tables(DiskBase(shard, state), false);
+      const auto rest = replay(shard, records, make_queue_replayer(tables));
+      if (rest.error() == errc::corrupt) continue;  // start again from the checkpoint alone
+      if (!rest) return rest.error();
+      SalvagedTables salvaged(shard, tables, *state.snapshot(shard), lacks_rows_, sink_);
+      if (auto saved = salvaged.save(); !saved) return saved;
+      report_unapplied(shard, records, *rest,
+                       "all messages that they send were saved, even if they were refused or deleted, and "
+                       "those that they delete appear again");
+      for (auto at = *rest; at != records.end(); ++at) {
+        if (at->second.type != port::EntryType::command) continue;
+        const auto entry = decoder_.decode(at->second.body);
+        if (entry.error() == errc::corrupt) {
+          sink_.add_loss({}, {},
+                         fmt::format("{}log of shard {}: entry {}: {}", folder_, shard.value, at->first.value,
+                                     entry.error().detail));
+        } else if (auto saved = entry ? salvaged.save_unapplied(*entry) : Result<void>(entry.error());
+                   !saved) {
+          return saved;
+        }
+      }
+      return {};
+    }
+  }
+
+  const std::string folder_;
+  port::EntryDecoder& decoder_;
+  SalvageSink& sink_;
+  std::optional<QueueId> first_queue_;
+  /// The state file has damage beyond the bodies of messages.
+  bool lacks_rows_ = false;
+  std::array<LogIndex, durable_shards> applied_{};
+  std::vector<engine::QueueConfig> spread_queues_;
+};
+
+/// A shared lock, which needs no write access. A backup has no lock file.
+Result<Descriptor> keep_nodes_out(const std::string& directory) {
+  Descriptor file(os::open_file(directory + "/LOCK", O_RDONLY));
+  if (file.number() < 0 && errno == EACCES) return file_error(errno, directory + "/LOCK", "cannot be opened");
+  if (file.number() >= 0 && ::flock(file.number(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+    return Error(errc::data_dir_locked, directory + " is in use; stop its node first");
+  return file;
+}
+
+/// While a replica is being replaced, a directory has two of the same shard.
+std::map<ShardId, const InspectedReplica*> most_advanced_replicas(const InspectedDirectory& directory) {
+  const auto end_of = [](const InspectedReplica& replica) {
+    const InspectedShard& shard = replica.store.shard[data_shard.value];
+    return std::max(shard.log.last, shard.state.applied);
+  };
+  std::map<ShardId, const InspectedReplica*> out;
+  for (const InspectedReplica& replica : directory.replicas) {
+    const InspectedReplica*& best = out[replica.name.shard];
+    if (best == nullptr || end_of(*best) <= end_of(replica)) best = &replica;
+  }
+  return out;
+}
+
+}  // namespace
+
+Result<void> salvage_directory(const std::string& directory, port::EntryDecoder& decoder, SalvageSink& sink,
+                               port::Look look) {
+  const auto lock = keep_nodes_out(directory);
+  if (!lock) return lock.error();
+  const auto found = inspect_directory(
+      directory,
+      {.check = true, .damages_max = std::numeric_limits<std::size_t>::max(), .look = std::move(look)});
+  if (!found) return found.error();
+  const std::uint32_t format = found->root.identity ? found->root.identity->format : found->root.format;
+  if (format > directory_format) {
+    return Error(errc::data_dir_unsupported,
+                 fmt::format("{}: the data has format {}, but this peerq reads up to {}; upgrade peerq",
+                             directory, format, directory_format));
+  }
+  for (const Damage& damage : found->damages.first()) {
+    if (damage.message) continue;  // it is reported later, if the message still exists
+    const std::string place = damage.offset != 0 ? fmt::format(", at byte {}", damage.offset) : "";
+    const bool names_file = damage.what.find(damage.file) != std::string::npos;
+    sink.add_loss({}, {},
+                  names_file ? damage.what : fmt::format("{}{}: {}", damage.file, place, damage.what));
+  }
+  StoreSalvage root("", decoder, sink);
+  if (auto saved = root.run(directory, found->root); !saved) return saved;
+  const auto replicas = most_advanced_replicas(*found);
+  for (const auto& [shard, replica] : replicas) {
+    auto saved =
+        StoreSalvage(replica_path(replica->name) + '/', decoder, sink).run(directory, replica->store);
+    if (!saved) return saved;
+  }
+  for (const engine::QueueConfig& queue : root.spread_queues()) {
+    for (const ShardId shard : queue.shards) {
+      if (replicas.contains(shard)) continue;
+      sink.add_loss(queue.id, {}, fmt::format("the directory lacks its part on shard {}", shard.value));
+    }
+  }
+  return {};
+}
+
+}  // namespace peerq::storage

@@ -1,0 +1,52 @@
+#pragma once
+// Reads what is intact in a corrupt data directory, without LMDB and without writing anything.
+// **Source** docs/internals/storage.md, salvage.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/engine/rows/group_rows.hpp"
+#include "peerq/engine/rows/schedule_rows.hpp"
+#include "peerq/port/codec.hpp"
+#include "peerq/port/store_copy.hpp"
+
+namespace peerq::storage {
+
+struct SalvagedMessage {
+  QueueId queue;
+  /// None for a send in an entry that was not applied.
+  std::optional<MessageId> id = {};
+  /// The encoded message.
+  SharedBytes payload = {};
+  std::string group = {};
+  std::uint8_t priority = limits::priority_default;
+  /// When it becomes ready, and when it expires; 0 = none.
+  WallTime due = {};
+  WallTime expires = {};
+};
+
+/// Receives what a salvage finds. A `QueueId` may be that of a part of a spread queue, or of a queue whose
+/// configuration is lost.
+class SalvageSink {
+ public:
+  virtual ~SalvageSink() = default;
+  /// It may come in several versions. The catalog's come before all messages.
+  virtual void add_queue(const engine::QueueConfig& config) = 0;
+  virtual void add_user(engine::UserInfo user) = 0;
+  /// The messages of a group, and those without one of a priority, come in order. An error ends the salvage.
+  virtual Result<void> add_message(SalvagedMessage message) = 0;
+  /// A group that is paused or parked.
+  virtual void add_held_group(QueueId queue, engine::GroupRow group) = 0;
+  virtual void add_schedule(engine::ScheduleKey key, engine::ScheduleRow schedule, SharedBytes payload) = 0;
+  /// `queue` is 0 if it is unknown.
+  virtual void add_loss(QueueId queue, std::optional<MessageId> message, std::string what) = 0;
+};
+
+/// No node can open the directory meanwhile. **Errors** data_dir_locked, data_dir_unsupported,
+/// version_mismatch, limit_exceeded; those of `sink` and `look`.
+Result<void> salvage_directory(const std::string& directory, port::EntryDecoder& decoder, SalvageSink& sink,
+                               port::Look look);
+
+}  // namespace peerq::storage

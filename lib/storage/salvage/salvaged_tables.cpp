@@ -1,0 +1,186 @@
+#include "storage/salvage/salvaged_tables.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "peerq/engine/queue/state/helpers.hpp"
+#include "storage/state/erased_rows.hpp"
+#include "storage/state/payload_parts.hpp"
+
+namespace peerq::storage {
+
+namespace {
+
+constexpr QueueId past_all_queues{~std::uint64_t{0}};
+
+// The smallest key after `key`.
+void step_past(engine::QueueKey& key) { ++key.queue.value; }
+void step_past(engine::MessageKey& key) { key.sequence = key.sequence.next(); }
+void step_past(engine::MovingRow::Key& key) { ++key.transfer; }
+void step_past(engine::GroupKey& key) { ++key.group; }
+void step_past(engine::ScheduleKey& key) { key.name.push_back('\0'); }
+
+}  // namespace
+
+/// Only a damaged sorted run, or a row that is intact but malformed, ends a table early.
+template <class Row, class Visit>
+void SalvagedTables::each(const typename Row::Key& end, Visit visit) const {
+  try {
+    for (typename Row::Key from{}; status_;) {
+      const auto found = tables_.template first<Row>(from, end);
+      if (!found) return;
+      visit(found->key, found->row);
+      from = found->key;
+      step_past(from);
+    }
+  } catch (const engine::TablesFailure& failure) {
+    sink_.add_loss({}, {}, "the rest of a table cannot be read: " + failure.error.detail);
+  }
+}
+
+Result<void> SalvagedTables::save() {
+  each<engine::ConfigRow>({past_all_queues}, [this](const auto& key, const auto& row) {
+    const auto reclaim = tables_.find<engine::ReclaimRow>(key);
+    if (!reclaim || !reclaim->removed) add_queue(row.config);
+  });
+  each<engine::MessageRow>({past_all_queues, {}},
+                           [this](const auto& key, const auto& row) { save_row(key, row); });
+  each<engine::MovingRow>({past_all_queues, {}, 0}, [this](const auto& key, const auto& row) {
+    if (lacks_rows_) referenced_.push_back(row.id);
+    ++found_[key.queue];
+    save_stored({.queue = key.target, .id = row.id, .group = row.group, .priority = row.priority});
+  });
+  if (lacks_rows_) save_payloads_without_row();
+  each<engine::QueueRow>({past_all_queues}, [this](const auto& key, const auto& row) {
+    if (row.live() <= found_[key.queue]) return;
+    sink_.add_loss(key.queue, {},
+                   fmt::format("{} more of its messages were not found", row.live() - found_[key.queue]));
+  });
+  save_settings();
+  return status_;
+}
+
+void SalvagedTables::add_queue(const engine::QueueConfig& config) {
+  options_[config.id] = config.options;
+  sink_.add_queue(config);
+}
+
+void SalvagedTables::save_settings() {
+  each<engine::GroupRow>({past_all_queues, 0}, [this](const auto& key, const auto& row) {
+    if ((row.paused || row.parked) && options_.contains(key.queue)) sink_.add_held_group(key.queue, row);
+  });
+  each<engine::ScheduleRow>({past_all_queues, {}}, [this](const auto& key, const auto& row) {
+    const auto body = tables_.find<engine::ScheduleBodyRow>(key);
+    if (!body) return sink_.add_loss(key.queue, {}, fmt::format("the body of schedule {} is lost", key.name));
+    sink_.add_schedule(key, row, SharedBytes::copy(as_bytes(body->payload)));
+  });
+}
+
+void SalvagedTables::save_row(const engine::MessageKey& key, const engine::MessageRow& row) {
+  const MessageId id = row.id(key);
+  if (lacks_rows_) referenced_.push_back(id);
+  const auto lane = tables_.find<engine::LaneRow>({key.queue, key.sequence.lane()});
+  if (lane && key.sequence.number() < lane->horizon) return;  // purged, or of a deleted queue
+  ++found_[key.queue];
+  save_stored({.queue = key.queue,
+               .id = id,
+               .group = group_name(key.queue, row.group, id),
+               .priority = engine::detail::priority_of(key, row),
+               .due = row.state == engine::MessageState::delayed ? row.due : WallTime(),
+               .expires = row.dead_lettered ? WallTime() : row.expires});
+}
+
+/// A group whose name is lost stays together under another.
+std::string SalvagedTables::group_name(QueueId queue, std::uint64_t group, MessageId message) {
+  if (group == 0) return {};
+  std::optional<engine::GroupRow> row;
+  try {
+    row = tables_.find<engine::GroupRow>({queue, group});
+  } catch (const engine::TablesFailure&) {
+    row.reset();
+  }
+  if (row) return row->name;
+  std::string name = fmt::format("salvaged-{}", group);
+  sink_.add_loss(queue, message, "the name of its group is lost; it was saved in group " + name);
+  return name;
+}
+
+void SalvagedTables::save_stored(SalvagedMessage message) {
+  const engine::Payload payload = tables_.payload(*message.id);
+  auto bytes = payload.cold != nullptr ? payload.cold->fetch() : Result<SharedBytes>(payload.bytes);
+  if (!bytes) return sink_.add_loss(message.queue, message.id, "its body is corrupt or missing");
+  message.payload = std::move(*bytes);
+  status_ = sink_.add_message(std::move(message));
+}
+
+/// The id of a payload names the queue to which its message was first sent.
+void SalvagedTables::save_payloads_without_row() {
+  constexpr auto table = engine::TableId::payloads;
+  std::ranges::sort(referenced_);
+  for (std::string from(1, '\0'); status_;) {
+    const auto found = snapshot_.next(shard_, table, as_bytes(from), false);
+    if (!found) return;
+    const std::string key(as_text(*found).substr(0, payload_key_size));
+    from = std::max(std::string(as_text(*found)) + '\0', key + '\xff');  // past the parts of a chain
+    MessageId id;
+    engine::KeyReader reader(as_bytes(key));
+    reader.field(id.incarnation);
+    reader.field(id.sequence);
+    if (!reader.finished() || std::ranges::binary_search(referenced_, id)) continue;
+    const ErasedSpan erased = read_erased_span(snapshot_, shard_, ErasedSpan::key_of(table, as_bytes(key)));
+    if (erased.has(static_cast<std::uint8_t>(key.back()))) continue;
+    auto payload = snapshot_.payload(shard_, id);
+    if (!payload) continue;  // then its key proves nothing either
+    ++found_[id.incarnation];
+    sink_.add_loss(id.incarnation, id,
+                   "its group, priority and times are lost; its body was saved after the other messages");
+    status_ = sink_.add_message({.queue = id.incarnation, .id = id, .payload = std::move(*payload)});
+  }
+}
+
+Result<void> SalvagedTables::save_unapplied(const engine::EntryView& entry) {
+  const WallTime now = entry.header.stamps.wall;
+  for (const engine::Command& command : entry.commands) {
+    if (const auto* configure = std::get_if<engine::Configure>(&command.body)) {
+      if (!configure->removed) add_queue(configure->config);
+    } else if (const auto* send = std::get_if<engine::Send>(&command.body)) {
+      save_sent(send->queue, send->items, now);
+    } else if (const auto* transact = std::get_if<engine::Transact>(&command.body)) {
+      for (const engine::Transact::Part& part : transact->parts) save_sent(part.queue, part.sends, now);
+    } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
+      const engine::SendItem item{.payload = arrive->payload,
+                                  .priority = arrive->priority,
+                                  .due = WallTime{1},
+                                  .time_to_live_ms = -1,
+                                  .group_id = arrive->group_id};
+      save_sent(arrive->queue, std::span(&item, 1), now);
+    } else if (const auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
+      sink_.add_loss(schedule->queue, {},
+                     fmt::format("the last change of schedule {} is lost", schedule->name));
+    }
+  }
+  return status_;
+}
+
+void SalvagedTables::save_sent(QueueId queue, std::span<const engine::SendItem> items, WallTime now) {
+  const QueueOptions& options = options_[queue];
+  for (const engine::SendItem& item : items) {
+    if (!status_) return;
+    const WallTime due = item.due.ms > 0
+                             ? std::max(item.due, now)
+                             : now + (item.due.ms < 0 ? Milliseconds(-item.due.ms) : options.delay);
+    const Milliseconds time_to_live = item.time_to_live_ms != 0
+                                          ? Milliseconds(item.time_to_live_ms)
+                                          : options.time_to_live.value_or(Milliseconds(-1));
+    status_ = sink_.add_message({.queue = queue,
+                                 .payload = SharedBytes::copy(item.payload),
+                                 .group = std::string(as_text(item.group_id)),
+                                 .priority = item.priority,
+                                 .due = due > now ? due : WallTime(),
+                                 .expires = time_to_live.count() > 0 ? due + time_to_live : WallTime()});
+  }
+}
+
+}  // namespace peerq::storage

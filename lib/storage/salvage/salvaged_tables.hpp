@@ -1,0 +1,53 @@
+#pragma once
+// Passes the contents of a shard of queues to a `SalvageSink`.
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "storage/salvage/salvage_directory.hpp"
+#include "storage/tables/delta_tables.hpp"
+#include "storage/tables/disk_base.hpp"
+
+namespace peerq::storage {
+
+/// The arguments must outlive it. **Errors** those of the sink. **Thread** one at a time.
+class SalvagedTables {
+ public:
+  /// `tables` lie on `snapshot`, which comes from an `IntactState`. `lacks_rows`: some may be corrupt.
+  SalvagedTables(ShardId shard, const DeltaTables<DiskBase>& tables, Snapshot& snapshot, bool lacks_rows,
+                 SalvageSink& sink)
+      : shard_(shard), tables_(tables), snapshot_(snapshot), lacks_rows_(lacks_rows), sink_(sink) {}
+
+  /// Passes on what the tables hold.
+  Result<void> save();
+  /// Passes on the queues and messages of an entry that cannot be applied, because something before it is
+  /// lost. Its deletes are ignored: they name messages by numbers that depend on the lost part.
+  Result<void> save_unapplied(const engine::EntryView& entry);
+
+ private:
+  template <class Row, class Visit>
+  void each(const typename Row::Key& end, Visit visit) const;
+  void add_queue(const engine::QueueConfig& config);
+  void save_settings();
+  void save_row(const engine::MessageKey& key, const engine::MessageRow& row);
+  void save_stored(SalvagedMessage message);
+  void save_payloads_without_row();
+  void save_sent(QueueId queue, std::span<const engine::SendItem> items, WallTime now);
+  std::string group_name(QueueId queue, std::uint64_t group, MessageId message);
+
+  ShardId shard_;
+  const DeltaTables<DiskBase>& tables_;
+  Snapshot& snapshot_;
+  bool lacks_rows_;
+  SalvageSink& sink_;
+  /// The first error of the sink. It ends all loops.
+  Result<void> status_;
+  std::map<QueueId, QueueOptions> options_;
+  /// By queue: the messages that were saved, or reported as lost.
+  std::map<QueueId, std::uint64_t> found_;
+  /// Only if `lacks_rows_`: the payloads to which a row refers.
+  std::vector<MessageId> referenced_;
+};
+
+}  // namespace peerq::storage
