@@ -156,7 +156,7 @@ void LocalNode::confirm_clock() {
   std::vector<Strand*> strands;
   for (ShardRunner* runner : parts_->own_runners()) {
     strands.push_back(&runner->services.strand);
-    strands.back()->mailbox().push(Task([runner] { runner->replica.stamper->confirm(); }));
+    strands.back()->mailbox().push(Task([runner] { runner->clock.confirm(); }));
   }
   parts_->shared.scheduler.poke(strands);
 }

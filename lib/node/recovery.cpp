@@ -5,8 +5,6 @@
 #include <optional>
 #include <vector>
 
-#include "peerq/base/plant.hpp"
-
 namespace peerq::node {
 namespace {
 
@@ -85,6 +83,19 @@ void find_horizon(Replica& replica, const std::optional<CloseMark>& mark) {
   }
 }
 
+/// The interval shard is stamped in every run, so it is the model for shards that have no times of their own.
+void open_clocks(Runners shards) {
+  const Stamper* model = nullptr;
+  const auto is_interval = [](const ShardRunner* shard) { return shard->replica.id == interval_shard; };
+  if (const auto interval = std::ranges::find_if(shards, is_interval); interval != shards.end()) {
+    (*interval)->clock.open(nullptr);
+    model = &*(*interval)->replica.stamper;
+  }
+  for (ShardRunner* shard : shards) {
+    if (!is_interval(shard)) shard->clock.open(model);
+  }
+}
+
 /// A shard that may have forgotten what it acknowledged must never issue a number or an attempt twice (S58,
 /// S82). Its numbers continue where no earlier run can have been, and the receipts of earlier runs become
 /// stale.
@@ -125,15 +136,11 @@ Result<void> recover_shards(Runners shards) {
       return loaded;
     shard->stop(std::move(loaded).error());
   }
+  open_clocks(shards);
   std::int64_t now_ms = 0;
   for (ShardRunner* shard : shards) {
     Replica& replica = shard->replica;
-    Context& context = shard->services.context;
-    context.now = context.clock->steady();
-    Stamps newest = replica.machine->stamps();
-    if (PEERQ_PLANTED(delay_ignored_on_restart)) newest.wall = newest.wall + limits::delay_max;
-    now_ms = std::max(now_ms, replica.stamper.emplace(*context.clock, newest).peek().wall.ms);
-    shard->ticker.stamped_at = context.now;
+    now_ms = std::max(now_ms, replica.stamper->peek().wall.ms);
     replica.committed = replica.machine->applied();
     replica.durable = replica.group == nullptr ? replica.committed : replica.replicator->last();
     replica.serves = replica.group == nullptr;

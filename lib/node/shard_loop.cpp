@@ -210,13 +210,7 @@ void ShardLoop::poll_services() {
 
 /// The change of a shard's status makes the others read their clocks too.
 void ShardLoop::poll_clock() {
-  const bool is_suspect = replica_.stamper->suspect();
-  if (std::exchange(context_.clock_suspect, is_suspect) != is_suspect) {
-    if (replica_.id == data_shard && !context_.is_spread())
-      context_.observer->event(is_suspect ? NodeEvent::clock_suspect : NodeEvent::clock_confirmed, "", 1);
-    runner_.ticker.invalidate();
-    runner_.ticker.wants_tick = true;  // the engine learns of it from the next entry
-  }
+  runner_.clock.poll();
   runner_.ticker.poll();
 }
 

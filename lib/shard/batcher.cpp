@@ -58,6 +58,7 @@ bool Batcher::propose() {
   }
   ticker_.wants_tick = false;
   ticker_.stamped_at = context.now;
+  timers_.convert(commands_, replica_.stamper->stamped_offset());
   header.version = engine::version_needed(commands_);
   if (replica_.group != nullptr) header.version = std::min(header.version, replica_.raft.entry_version);
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);

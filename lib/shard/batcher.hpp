@@ -44,6 +44,7 @@ class Batcher {
   ReceiveWaiters& receivers_;
   const ChangeGuard* guard_;
   std::vector<engine::Command> commands_;
+  TimerConverter timers_;
 };
 
 }  // namespace peerq::node

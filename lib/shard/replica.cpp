@@ -158,8 +158,7 @@ bool Replica::takes_part() const noexcept {
 }
 
 bool Replica::may_read_for(const Request& request) const noexcept {
-  return group == nullptr || request.stale_ok || request.stage == Stage::proposed ||
-         machine->applied() >= raft.read_barrier;
+  return request.stale_ok || request.stage == Stage::proposed || machine->applied() >= raft.read_barrier;
 }
 
 /// No peer can help with entries of a newer version, or with a group that has stopped. The files of a shard

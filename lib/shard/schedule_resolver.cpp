@@ -11,6 +11,9 @@ constexpr auto unreadable_zone_retry = std::chrono::seconds(60);
 /// The pause after a failure or after many missed runs, in which the strand serves requests.
 constexpr auto resolver_pause = std::chrono::milliseconds(10);
 constexpr std::size_t schedules_page = 100;
+/// A known run was converted with an earlier reading of the wall time's lead. This margin keeps it from being
+/// listed again, and skips no other, because cron runs are a minute apart.
+constexpr Milliseconds lead_variation_max = std::chrono::seconds(30);
 
 void find_short_schedules(port::QueueMachine& machine, QueueId queue, std::set<engine::ScheduleKey>& found) {
   for (std::string after;;) {
@@ -83,10 +86,23 @@ std::shared_ptr<CommandRequest> ScheduleResolver::take_windows(QueueId queue) {
 Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(QueueId queue) {
   const engine::QueueConfig* config = replica_.queues->config(queue);
   if (config == nullptr || config->options.windows.empty()) return std::shared_ptr<CommandRequest>();
-  const auto turns =
-      context_.calendar->turns(config->options.windows, replica_.stamper->peek().wall, limits::window_turns);
+  const Milliseconds lead = replica_.stamper->offset().lasting();
+  auto turns = context_.calendar->turns(config->options.windows, replica_.stamper->peek().wall + -lead,
+                                        limits::window_turns);
   if (!turns) return failed("the delivery windows of queue " + config->name, turns.error());
+  for (WallTime& turn : turns->turns) turn = turn + lead;
   return make_command(engine::SetWindow{queue, config->version, turns->open, milliseconds_of(turns->turns)});
+}
+
+Result<std::vector<WallTime>> ScheduleResolver::runs(std::string_view specification, std::string_view zone,
+                                                     WallTime anchor, WallTime after, std::size_t max) const {
+  const bool is_interval = specification.find("every") != std::string_view::npos;
+  const Milliseconds lead = is_interval ? Milliseconds(0) : replica_.stamper->offset().lasting();
+  if (lead.count() != 0) after = after + (after == anchor ? -lead : lead_variation_max - lead);
+  auto found = context_.calendar->runs(specification, zone, anchor, after, max);
+  if (!found) return found;
+  for (WallTime& run : *found) run = run + lead;
+  return found;
 }
 
 Error ScheduleResolver::extend_schedule(const engine::ScheduleKey& key) {
@@ -96,8 +112,8 @@ Error ScheduleResolver::extend_schedule(const engine::ScheduleKey& key) {
   std::uint64_t missed = 0;
   const auto after = skip_missed(row, missed);
   if (!after) return failed("schedule " + key.name, after.error());
-  const auto runs = context_.calendar->runs(row.specification, row.zone, row.anchor, *after,
-                                            limits::schedule_runs - row.runs.size());
+  const auto runs =
+      this->runs(row.specification, row.zone, row.anchor, *after, limits::schedule_runs - row.runs.size());
   if (!runs) return failed("schedule " + key.name, runs.error());
   if (runs->empty()) return {};
   intake_.push(make_command(engine::ExtendSchedule{key.queue, key.name, row.version, milliseconds_of(*runs),
@@ -115,7 +131,7 @@ Result<WallTime> ScheduleResolver::skip_missed(const engine::ScheduleRow& row, s
   std::size_t page = limits::schedule_runs;
   for (bool more = row.only_counts_missed() && after < late; more;) {
     page = std::min({2 * page, limits::schedule_runs_max, limits::schedule_pass_max - runs_examined_});
-    const auto runs = context_.calendar->runs(row.specification, row.zone, row.anchor, after, page);
+    const auto runs = this->runs(row.specification, row.zone, row.anchor, after, page);
     if (!runs) return runs.error();
     const auto count = static_cast<std::size_t>(std::ranges::lower_bound(*runs, late) - runs->begin());
     if (count > 1) {

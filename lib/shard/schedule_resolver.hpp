@@ -34,6 +34,9 @@ class ScheduleResolver {
 
   /// If the queue's windows wait to be resolved and can be: the command, which the caller must propose.
   std::shared_ptr<CommandRequest> take_windows(QueueId queue);
+  /// As `Calendar::runs`, with all times in the shard's wall time.
+  Result<std::vector<WallTime>> runs(std::string_view specification, std::string_view zone, WallTime anchor,
+                                     WallTime after, std::size_t max) const;
 
  private:
   struct Items {

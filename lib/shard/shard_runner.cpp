@@ -85,6 +85,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       watchers(services.context, replica, receivers),
       batcher(services, replica, intake, ticker, receivers, guard),
       resolver(services.context, replica, intake),
+      clock(services.context, replica, ticker, resolver),
       pacer(*services.context.clock),
       context_(services.context),
       runners_(runners),
@@ -237,6 +238,7 @@ void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive
   }
   if (context_.results.refuse(receive, result_of_reply(*receive))) return;
   if (grants.empty()) return receivers.found_nothing(receive);
+  show_by_clock(receive->reply.grants, replica.stamper->stamped_offset().lasting());
   receive->epoch = replica.queues->receipt_epoch(receive->queue);
   if (receive->several.empty()) {
     pacer.note_delivery(receive->queue, grants.size(), replica.queues->deliverable(receive->queue),
@@ -356,9 +358,7 @@ SteadyTime ShardRunner::next_deadline() {
 
 void ShardRunner::begin_serving() {
   replica.serves = true;
-  replica.stamper.emplace(*context_.clock, replica.machine->stamps());  // the newest stamps of the log (S2)
-  ticker.stamped_at = context_.now;
-  ticker.invalidate();
+  clock.begin_serving();
   ticker.wants_tick = true;  // tells the previous leader what became of its last entries
   context_.observer->event(NodeEvent::leading, replica.name, 1);
 }

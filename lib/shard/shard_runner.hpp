@@ -14,6 +14,7 @@
 #include "shard/availability_watchers.hpp"
 #include "shard/batcher.hpp"
 #include "shard/blocked_senders.hpp"
+#include "shard/clock_keeper.hpp"
 #include "shard/corrupt_messages.hpp"
 #include "shard/outcome_waiters.hpp"
 #include "shard/rate_meter.hpp"
@@ -103,6 +104,7 @@ class ShardRunner {
   AvailabilityWatchers watchers;
   Batcher batcher;
   ScheduleResolver resolver;
+  ClockKeeper clock;
   SendPacer pacer;
   std::map<SessionId, SessionUse> sessions;
   /// The messages sent, received or settled by the requests that this peer has answered.

@@ -1,19 +1,20 @@
 #pragma once
 // The time stamps of a shard's entries (S1, S2, S64). A stamp can never be taken back.
 //
-// Lease time continues from the newest stamp of the log, at the speed of the monotonic clock. Wall time
-// follows the wall clock, but never goes back: while the clock is behind, it advances at half speed. A wall
-// clock that jumps far ahead is not trusted until somebody confirms it; wall time then follows the monotonic
-// clock. One that is far ahead of the other peers' is replaced by the median of all.
+// Lease time runs at the speed of the monotonic clock. Wall time follows the wall clock, with exceptions:
+// - A clock that is far ahead of the other peers' is replaced by the median of all.
+// - A clock that jumps more than a day ahead is suspect. Wall time follows the monotonic clock meanwhile.
+// - A clock that is behind by up to a day is awaited: wall time advances at half speed.
+// - A clock that is further behind is not awaited: wall time follows the monotonic clock, and stays ahead.
 
 #include <algorithm>
-#include <chrono>
+#include <cstdint>
 #include <optional>
 #include <vector>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/base/limits.hpp"
 #include "peerq/port/clock.hpp"
+#include "shard/clock_offset.hpp"
 
 namespace peerq::node {
 
@@ -24,107 +25,88 @@ inline WallTime median(std::vector<WallTime> clocks) {
   return clocks[(clocks.size() - 1) / 2];
 }
 
+/// What is known about the time since the newest stamps of a log.
+struct Downtime {
+  /// At least this much has passed.
+  Microseconds elapsed{0};
+  /// The wall time now, according to the boot clock. A wall clock far beyond it is suspect.
+  std::optional<WallTime> wall = {};
+  /// What the wall clock should read now. Another reading is reported as a jump.
+  std::optional<WallTime> clock = {};
+};
+
 /// **Thread** the strand.
 class Stamper {
  public:
   /// Continues from `newest`, the newest stamps in the shard's log.
-  Stamper(const port::Clock& clock, Stamps newest) noexcept
-      : clock_(&clock),
-        steady_base_(clock.steady()),
-        wall_base_(clock.wall()),
-        lease_base_(newest.lease),
-        trusted_at_(clock.steady()),
-        trusted_(clock.wall()),
-        newest_(newest),
-        anchor_(newest) {}
+  Stamper(const port::Clock& clock, Stamps newest, const Downtime& downtime = {}) noexcept;
 
   /// The stamps for a new entry.
-  Stamps stamp() noexcept {
-    const bool trusted = !suspect();
-    newest_ = peek();
-    if (trusted_wall() >= newest_.wall) anchor_ = newest_;
-    if (trusted) {
-      trusted_at_ = clock_->steady();
-      trusted_ = clock_->wall();
-    }
-    return newest_;
-  }
-
+  Stamps stamp() noexcept;
   /// What `stamp` would return, without issuing it.
-  Stamps peek() const noexcept {
-    const LeaseTime lease = lease_at(clock_->steady());
-    const WallTime wall = trusted_wall();
-    if (wall >= newest_.wall) return {lease, wall};
-    const auto half = (lease - anchor_.lease) / 2;
-    const WallTime slowed = anchor_.wall + std::chrono::duration_cast<Milliseconds>(half);
-    return {lease, slowed > newest_.wall ? slowed : newest_.wall};
-  }
-
+  Stamps peek() const noexcept { return stamps_at(read()); }
+  /// The lease time, with a wall time that later stamps do not outrun unless the clock jumps.
+  Stamps plausible() const noexcept;
   /// The local time at which the lease clock will show `time`.
-  SteadyTime steady_at(LeaseTime time) const noexcept {
-    if (time == LeaseTime::never()) return SteadyTime::never();
-    return steady_base_ + std::chrono::nanoseconds(time - lease_base_);
-  }
+  SteadyTime steady_at(LeaseTime time) const noexcept;
 
-  /// Whether the wall clock has run more than a day ahead of the monotonic clock. It stays true until
-  /// `confirm`, even if the clock is set back (S64).
-  bool suspect() noexcept {
-    suspect_ = suspect_ || jumped();
-    return suspect_;
-  }
+  /// How far wall time is ahead of the clock: now, and at the last `stamp`.
+  ClockOffset offset() const noexcept;
+  const ClockOffset& stamped_offset() const noexcept { return stamped_offset_; }
 
-  /// Accepts the wall clock. Jumps are measured from now on.
-  void confirm() noexcept {
-    const SteadyTime now = clock_->steady();
-    lease_base_ = lease_at(now);
-    steady_base_ = now;
-    wall_base_ = clock_->wall();
-    suspect_ = false;
-  }
+  struct Observation {
+    /// By how much the wall clock was set since the last call; 0 if by little.
+    Milliseconds jump{0};
+    /// The wall clock is more than a day ahead of the monotonic clock (S64).
+    bool is_suspect = false;
+  };
+  Observation observe() noexcept;
+  /// Accepts that the wall clock has reached `wall`. Jumps are measured from there.
+  void confirm(WallTime wall) noexcept;
 
   /// Sets the median of the voters' wall clocks. It advances with the monotonic clock until the next call, so
   /// that a jump in between is noticed at once.
-  void take_median(WallTime wall) noexcept {
-    median_ = wall;
-    median_at_ = clock_->steady();
-  }
+  void take_median(WallTime wall) noexcept { median_ = Line({read().lease, wall}); }
 
  private:
-  bool jumped() const noexcept {
-    return clock_->wall() - wall_base_ > since(steady_base_) + limits::clock_suspect_jump;
-  }
+  /// A wall time that advances with lease time. A later line compares as greater.
+  class Line {
+   public:
+    explicit Line(Stamps through) noexcept : origin_us_(through.wall.ms * 1'000 - through.lease.us) {}
+    WallTime at(LeaseTime lease) const noexcept { return {(origin_us_ + lease.us) / 1'000}; }
+    friend bool operator<(Line a, Line b) noexcept { return a.origin_us_ < b.origin_us_; }
 
+   private:
+    std::int64_t origin_us_;
+  };
+
+  /// The lease time and the wall clock's reading. The other private methods take such a pair.
+  Stamps read() const noexcept;
+  bool is_suspect(Stamps now) const noexcept;
   /// The wall clock as far as it is trusted.
-  WallTime trusted_wall() const noexcept {
-    const WallTime own = suspect_ || jumped() ? trusted_ + since(trusted_at_) : clock_->wall();
-    if (!median_) return own;
-    const WallTime middle = *median_ + since(median_at_);
-    return own - middle > limits::clock_lead_max ? middle : own;
-  }
-
-  Milliseconds since(SteadyTime then) const noexcept {
-    return std::chrono::duration_cast<Milliseconds>(clock_->steady() - then);
-  }
-
-  LeaseTime lease_at(SteadyTime now) const noexcept {
-    return lease_base_ + std::chrono::duration_cast<Microseconds>(now - steady_base_);
-  }
+  WallTime trusted_clock(Stamps now) const noexcept;
+  bool is_far_behind(Stamps now) const noexcept;
+  Stamps stamps_at(Stamps now) const noexcept;
+  ClockOffset offset_of(WallTime wall, Stamps now) const noexcept;
 
   const port::Clock* clock_;
   SteadyTime steady_base_;
-  WallTime wall_base_;
   LeaseTime lease_base_;
-  bool suspect_ = false;
-  /// The last reading of the wall clock before it became suspect.
-  SteadyTime trusted_at_;
-  WallTime trusted_;
-  /// None on a single node, and before this peer leads.
-  std::optional<WallTime> median_;
-  SteadyTime median_at_;
   Stamps newest_;
-  /// The last stamps at which the wall clock was not behind. Slowed wall time counts from here, so that
-  /// stamps in quick succession do not each round their step to zero.
+  /// Slowed wall time counts from here, so that stamps in quick succession do not each round their step to
+  /// zero.
   Stamps anchor_;
+  /// Continues the newest stamp. It is not moved while wall time follows it, for the same reason.
+  Line stamped_;
+  /// Continues the last reading of the wall clock.
+  Line observed_;
+  /// A clock more than a day beyond this line is suspect.
+  Line accepted_;
+  /// Replaces a suspect clock.
+  Line trusted_;
+  /// None on a single node, and before this peer leads.
+  std::optional<Line> median_;
+  ClockOffset stamped_offset_;
 };
 
 }  // namespace peerq::node

@@ -305,8 +305,8 @@ Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule&
   if (error == errc::ok) error = replica.check_room(schedule.item.payload.size());
   if (error != errc::ok) return error;
   schedule.anchor = replica.stamper->peek().wall;  // the wall clock may be behind that, or suspect (S64)
-  const auto runs = context_.calendar->runs(schedule.specification, schedule.zone, schedule.anchor,
-                                            schedule.anchor, limits::schedule_runs);
+  const auto runs = shard_.resolver.runs(schedule.specification, schedule.zone, schedule.anchor,
+                                         schedule.anchor, limits::schedule_runs);
   if (!runs) return runs.error();
   schedule.runs_ms = request.keep(milliseconds_of(*runs));
   schedule.elsewhere = 0;  // the few that other shards have in flight are not counted
@@ -324,6 +324,7 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
   if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
   name_redrive_target(shard_.view.catalog(), query.answer);
+  if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
   // The engine counts only entries of commands, and only those since it was opened.
   if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
   shard_.finish_with_payloads(request);

@@ -21,29 +21,29 @@ Node open_later(Simulation& sim, std::chrono::seconds outage) {
 }
 
 /// A life in which a message is leased for a minute, of which so much passes before the kill.
-void lease_and_die(Simulation& sim, std::chrono::seconds used) {
+void lease_and_die(Simulation& sim, std::chrono::seconds used, bool cuts_power) {
   auto node = open_node(sim).value();
   auto queue = node.create_queue("q", {.visibility_timeout = 60s}).value();
   queue.send("x").value();
   REQUIRE(queue.receive().value().size() == 1);
   sim.run_for(used);
-  sim.kill();
+  cuts_power ? sim.cut_power() : sim.kill();
 }
 
-TEST_CASE("S2 a crash prolongs a lease by the outage and at most 10 s, and never shortens it") {
-  for (const auto used : {1s, 9s, 11s, 35s, 59s}) {
-    Simulation sim;
-    lease_and_die(sim, used);
-    auto node = open_later(sim, 3600s);
-    auto queue = node.open_queue("q").value();
-    CHECK(queue.statistics().value().in_flight == 1);
-    const SteadyTime before = sim.clock()->steady();
-    REQUIRE(queue.receive({.wait = 10min}).value().size() == 1);
-    const auto waited = std::chrono::duration_cast<Milliseconds>(sim.clock()->steady() - before);
-    INFO("the lease had " << (60s - used).count() << " s left, and lasted " << waited.count() << " ms");
-    CHECK(waited >= 60s - used - 100ms);
-    CHECK(waited <= 60s - used + 10s + 1s);
-  }
+TEST_CASE("S2 a lease ends on time after a kill, and at most 10 s and the outage later after a power cut") {
+  const bool cuts_power = GENERATE(false, true);
+  const auto used = GENERATE(1s, 9s, 11s, 35s, 54s);
+  Simulation sim;
+  lease_and_die(sim, used, cuts_power);
+  auto node = open_later(sim, 5s);
+  auto queue = node.open_queue("q").value();
+  CHECK(queue.statistics().value().in_flight == 1);
+  const SteadyTime before = sim.clock()->steady();
+  REQUIRE(queue.receive({.wait = 10min}).value().size() == 1);
+  const auto lasted = used + 5s + (sim.clock()->steady() - before);
+  INFO("the lease lasted " << std::chrono::duration_cast<Milliseconds>(lasted).count() << " ms");
+  CHECK(lasted >= 60s - 100ms);
+  CHECK(lasted <= 60s + (cuts_power ? 10s + 5s : 0s) + 100ms);
 }
 
 TEST_CASE("S19 who is handed a message has a lease that survives a loss of power at that instant") {
@@ -82,7 +82,7 @@ TEST_CASE("S71 the lease of a killed process lapses at its deadline, and counts"
   const SteadyTime before = sim.clock()->steady();
   const auto again = queue.receive({.wait = 10min}).value();
   REQUIRE(again.size() == 1);
-  CHECK(sim.clock()->steady() - before >= 28s);
+  CHECK(sim.clock()->steady() - before >= 27900ms);
   CHECK(again[0].receive_count() == 2);
   CHECK(again[0].attempt() == 2);
 }

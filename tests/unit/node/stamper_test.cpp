@@ -60,21 +60,51 @@ TEST_CASE("a calendar set back slows wall time to half, and never turns it back"
   CHECK(stamper.stamp().wall == clock.wall());
 }
 
-TEST_CASE("a calendar a day ahead of the monotonic clock is suspect until confirmed (S64)") {
+TEST_CASE("a wall clock a day ahead of the monotonic clock is suspect until corrected or confirmed (S64)") {
   SetClock clock;
   Stamper stamper(clock, {});
   clock.pass(48h);
-  CHECK_FALSE(stamper.suspect());
+  CHECK_FALSE(stamper.observe().is_suspect);
   clock.jump(24h);
-  CHECK_FALSE(stamper.suspect());
+  stamper.stamp();
+  CHECK(stamper.observe().jump == 24h);
+  CHECK_FALSE(stamper.observe().is_suspect);
   clock.jump(1ms);
-  CHECK(stamper.suspect());
-  clock.jump(-30h);
-  CHECK(stamper.suspect());
+  CHECK(stamper.observe().jump == 0ms);
+  CHECK(stamper.observe().is_suspect);
   const LeaseTime lease = stamper.peek().lease;
-  stamper.confirm();
-  CHECK_FALSE(stamper.suspect());
+  SECTION("corrected") { clock.jump(-24h); }
+  SECTION("confirmed") { stamper.confirm(clock.wall()); }
+  CHECK_FALSE(stamper.observe().is_suspect);
   CHECK(stamper.peek().lease == lease);
+}
+
+TEST_CASE("wall time keeps its speed and its lead over a clock that is more than a day behind (S4)") {
+  SetClock clock;
+  Stamper stamper(clock, {});
+  const WallTime start = stamper.stamp().wall;
+  clock.jump(-25h);
+  for (int i = 0; i < 1'000; ++i) {
+    clock.pass(1ms);
+    stamper.stamp();
+  }
+  CHECK(stamper.peek().wall == start + 1s);
+  clock.pass(100h);
+  CHECK(stamper.stamp().wall == start + 1s + 100h);
+  CHECK(stamper.offset().lasting() == 25h);
+  clock.jump(25h);
+  CHECK_FALSE(stamper.observe().is_suspect);
+  CHECK(stamper.stamp().wall == clock.wall());
+  CHECK(stamper.offset().lead == 0ms);
+}
+
+TEST_CASE("a leader whose clock is behind the voters' median does not shift the times of callers") {
+  SetClock clock;
+  Stamper stamper(clock, {});
+  stamper.take_median(stamper.stamp().wall);
+  clock.jump(-100h);
+  clock.pass(5s);
+  CHECK(stamper.offset().lead == 0ms);
 }
 
 TEST_CASE("while the calendar is suspect, wall time goes on with the monotonic clock (S64)") {
@@ -88,7 +118,7 @@ TEST_CASE("while the calendar is suspect, wall time goes on with the monotonic c
   clock.pass(5s);
   CHECK(stamper.stamp().wall == start + 10s);
   clock.jump(1'000h);
-  stamper.confirm();
+  stamper.confirm(clock.wall());
   CHECK(stamper.stamp().wall == clock.wall());
 }
 

@@ -44,6 +44,12 @@ class VirtualSpreadNode {
     return node.create_queue(name, options).value();
   }
 
+  /// Opens the directory again after `node` was closed.
+  void reopen() {
+    simulation.boot();
+    node = assemble(limits::max_waiting_bytes_default).value();
+  }
+
   ScratchDirectory scratch;
   storage::SystemFileSystem files;
   testkit::Simulation simulation;
@@ -73,7 +79,8 @@ class VirtualSpreadNode {
                              .store = open(options).value(),
                              .keep_alive = nullptr,
                              .max_waiting_bytes = max_waiting_bytes,
-                             .spread = detail::SpreadDependencies{stores, options, make_executor}});
+                             .spread = detail::SpreadDependencies{stores, options, make_executor},
+                             .clock_records = simulation.clock_records()});
   }
 };
 

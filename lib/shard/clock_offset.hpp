@@ -1,0 +1,53 @@
+#pragma once
+// Converts between the times of callers, who read the wall clock, and a shard's wall time, which stays ahead
+// of a clock that was set back (S4).
+
+#include <span>
+#include <vector>
+
+#include "peerq/base/time.hpp"
+#include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/reply.hpp"
+
+namespace peerq::port {
+struct Answer;
+}  // namespace peerq::port
+
+namespace peerq::node {
+
+/// By how much wall time is ahead of the clock at one moment.
+struct ClockOffset {
+  WallTime clock;
+  Milliseconds lead{0};
+  /// The lead stays. Otherwise wall time runs at half speed until the clock has caught up.
+  bool is_lasting = false;
+
+  /// The difference that applies to calendar times and to all times that are reported.
+  Milliseconds lasting() const noexcept { return is_lasting ? lead : Milliseconds(0); }
+  /// The wall time that the shard has when the clock reaches `time`.
+  WallTime wall_at(WallTime time) const noexcept;
+  /// How much wall time passes during `delay`.
+  Milliseconds wall_during(Milliseconds delay) const noexcept;
+};
+
+/// Makes commands refer to converted copies of their items. The requests stay as they are, because they may
+/// be proposed again or forwarded.
+class TimerConverter {
+ public:
+  /// Converts the due times of sends and the delays of nacks. The copies are valid until the next call.
+  void convert(std::span<engine::Command> commands, const ClockOffset& offset);
+
+ private:
+  std::span<const engine::SendItem> converted(std::span<const engine::SendItem> items,
+                                              const ClockOffset& offset);
+
+  std::vector<std::vector<engine::SendItem>> sends_;
+  std::vector<std::vector<engine::SettleItem>> nacks_;
+  std::vector<std::vector<engine::Transact::Part>> parts_;
+};
+
+/// Subtracts `lead` from all wall times that a caller gets.
+void show_by_clock(port::Answer& answer, Milliseconds lead);
+void show_by_clock(std::span<engine::Grant> grants, Milliseconds lead);
+
+}  // namespace peerq::node
