@@ -11,8 +11,8 @@ namespace peerq {
 using Milliseconds = std::chrono::milliseconds;
 using Microseconds = std::chrono::microseconds;
 
-/// A shard's monotonic time in microseconds, used for lease deadlines. It stops while the shard has no
-/// leader.
+/// A shard's monotonic time in microseconds, used for lease deadlines. It follows real time and never
+/// runs ahead of it.
 struct LeaseTime {
   std::int64_t us = 0;
 

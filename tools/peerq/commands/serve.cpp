@@ -76,10 +76,8 @@ class ServerLog final : public Observer {
         return log(LogLevel::error, "storage_full: the disk or --max-disk is full, so sends are refused");
       case NodeEvent::storage_freed: return log(LogLevel::info, "storage_freed: sends are accepted again");
       case NodeEvent::clock_suspect:
-        return log(
-            LogLevel::error,
-            "clock_suspect: the wall clock jumped more than a day ahead, so expiry is suspended; check "
-            "the clock, then restart the server");
+        return log(LogLevel::error,
+                   "clock_suspect: the wall clock jumped more than a day ahead, so expiry is suspended");
       case NodeEvent::clock_confirmed: return log(LogLevel::info, "clock_confirmed: expiry has resumed");
       case NodeEvent::node_failed:
         node_failed_ = true;
