@@ -320,7 +320,7 @@ ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
     // A forwarding peer keeps the order, in which the replica that has refused it last comes last.
     if (!forwards_) std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (!connector_.is_ready()) others.push_back(connector_.link().address);
-    search_.start(others, now);
+    search_.start(others, forwards_, now);
   }
   ServerSearch::Actions actions = search_.poll(now);
   if (ClientLink* const probe = actions.dial) {

@@ -10,8 +10,8 @@ namespace {
 /// Between the starts of two dials, and the head start of a server that has greeted and checks the login.
 constexpr Milliseconds probe_stagger{200};
 constexpr Milliseconds probe_login_lead{500};
-/// A dial that nothing answers is made again, in case the transport's own retries are far apart. The limit
-/// doubles twice, because a server that is behind with its handshakes only gets more of them otherwise.
+/// A dial that nothing answers is made again, in case the transport's own retries are far apart. For a peer,
+/// which searches once for each shard, the limit doubles: its server may be behind with all these handshakes.
 constexpr Milliseconds probe_dial_max{1'500};
 constexpr int probe_dial_doublings_max = 2;
 constexpr Milliseconds probe_login_max{6'000};
@@ -22,7 +22,8 @@ constexpr Milliseconds probe_refused_pause{5'000};
 
 }  // namespace
 
-void ServerSearch::start(const std::vector<std::string>& addresses, SteadyTime now) {
+void ServerSearch::start(const std::vector<std::string>& addresses, bool backs_off, SteadyTime now) {
+  backs_off_ = backs_off;
   for (const std::string& address : addresses) probes_.push_back({{.address = address}, now});
   dial_at_ = now;
 }
@@ -48,8 +49,8 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
     if (is_due && (longest_due == nullptr || probe.due_at < longest_due->due_at)) longest_due = &probe;
   }
   if (longest_due == nullptr || now < dial_at_) return out;
-  longest_due->due_at =
-      now + probe_dial_max * (1 << std::min(longest_due->dials++, probe_dial_doublings_max));
+  const int doublings = backs_off_ ? std::min(longest_due->dials++, probe_dial_doublings_max) : 0;
+  longest_due->due_at = now + probe_dial_max * (1 << doublings);
   dial_at_ = now + probe_stagger;
   out.dial = &longest_due->candidate;
   return out;

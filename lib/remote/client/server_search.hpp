@@ -26,8 +26,8 @@ class ServerSearch {
   };
 
   bool is_running() const noexcept { return !probes_.empty(); }
-  /// The addresses are tried in this order.
-  void start(const std::vector<std::string>& addresses, SteadyTime now);
+  /// The addresses are tried in this order. With `backs_off`, each further dial of one gets more time.
+  void start(const std::vector<std::string>& addresses, bool backs_off, SteadyTime now);
   /// Returns the connections that are left, for the caller to cancel.
   Connections stop();
 
@@ -61,6 +61,7 @@ class ServerSearch {
   std::vector<Probe> probes_;
   /// No dial starts before this time.
   SteadyTime dial_at_;
+  bool backs_off_ = false;
 };
 
 }  // namespace peerq::remote

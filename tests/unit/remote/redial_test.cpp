@@ -183,9 +183,9 @@ TEST_CASE("redial: a server that drops every connection around the login is dial
   CHECK(connector.dial_at() <= now + 50ms);
 }
 
-TEST_CASE("redial: a search gives a slow handshake ever more time") {
+TEST_CASE("redial: a peer's search gives a slow handshake ever more time") {
   ServerSearch search;
-  search.start({"a"}, {});
+  search.start({"a"}, true, {});
   std::vector<SteadyTime> dialled_at;
   for (SteadyTime now; dialled_at.size() < 5; now = search.next_poll()) {
     ClientLink* const link = search.poll(now).dial;
