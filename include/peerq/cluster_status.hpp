@@ -143,6 +143,24 @@ struct ClusterStatus {
   }
 };
 
+struct ShardRecoveryOptions {
+  /// The peer from whose replica the shard continues. It may be 0 if only one has survived.
+  std::uint64_t survivor = 0;
+  /// Starts the shard empty instead, even if a replica has survived.
+  bool give_up = false;
+  /// Only checks, and reports what would be done.
+  bool dry_run = false;
+};
+
+struct ShardRecoverySummary {
+  /// The peer from whose replica the shard continues; 0 if it is given up.
+  std::uint64_t survivor = 0;
+  /// How many queues have a part on the shard. The cluster's leader logs their names.
+  std::uint64_t queues = 0;
+  /// A human-readable description of what may be lost.
+  std::string warning = {};
+};
+
 struct AddPeerOptions {
   /// If true, the peer becomes a voter once it has caught up. Otherwise it is a learner until it is promoted.
   bool votes = true;

@@ -223,6 +223,11 @@ class PEERQ_API QueueService {
   /// and its replicas of spread shards move to other peers that have none of the same shard.
   /// **Errors** also no_quorum: the other reachable, undrained peers are not a majority.
   Result<void> drain_peer(std::uint64_t peer, bool drained = true);
+  /// Continues a spread shard that has lost its majority for good, from one surviving replica or empty.
+  /// Whatever only its other replicas have is lost, even if their peers return (S84).
+  /// **Errors** also invalid_argument: the shard has a majority, or not exactly one survivor; not_supported:
+  /// a peer has an older version; in_use: the shard has changed meanwhile.
+  Result<ShardRecoverySummary> recover_shard(std::uint32_t shard, const ShardRecoveryOptions& options = {});
 
   /// Stops consumers (their handlers get three quarters of `deadline`), releases their unfinished messages,
   /// writes all pending data and closes the directory (S56).

@@ -95,11 +95,13 @@ void QueueConfigurator::end_all(const Error& error) {
   while (!changes_.empty()) fail(changes_.begin()->first, error);
 }
 
-/// The leader does this too, because the caller of the change may have given up.
+/// The leader does this too, because the caller of the change may have given up. The recovery of a shard is
+/// about no single queue, so `changed` does not pass its queues on.
 void QueueConfigurator::configure_local(const engine::Effects& effects) {
   for (const engine::Reply& reply : effects.replies) {
     for (const engine::Configure& target : reply.to_configure) {
-      if (home_of(target.config) == context_.self) configure(target, 0);
+      const bool is_recovered = !reply.config && !target.config.shards.empty();
+      if (is_recovered || home_of(target.config) == context_.self) configure(target, 0);
     }
   }
 }

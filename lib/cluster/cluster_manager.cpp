@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/shard_recovery.hpp"
+
 namespace peerq::node {
 
 ClusterManager::ClusterManager(ShardRunner& catalog, const PeerContacts& contacts)
@@ -29,6 +31,10 @@ void ClusterManager::admit(const std::shared_ptr<CommandRequest>& request) {
   if (results.refuse(request, catalog_.access.check_administrator(*request, "inspect or change the cluster")))
     return;
   if (!feature_admission_.admit(request)) return;
+  if (engine::is_shard_recovery(request->body) &&
+      results.refuse(request,
+                     admit_recovery(catalog_, members_, std::get<engine::ChangeShards>(request->body))))
+    return;
   if (holds<engine::ChangeShards>(*request)) return catalog_.intake.push(request);
   if (!context_.is_clustered()) {
     return results.finish(

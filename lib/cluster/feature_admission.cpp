@@ -42,6 +42,19 @@ bool is_about_access_keys(const Request& request) {
   return engine::concerns_access_keys(request.get<CommandRequest>().body);
 }
 
+bool is_recovery(const Request& request) {
+  return engine::is_shard_recovery(request.get<CommandRequest>().body);
+}
+
+/// Whether the peer is unreachable, and has been removed or is being replaced.
+bool is_given_up(const ClusterMembers& members, PeerId peer) {
+  const auto& desired = members.desired();
+  const auto is_it = [peer](const engine::MemberInfo& member) { return member.row.peer == peer; };
+  const auto replaces = [peer](const engine::MemberInfo& member) { return member.row.replaces == peer; };
+  return !members.is_heard(peer) && !desired.empty() &&
+         (std::ranges::none_of(desired, is_it) || std::ranges::any_of(desired, replaces));
+}
+
 }  // namespace
 
 bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
@@ -76,8 +89,9 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
 }
 
 std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request) {
-  const std::uint16_t needed =
-      is_about_access_keys(request) ? engine::entry_version_access_keys : engine::entry_version_shards;
+  const std::uint16_t needed = is_recovery(request)            ? engine::entry_version_shard_recovery
+                               : is_about_access_keys(request) ? engine::entry_version_access_keys
+                                                               : engine::entry_version_shards;
   Replica& catalog = catalog_.replica;
   std::uint16_t& version = catalog.raft.entry_version;
   // A new leader has no status reports yet. If the catalog already uses a feature, every peer supports it.
@@ -88,7 +102,8 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
   std::optional<Obstacle> silent;
   for (const port::Server& server : catalog.group->members()) {
-    if (server.id == context_.self) continue;
+    // A lost peer cannot be upgraded, and stays a member until its shards are recovered.
+    if (server.id == context_.self || (is_recovery(request) && is_given_up(members_, server.id))) continue;
     const PeerReport* const report = catalog.raft.peers.report_of(server.id);
     if (report == nullptr) {
       silent = Obstacle{server.id, false};
@@ -103,7 +118,9 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
 void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
   const char* const reason = obstacle.is_older ? " has reported an older one; upgrade it"
                                                : " has not reported its version; start or remove it";
-  const std::string feature = is_about_access_keys(*request) ? "access keys" : "spread queues";
+  const std::string feature = is_recovery(*request)            ? "shard recoveries"
+                              : is_about_access_keys(*request) ? "access keys"
+                                                               : "spread queues";
   context_.results.finish(
       request, Error(errc::not_supported, feature + " need a version that supports them on every peer, but " +
                                               context_.name_of_member(obstacle.peer) + reason));

@@ -1,8 +1,10 @@
 #include "cluster/membership_reconciler.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
+#include "cluster/shard_recovery.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 
@@ -57,17 +59,8 @@ Result<port::MemberStep> pursue_members(ShardRunner& shard, const std::vector<po
       [&](auto& update) { return replica.group->pursue(shard.services.context.now, desired, update); });
 }
 
-/// Whether a leaving peer must stay until its replicas have moved. An unreachable one blocks other changes
-/// of the members, so it stays only if one of its shards has no majority without it.
-bool is_needed_by_shards(const port::Server& server, const engine::ShardMap& map,
-                         const ClusterMembers& members) {
-  if (members.is_heard(server.id)) return map.names(server.id);
-  if (is_replaced_in_place(server, members.desired())) return false;
-  const auto is_heard = [&members](PeerId peer) { return members.is_heard(peer); };
-  return std::ranges::any_of(map.shards, [&](const engine::ShardPlace& shard) {
-    return shard.on(server.id) != nullptr && !engine::count_voters(shard, is_heard).has_majority();
-  });
-}
+/// How long an unreachable peer that is leaving is kept for the sake of its shards.
+constexpr auto leaver_patience = std::chrono::minutes(10);
 
 }  // namespace
 
@@ -129,7 +122,8 @@ Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& 
                 std::to_string(shard.id.value) + " would have " + std::to_string(voters.available) +
                 " of its " + std::to_string(voters.total) +
                 " replicas, which is not a majority; first restart the unreachable peers, end other "
-                "drains, wait for replicas to move or be rebuilt, or add a peer"};
+                "drains, wait for replicas to move or be rebuilt, or add a peer; " +
+                recovery_advice(shard.id)};
   }
   return {};
 }
@@ -183,12 +177,18 @@ void MembershipReconciler::poll() {
 
 void MembershipReconciler::reconcile() {
   Servers desired = desired_servers(members_.desired());
-  // A peer that has left is not let in, and could not hand over its replicas of spread shards.
   const std::size_t staying = desired.size();
   for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
-    if (find_server(desired, server.id) == nullptr &&
-        is_needed_by_shards(server, *catalog_.view.catalog().shards, members_))
+    // A successor at the same address can join only after the old peer has left.
+    if (find_server(desired, server.id) != nullptr ||
+        std::ranges::count(desired, server.address, &port::Server::address) != 0)
+      continue;
+    // A peer that has left is not let in, and could not hand over its replicas of spread shards.
+    if (!members_.is_heard(server.id)) {
+      if (awaits_return(server.id)) desired.push_back({server.id, server.address, port::ServerRole::standby});
+    } else if (catalog_.view.catalog().shards->names(server.id)) {
       desired.push_back(server);
+    }
   }
   const bool is_catalog_done = !data_goes_first(catalog_.view, desired, context_.self) &&
                                note_step(catalog_shard, pursue_members(catalog_, desired), desired) &&
@@ -204,7 +204,29 @@ void MembershipReconciler::reconcile() {
         if (!note_step(data_shard, step, desired) || !is_catalog_done) return;
         reconciled_version_ = version;
         trouble_.clear();
+        awaited_since_.clear();
       });
+}
+
+/// Whether an unreachable peer that is leaving stays for now, because one of its shards has no majority
+/// without it. It stays as a learner, since an absent voter would block every other change.
+bool MembershipReconciler::awaits_return(PeerId peer) {
+  const auto is_heard = [this](PeerId one) { return members_.is_heard(one); };
+  const auto& shards = catalog_.view.catalog().shards->shards;
+  const auto shard = std::ranges::find_if(shards, [&](const engine::ShardPlace& one) {
+    return one.on(peer) != nullptr && !engine::count_voters(one, is_heard).has_majority();
+  });
+  if (shard == shards.end()) return false;
+  const auto [since, is_new] = awaited_since_.try_emplace(peer, context_.now);
+  if (is_new) {
+    context_.observer->log(LogLevel::warning,
+                           "peer " + std::to_string(peer.value) +
+                               " is unreachable, but stays a learner for up to 10 minutes, because shard " +
+                               std::to_string(shard->id.value) + " has no majority without it; " +
+                               recovery_advice(shard->id));
+  }
+  return context_.now - std::max(since->second, members_.heard_at(peer).value_or(since->second)) <
+         leaver_patience;
 }
 
 /// Returns whether the shard's log names the desired members.

@@ -33,6 +33,7 @@ class MembershipReconciler {
                        const Servers& desired) const;
   Error check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual) const;
   void reconcile();
+  bool awaits_return(PeerId peer);
   bool note_step(ShardId shard, const Result<port::MemberStep>& step, const Servers& desired);
   void report_unreachable(ShardId shard, const Servers& desired);
   void report(const std::string& trouble);
@@ -45,6 +46,8 @@ class MembershipReconciler {
   std::uint64_t reconciled_version_ = 0;
   /// Since when a step has waited for followers.
   std::map<ShardId, SteadyTime> waiting_since_;
+  /// Since when each unreachable peer that is leaving has been kept for its shards.
+  std::map<PeerId, SteadyTime> awaited_since_;
   /// The obstacle that was logged last.
   std::string trouble_;
 };

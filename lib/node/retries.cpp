@@ -39,6 +39,8 @@ Error result_of_both_attempts(const Request& request, Error error) {
     return Error(errc::outcome_unknown,
                  "the first attempt may have taken effect; its retry failed with " + met);
   };
+  // The shard has changed, perhaps through the first attempt.
+  if (error == errc::in_use && holds<engine::ChangeShards>(request)) return unknown();
   switch (error.code) {
     case errc::session_expired:
       return request.origin.session.value != 0 && may_change(request) ? unknown() : error;

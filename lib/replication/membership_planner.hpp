@@ -17,7 +17,7 @@ namespace peerq::replication {
 struct MembershipPlan {
   /// `giving_way` asks the caller to transfer leadership.
   port::MemberStep step = port::MemberStep::done;
-  /// The server that `configuration` adds, promotes or removes.
+  /// The server that `configuration` adds, promotes, demotes or removes.
   PeerId peer = {};
   /// The configuration to propose; empty if there is none.
   std::vector<Server> configuration = {};
@@ -35,7 +35,8 @@ class MembershipPlanner {
     const auto members = log_.members();
     leaving_.clear();
     for (const Server& member : members) {
-      if (find_server(desired, member.id) == nullptr) leaving_.push_back(member.id);
+      const Server* const wanted = find_server(desired, member.id);
+      if (wanted == nullptr || (is_voter(member) && !is_voter(*wanted))) leaving_.push_back(member.id);
     }
     // Unreachable members leave first, because the others are needed to commit that. The leader leaves last,
     // because it must transfer leadership.
@@ -52,7 +53,8 @@ class MembershipPlanner {
     }
     // An unreachable learner may be the replacement of a leaving voter, which therefore stays.
     for (const PeerId peer : leaving_) {
-      if (!awaits_voter || !is_voter(*find_server(members, peer))) return remove(peer, members);
+      if (awaits_voter && is_voter(*find_server(members, peer))) continue;
+      return find_server(desired, peer) == nullptr ? remove(peer, members) : demote(peer, members);
     }
     return MembershipPlan{awaits_voter ? port::MemberStep::catching_up : port::MemberStep::done};
   }
@@ -84,6 +86,13 @@ class MembershipPlanner {
   MembershipPlan remove(PeerId peer, std::vector<Server> members) const {
     if (peer == self_) return {port::MemberStep::giving_way};
     std::erase_if(members, [&](const Server& member) { return member.id == peer; });
+    return when_safe({port::MemberStep::removing, peer, std::move(members)});
+  }
+
+  /// For the quorum, this is the same as a removal.
+  MembershipPlan demote(PeerId peer, std::vector<Server> members) const {
+    if (peer == self_) return {port::MemberStep::giving_way};
+    std::ranges::find(members, peer, &Server::id)->role = ServerRole::standby;
     return when_safe({port::MemberStep::removing, peer, std::move(members)});
   }
 
@@ -139,7 +148,8 @@ class MembershipPlanner {
   const RaftLog& log_;
   const Followers& followers_;
   std::optional<Round> round_;
-  /// The members that are no longer desired, in order of removal, as of the last `plan`.
+  /// The members that are no longer desired, or no longer as voters, in order of removal, as of the last
+  /// `plan`.
   std::vector<PeerId> leaving_;
 };
 

@@ -9,6 +9,8 @@
 
 #include "cluster/cluster_members.hpp"
 #include "cluster/peer_health.hpp"
+#include "cluster/shard_recovery.hpp"
+#include "peerq/engine/catalog/shard_changes.hpp"
 #include "spread/node_queries.hpp"
 
 namespace peerq::spread {
@@ -99,11 +101,46 @@ void Balancer::decide(const port::Answer& status) {
     const std::string text = describe(step, *map.find(step.shard));
     if (!text.empty())
       core_->observer().log(LogLevel::info, fmt::format("shard {}: {}", step.shard.value, text));
-    const auto request = node::make_command(step);
-    request->deadline = routes_->timers().now() + round_timeout;
-    request->is_forwarded = true;  // so that no other leader gets it
-    core_->submit(request);
+    submit(step);
   }
+  if (is_clustered_) recover_unused(*status.cluster, *catalog, peers);
+}
+
+/// A shard without a majority would stop every backup for ever, and cannot confirm the deletion of its
+/// queues. It is recovered and not retired, because it may still have dead letters on their way to other
+/// shards.
+void Balancer::recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
+                              const std::vector<PlannedPeer>& peers) {
+  const SteadyTime now = routes_->timers().now();
+  const auto is_reachable = [&cluster](PeerId id) {
+    const port::PeerView* const peer = node::row_of(cluster, id);
+    return peer != nullptr && peer->reachability == port::Reachability::reachable;
+  };
+  const auto may_return = [&](PeerId id) {
+    const auto peer = std::ranges::find(peers, id, &PlannedPeer::id);
+    return peer != peers.end() ? peer->presence != Presence::gone : is_reachable(id);
+  };
+  for (auto& [id, history] : history_) {
+    const engine::ShardPlace* const shard = catalog.shards->find(id);
+    if (shard == nullptr || now - history.led_at < recover_unused_after) continue;
+    history.led_at = now;
+    if (engine::keeps_majority(*shard, may_return) || !node::queues_on(catalog, id).empty()) continue;
+    const auto survivors = engine::survivors_of(*shard, is_reachable);
+    if (survivors.empty() && !engine::survivors_of(*shard, may_return).empty()) continue;
+    const engine::ReplicaPlace origin = survivors.empty() ? engine::ReplicaPlace() : survivors.front();
+    submit({.verb = engine::ShardVerb::recover,
+            .shard = id,
+            .version = shard->version,
+            .replica = origin.id,
+            .peer = origin.peer});
+  }
+}
+
+void Balancer::submit(const engine::ChangeShards& step) {
+  const auto request = node::make_command(step);
+  request->deadline = routes_->timers().now() + round_timeout;
+  request->is_forwarded = true;  // so that no other leader gets it
+  core_->submit(request);
 }
 
 /// A snapshot that does not fit is deleted and sent again, so the disk is full only now and then. A replica
@@ -169,9 +206,11 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
   double mean_load = 0;
   double mean_bytes = 0;
   for (const port::ShardView& shard : shards) {
-    History& history = history_.try_emplace(shard.id, History{0, now}).first->second;
-    if (shard.leader != PeerId())
+    History& history = history_.try_emplace(shard.id, History{0, now, now}).first->second;
+    if (shard.leader != PeerId()) {
       history.load += (static_cast<double>(shard.operations_per_second) - history.load) / load_rounds;
+      history.led_at = now;
+    }
     if (shard.queues != 0 || shard.has_transfers) history.used_at = now;
     mean_load += history.load / static_cast<double>(shards.size());
     mean_bytes += static_cast<double>(shard.bytes) / static_cast<double>(shards.size());

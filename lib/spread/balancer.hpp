@@ -22,6 +22,9 @@ inline constexpr auto full_disk_patience = std::chrono::seconds(30);
 inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
 /// How long a shard has no queue before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);
+/// How long a shard without queues has had no leader before it is recovered, if its majority is gone for
+/// good.
+inline constexpr auto recover_unused_after = std::chrono::seconds(5);
 
 /// **Thread** the core lane of the timers' executor.
 class Balancer : public std::enable_shared_from_this<Balancer> {
@@ -40,10 +43,15 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
     /// Operations per second, averaged over about a minute.
     double load = 0;
     SteadyTime used_at;
+    /// When it last had a leader, or was last considered for a recovery.
+    SteadyTime led_at;
   };
 
   void begin_round();
   void decide(const port::Answer& status);
+  void recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
+                      const std::vector<PlannedPeer>& peers);
+  void submit(const engine::ChangeShards& step);
   void track_full_disks(const port::Answer& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);

@@ -244,7 +244,11 @@ void ReplicaKeeper::remove_stores(const engine::ShardMap& map) {
     const engine::ShardPlace* const place = map.find(name.shard);
     const bool has_left =
         name.replica <= map.last_replica && (place == nullptr || place->find(name.replica) == nullptr);
-    if (!has_left || replicas_->find(name.shard).name == name || !busy_.insert(name.shard).second)
+    // The replica that takes over from the survivor of a recovery renames its store.
+    const bool is_origin =
+        place != nullptr && place->origin() != nullptr && place->origin()->id == name.replica;
+    if (!has_left || is_origin || replicas_->find(name.shard).name == name ||
+        !busy_.insert(name.shard).second)
       return false;
     failures_.erase(name);
     offload([this, name] { return dependencies_.stores->remove(name); },

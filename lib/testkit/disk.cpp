@@ -226,6 +226,11 @@ Result<std::unique_ptr<port::Store>> SimDisk::open(const port::StoreOptions& opt
   return std::unique_ptr<port::Store>(std::move(store));
 }
 
+void SimDisk::set_identity(const port::Identity& identity) {
+  PEERQ_ASSERT(state_->identity && !state_->open);
+  state_->identity = identity;
+}
+
 void SimDisk::cut_power() {
   auto& scheduler = state_->scheduler;
   ++state_->facts.power_cuts;

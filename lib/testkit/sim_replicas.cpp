@@ -66,6 +66,32 @@ Result<std::unique_ptr<port::Store>> SimReplicas::open(port::ReplicaName name, p
   return own->open(options, *entropy_);
 }
 
+/// The tables are not searched for their greatest number: in a simulation, the replica's id skips enough.
+Result<void> SimReplicas::inherit(port::ReplicaName name, ReplicaId origin, port::StoreOptions options,
+                                  const port::EpochWrites& begin) {
+  if (!is_running_) return errc::node_failed;
+  if (created_.contains(name)) return {};
+  if (origin == ReplicaId()) disks_.try_emplace(name, std::make_unique<SimDisk>(scheduler_, disk_options_));
+  const port::ReplicaName former = disks_.contains(name) ? name : port::ReplicaName{name.shard, origin};
+  if (!disks_.contains(former)) return Error(errc::corrupt, storage::replica_path(former) + " is missing");
+  options.opens_damaged = false;
+  auto store = disks_.at(former)->open(options, *entropy_);
+  if (!store) return std::move(store).error();
+  port::Log& log = (*store)->log();
+  const auto state = log.state(data_shard);
+  if (!state) return state.error();
+  const port::StateMachine& machine = (*store)->queues(data_shard);
+  const auto writes = begin({*state, machine.applied(), machine.stamps()}, log);
+  if (!writes) return writes.error();
+  if (auto written = log.commit(*writes); !written) return written;
+  store->reset();
+  auto disk = disks_.extract(former);
+  disk.mapped()->set_identity(*options.identity);
+  disk.key() = name;
+  disks_.insert(std::move(disk));
+  return {};
+}
+
 Result<void> SimReplicas::remove(port::ReplicaName name) {
   if (!is_running_) return errc::node_failed;
   disks_.erase(name);

@@ -33,6 +33,8 @@ class SimReplicas final : public port::ReplicaStores, public std::enable_shared_
   void lose(port::ReplicaName name) { disks_.erase(name); }
 
   Result<std::unique_ptr<port::Store>> open(port::ReplicaName name, port::StoreOptions options) override;
+  Result<void> inherit(port::ReplicaName name, ReplicaId origin, port::StoreOptions options,
+                       const port::EpochWrites& begin) override;
   Result<void> remove(port::ReplicaName name) override;
   Result<std::vector<port::ReplicaName>> list() override { return names(); }
 

@@ -183,7 +183,7 @@ engine::Moved read_moved(QueueId queue, schema::Moved::Reader moved) {
 }
 
 engine::ChangeShards read_shard_change(schema::ChangeShards::Reader change) {
-  return {.verb = enumerator(change.getVerb(), engine::ShardVerb::gather, "an unknown verb"),
+  return {.verb = enumerator(change.getVerb(), engine::ShardVerb::recover, "an unknown verb"),
           .shard = ShardId(change.getShard()),
           .version = change.getVersion(),
           .replica = ReplicaId(change.getReplica()),

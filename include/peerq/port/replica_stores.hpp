@@ -3,6 +3,8 @@
 // only the data shard. Implementations: folders of the data directory (lib/storage) and simulated disks.
 
 #include <compare>
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -17,6 +19,19 @@ struct ReplicaName {
   friend constexpr auto operator<=>(const ReplicaName&, const ReplicaName&) = default;
 };
 
+/// Where a shard of a closed store ends.
+struct StoredShardEnd {
+  ShardLogState log;
+  /// The last entry of the checkpoint, and its time stamps.
+  LogIndex applied;
+  Stamps stamps;
+  /// An upper bound of the message numbers in the checkpoint.
+  std::uint64_t greatest_number = 0;
+};
+
+/// Returns the entries with which a replica begins a new epoch.
+using EpochWrites = std::function<Result<std::vector<LogWrite>>(const StoredShardEnd&, Log&)>;
+
 /// A replica's store is created at most once. An empty one under the same name would have forgotten the votes
 /// and acknowledgements of the first.
 ///
@@ -27,6 +42,14 @@ class ReplicaStores {
   /// Opens the store, or creates it if it has never existed. `options.directory` is ignored.
   /// **Errors** corrupt: it is damaged or missing; those of opening a data directory.
   virtual Result<std::unique_ptr<Store>> open(ReplicaName name, StoreOptions options) = 0;
+  /// Makes the store of `name` from that of the replica `origin`, which must not be open and ceases to exist,
+  /// or from an empty one if that is 0. It gets `options.identity` and the entries of `begin`. Does nothing
+  /// once `name` has been opened, and can be repeated after a crash before that.
+  /// **Errors** corrupt: the store of `origin` is damaged or missing; those of `open` and `begin`.
+  virtual Result<void> inherit(ReplicaName /*name*/, ReplicaId /*origin*/, StoreOptions /*options*/,
+                               const EpochWrites& /*begin*/) {
+    return errc::not_supported;
+  }
   /// Deletes a store that is not open.
   virtual Result<void> remove(ReplicaName name) = 0;
   virtual Result<std::vector<ReplicaName>> list() = 0;

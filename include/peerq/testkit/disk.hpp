@@ -49,6 +49,9 @@ class SimDisk {
   /// store must not outlive the disk or the scheduler. **Errors** data_dir_locked, corrupt.
   Result<std::unique_ptr<port::Store>> open(const port::StoreOptions& options, port::Entropy& entropy);
 
+  /// Changes the identity of a directory that exists and is not open.
+  void set_identity(const port::Identity& identity);
+
   /// Cuts the power. Any subset of the unsynced 512-byte sectors may survive.
   void cut_power();
   /// Kills only the process. The complete commits that it has written survive, in order; the rest is lost.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "api/deadline.hpp"
+#include "cluster/shard_recovery.hpp"
 #include "node/retries.hpp"
 
 namespace peerq::detail {
@@ -118,8 +119,9 @@ class LeaderStore final : public port::PinnedStore {
       if (auto listed = root_ != nullptr ? root_->check_listed(shard_) : Result<void>(); !listed)
         return std::move(listed).error();
       if (now() < until) continue;
+      const std::string advice = root_ != nullptr ? "; " + node::recovery_advice(shard_) : "";
       return named({request->error == errc::no_quorum ? errc::no_quorum : errc::timeout,
-                    "no leader has answered the backup in time"});
+                    "no leader has answered the backup in time" + advice});
     }
   }
 

@@ -1,11 +1,11 @@
 #include "api/admin/new_epoch.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <utility>
 #include <vector>
 
 #include "api/open/bootstrap.hpp"
+#include "runtime/system_clock.hpp"
 #include "wire/codec.hpp"
 
 namespace peerq::detail {
@@ -22,6 +22,8 @@ constexpr std::uint64_t queue_blocks = std::uint64_t{1} << 24;
 /// at most `due_messages_max` more fall due.
 constexpr std::uint64_t message_bytes_min = 8;
 constexpr std::uint64_t due_messages_max = 1'000;
+/// Keeps the numbers that replica ids skip to a quarter of their range.
+constexpr std::uint64_t replica_leads_max = std::uint64_t{1} << 20;
 
 /// The sequence numbers of a kind of shard.
 struct NumberRange {
@@ -43,20 +45,19 @@ struct ShardEnd {
 /// Returns the first sequence number of the new epoch. It lies beyond any that the original directory may
 /// issue. It also advances with the wall clock, so that two copies of one directory start at different
 /// numbers.
-Result<std::uint64_t> next_number(std::uint64_t greatest, NumberRange range) {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-  const std::uint64_t floor = std::max(
-      greatest + skipped, static_cast<std::uint64_t>(std::max<std::int64_t>(ms, 0)) << range.clock_shift);
+Result<std::uint64_t> next_number(std::uint64_t greatest, NumberRange range, WallTime now,
+                                  std::uint64_t lead = 0) {
+  const auto ms = static_cast<std::uint64_t>(std::max<std::int64_t>(now.ms, 0));
+  const std::uint64_t floor = std::max(greatest + skipped, (ms << range.clock_shift) + lead);
   if (floor <= range.floor_max) return floor;
   return Error(errc::limit_exceeded, "this data directory has run out of message sequence numbers");
 }
 
-Result<ShardEnd> read_end(port::Log& log, ShardId shard, const storage::InspectedShard& found) {
-  ShardEnd end{.stamps = found.state.stamps, .greatest_number = found.greatest_number};
+Result<ShardEnd> read_end(port::Log& log, ShardId shard, const port::StoredShardEnd& found) {
+  ShardEnd end{.stamps = found.stamps, .greatest_number = found.greatest_number};
   std::uint64_t sent = 0;
   const auto decoder = wire::make_codec()->make_decoder();
-  const LogIndex first = next(found.state.applied);
+  const LogIndex first = next(found.applied);
   if (first > found.log.last) return end;
   auto read = log.read(shard, first, found.log.last, [&](const port::LogRecord& record) -> Result<void> {
     if (record.type != port::EntryType::command) return {};
@@ -81,13 +82,11 @@ std::uint64_t next_queue(const storage::InspectedStore& found, port::Entropy& en
 }
 
 /// Appends an entry of the commands, after one that makes `self` the only member.
-port::LogWrite epoch_write(const storage::InspectedStore& found, ShardId shard, const ShardEnd& end,
+port::LogWrite epoch_write(port::ShardLogState state, PeerId proposer, ShardId shard, const ShardEnd& end,
                            const std::vector<engine::Command>& commands,
                            const std::optional<port::Server>& self) {
-  const engine::EntryHeader header{.version = engine::version_needed(commands),
-                                   .stamps = end.stamps,
-                                   .proposer = found.identity->identity.peer};
-  port::ShardLogState state = found.shard[shard.value].log;
+  const engine::EntryHeader header{
+      .version = engine::version_needed(commands), .stamps = end.stamps, .proposer = proposer};
   port::LogWrite write;
   write.shard = shard;
   if (self) {
@@ -110,30 +109,41 @@ Result<std::vector<port::LogWrite>> new_epoch_writes(const storage::InspectedSto
                                                      const std::optional<engine::ChangeShards>& gather) {
   std::vector<engine::PresentMember> present;
   if (self) present.push_back({self->id, self->address, true});
+  const WallTime now = runtime::make_system_clock()->wall();
   std::vector<port::LogWrite> out;
   for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
-    const auto end = read_end(log, shard, found.shard[shard.value]);
+    const storage::InspectedShard& stored = found.shard[shard.value];
+    const auto end =
+        read_end(log, shard, {stored.log, stored.state.applied, stored.state.stamps, stored.greatest_number});
     if (!end) return end.error();
-    const Result<std::uint64_t> floor =
-        shard == catalog_shard ? next_queue(found, entropy) : next_number(end->greatest_number, root_numbers);
+    const Result<std::uint64_t> floor = shard == catalog_shard
+                                            ? next_queue(found, entropy)
+                                            : next_number(end->greatest_number, root_numbers, now);
     if (!floor) return floor.error();
     std::vector<engine::Command> commands{engine::Command{{}, engine::NewEpoch{*floor}}};
     if (self && shard == catalog_shard)
       commands.push_back({{}, engine::ChangeMembers{.verb = engine::MemberVerb::begin, .present = present}});
     if (gather && shard == catalog_shard) commands.push_back({{}, *gather});
-    out.push_back(epoch_write(found, shard, *end, commands, shard != interval_shard ? self : std::nullopt));
+    out.push_back(epoch_write(stored.log, found.identity->identity.peer, shard, *end, commands,
+                              shard != interval_shard ? self : std::nullopt));
   }
   return out;
 }
 
-Result<std::vector<port::LogWrite>> replica_epoch_writes(const storage::InspectedStore& found, port::Log& log,
-                                                         const port::Server& self) {
-  const auto end = read_end(log, data_shard, found.shard[data_shard.value]);
-  if (!end) return end.error();
-  const auto floor = next_number(end->greatest_number, spread_numbers);
-  if (!floor) return floor.error();
-  return std::vector{
-      epoch_write(found, data_shard, *end, {engine::Command{{}, engine::NewEpoch{*floor}}}, self)};
+/// A shard that was given up does not know which numbers it has issued, and other shards drop a transfer
+/// whose number is not new. Its epochs may follow each other faster than the clock passes `skipped` numbers,
+/// so the replica's id, which rises with each of them, skips as many.
+port::EpochWrites replica_epoch(const port::Server& self, WallTime now) {
+  return
+      [self, now](const port::StoredShardEnd& stored, port::Log& log) -> Result<std::vector<port::LogWrite>> {
+        const auto end = read_end(log, data_shard, stored);
+        if (!end) return end.error();
+        const std::uint64_t lead = std::min(self.id.value, replica_leads_max) * skipped;
+        const auto floor = next_number(end->greatest_number, spread_numbers, now, lead);
+        if (!floor) return floor.error();
+        return std::vector{epoch_write(stored.log, self.id, data_shard, *end,
+                                       {engine::Command{{}, engine::NewEpoch{*floor}}}, self)};
+      };
 }
 
 }  // namespace peerq::detail

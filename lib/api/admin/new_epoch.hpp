@@ -9,6 +9,7 @@
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/membership.hpp"
+#include "peerq/port/replica_stores.hpp"
 #include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::detail {
@@ -22,8 +23,7 @@ Result<std::vector<port::LogWrite>> new_epoch_writes(const storage::InspectedSto
                                                      const std::optional<port::Server>& self,
                                                      const std::optional<engine::ChangeShards>& gather);
 
-/// The same for a replica of a spread shard.
-Result<std::vector<port::LogWrite>> replica_epoch_writes(const storage::InspectedStore& found, port::Log& log,
-                                                         const port::Server& self);
+/// The same for a replica of a spread shard, whose server id is the replica's new id.
+port::EpochWrites replica_epoch(const port::Server& self, WallTime now);
 
 }  // namespace peerq::detail

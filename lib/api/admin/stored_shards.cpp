@@ -11,10 +11,9 @@
 #include "cluster/replica_manager.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "replication/configuration.hpp"
+#include "runtime/system_clock.hpp"
 #include "security/system_entropy.hpp"
 #include "storage/bootstrap_id.hpp"
-#include "storage/closed_store.hpp"
-#include "storage/data_directory.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/open_store.hpp"
 #include "storage/shards/replica_directories.hpp"
@@ -49,26 +48,6 @@ Result<storage::InspectedStore> inspect_replica(const std::string& path, bool is
     error.detail +=
         ". Check its permissions and the disk. If it stays unreadable, recover without this replica's folder";
   return error;
-}
-
-/// Verifies the replica if needed, and gives it its new identity and epoch in one commit. Returns its size.
-Result<std::uint64_t> renew_replica(storage::ClosedStoreOptions options, const port::Identity& identity,
-                                    const port::Server& self) {
-  storage::SystemFileSystem file_system;
-  storage::DiskSpace space{{}, file_system};
-  auto lock = storage::DirectoryLock::take(options.directory);
-  if (!lock) return std::move(lock).error();
-  if (auto allocated = storage::DataDirectory(options.directory).allocate_lock_files(); !allocated)
-    return std::move(allocated).error();
-  options.keep_alive = std::move(*lock);
-  const auto store = storage::open_closed_store(std::move(options), space);
-  if (!store) return store.error();
-  const auto writes = replica_epoch_writes(store->found, *store->log, self);
-  if (!writes) return writes.error();
-  storage::DirectoryIdentity now = *store->found.identity;
-  now.identity = identity;
-  if (auto written = store->log->commit(*writes, now); !written) return std::move(written).error();
-  return store->found.bytes();
 }
 
 }  // namespace
@@ -168,11 +147,12 @@ Result<std::optional<engine::ChangeShards>> StoredShards::gather(ClusterId clust
     if (auto made = shard.replica ? Result<void>() : create_empty_replica(path_of(name), identity, self);
         !made)
       return std::move(made).error();
-    const auto bytes = renew_replica({.directory = path_of(former),
-                                      .name = storage::replica_path(former),
-                                      .look = report,
-                                      .verified = std::exchange(shard.verified, std::nullopt)},
-                                     identity, self);
+    const auto bytes =
+        storage::renew_replica({.directory = path_of(former),
+                                .name = storage::replica_path(former),
+                                .look = report,
+                                .verified = std::exchange(shard.verified, std::nullopt)},
+                               identity, replica_epoch(self, runtime::make_system_clock()->wall()));
     if (!bytes) return bytes.error();
     verified += *bytes;
     if (auto renamed = storage::rename_replica(directory_, former, name); !renamed)

@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "api/admin/new_epoch.hpp"
 #include "cluster/replica_manager.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
@@ -99,7 +100,8 @@ Result<void> clear_placeholder(port::Log& log, const SharedBytes& placeholder) {
 /// `options` has the root's identity.
 Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& stores,
                                                         port::StoreOptions options,
-                                                        const engine::ShardPlace& place, ReplicaId replica) {
+                                                        const engine::ShardPlace& place, ReplicaId replica,
+                                                        WallTime now) {
   const PeerId self(replica.value);
   const bool is_founder = std::ranges::count(place.founders, replica, &engine::ReplicaPlace::id) != 0;
   options.identity->peer = self;
@@ -107,6 +109,11 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
       is_founder
           ? node::servers_of(place.founders)
           : std::vector<port::Server>{{self, std::string(joining_address), port::ServerRole::standby}});
+  if (const engine::ReplicaPlace* const origin = place.origin(); is_founder && origin != nullptr) {
+    const port::EpochWrites begin = replica_epoch(node::servers_of(place.founders).front(), now);
+    if (auto made = stores.inherit({place.id, replica}, origin->id, options, begin); !made)
+      return std::move(made).error();
+  }
   auto store = stores.open({place.id, replica}, options);
   if (!store) return std::move(store).error();
   const port::Identity& found = (*store)->identity();
@@ -167,9 +174,9 @@ std::shared_ptr<spread::ShardRouter> make_shard_router(const NodeDependencies& p
                                     .network = resources.network,
                                     .known = parts.known_peers,
                                     .make_client = parts.make_shard_client};
-  dependencies.open_store = [stores = spread.stores, options](const engine::ShardPlace& place,
-                                                              ReplicaId replica) {
-    return open_replica_store(*stores, options, place, replica);
+  dependencies.open_store = [stores = spread.stores, options, clock = resources.clock](
+                                const engine::ShardPlace& place, ReplicaId replica) {
+    return open_replica_store(*stores, options, place, replica, clock->wall());
   };
   resources.store = nullptr;
   resources.has_replica_stores = false;

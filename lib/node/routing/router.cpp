@@ -38,7 +38,18 @@ void Router::admit_to_queues(const RequestPointer& request) {
   }
   if (to_.spread != nullptr && asks(*request, port::Question::shard))
     return to_.spread->reporter.answer(request);
+  if (to_.spread != nullptr && awaits_configuration(request->queue))
+    return context_.results.finish(request, errc::no_quorum);
   if (to_.spread == nullptr || to_.spread->sessions.admit(request)) to_.admission.admit(request);
+}
+
+/// A recovered shard may lack a queue until the catalog's leader has configured it again. It must not report
+/// that queue as deleted.
+bool Router::awaits_configuration(QueueId queue) const {
+  if (shard_.replica.is_stopped() || shard_.replica.queues->config(queue) != nullptr) return false;
+  const engine::ShardPlace* const place = view_.place();
+  return place != nullptr && place->origin() != nullptr &&
+         view_.catalog().queues.contains(engine::queue_of(queue));
 }
 
 void Router::admit_to_catalog(const RequestPointer& request) {

@@ -47,6 +47,7 @@ class Router {
 
  private:
   void admit_to_queues(const RequestPointer& request);
+  bool awaits_configuration(QueueId queue) const;
   void admit_to_catalog(const RequestPointer& request);
   bool route_to_home(const RequestPointer& request);
   void forward_to_home(const RequestPointer& request, PeerId home);

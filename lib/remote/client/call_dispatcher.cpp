@@ -195,6 +195,10 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if ((link.features & port::feature_shards) == 0 && needs_shards(request))
     return calls_.fail_unanswered(*call, lacks_shards(request), done);
+  if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
+      engine::is_shard_recovery(request.get<node::CommandRequest>().body))
+    return calls_.fail_unanswered(
+        *call, {errc::not_supported, "recovering a shard needs an upgrade of every peer"}, done);
   if (node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) {
     if (Error error = check_access_key_call(request, link, config_); error.code != errc::ok)
       return calls_.fail_unanswered(*call, error, done);

@@ -292,7 +292,9 @@ class RequestMaker {
   }
 
   RequestPointer of(const engine::ChangeShards& command) {
-    return command.verb == engine::ShardVerb::configure || is_from_node(context_) ? accept(command) : nullptr;
+    const bool is_for_clients =
+        command.verb == engine::ShardVerb::configure || command.verb == engine::ShardVerb::recover;
+    return is_for_clients || is_from_node(context_) ? accept(command) : nullptr;
   }
   RequestPointer of(const engine::Configure& command) {
     return is_from_node(context_) && engine::is_spread(call_.shard) ? node::make_routed_command(command)

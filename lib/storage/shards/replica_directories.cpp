@@ -15,7 +15,9 @@
 
 #include "peerq/base/plant.hpp"
 #include "storage/bootstrap_id.hpp"
+#include "storage/data_directory.hpp"
 #include "storage/disk/files.hpp"
+#include "storage/disk/system_file_system.hpp"
 
 namespace peerq::storage {
 
@@ -80,6 +82,27 @@ class ReplicaDirectories final : public port::ReplicaStores {
     if (auto registered = register_replicas(directory_, {name}); !registered)
       return std::move(registered).error();
     return store;
+  }
+
+  /// A repetition only begins one more epoch.
+  Result<void> inherit(port::ReplicaName name, ReplicaId origin, port::StoreOptions options,
+                       const port::EpochWrites& begin) override {
+    const auto listing = list_replicas(directory_);
+    if (!listing) return listing.error();
+    const auto known = std::ranges::lower_bound(listing->registered, name);
+    if (known != listing->registered.end() && known->shard == name.shard) return {};
+    const bool is_in_place = origin == ReplicaId() || path_exists(path_of(name));
+    const port::ReplicaName former = is_in_place ? name : port::ReplicaName{name.shard, origin};
+    options.directory = path_of(former);
+    if (origin == ReplicaId()) {
+      if (auto created = open_(options); !created) return std::move(created).error();
+    }
+    if (auto kept = check_not_lost(true, is_data_directory(options.directory), options.directory); !kept)
+      return kept;
+    const auto renewed = renew_replica({.directory = options.directory, .name = replica_path(former)},
+                                       *options.identity, begin);
+    if (!renewed) return renewed.error();
+    return rename_replica(directory_, former, name);
   }
 
   /// The rename keeps a half-deleted directory from being opened.
@@ -151,6 +174,27 @@ Result<void> register_replicas(const std::string& directory, const std::vector<p
   for (const port::ReplicaName name : names) *text += folder_name(name) + '\n';
   if (auto written = write_short_file(path + ".new", *text); !written) return written;
   return rename_durably(path + ".new", path);  // durable:
+}
+
+Result<std::uint64_t> renew_replica(ClosedStoreOptions options, const port::Identity& identity,
+                                    const port::EpochWrites& begin) {
+  SystemFileSystem file_system;
+  DiskSpace space{{}, file_system};
+  auto lock = DirectoryLock::take(options.directory);
+  if (!lock) return std::move(lock).error();
+  if (auto allocated = DataDirectory(options.directory).allocate_lock_files(); !allocated)
+    return std::move(allocated).error();
+  options.keep_alive = std::move(*lock);
+  const auto store = open_closed_store(std::move(options), space);
+  if (!store) return store.error();
+  const InspectedShard& data = store->found.shard[data_shard.value];
+  const auto writes =
+      begin({data.log, data.state.applied, data.state.stamps, data.greatest_number}, *store->log);
+  if (!writes) return writes.error();
+  DirectoryIdentity now = *store->found.identity;
+  now.identity = identity;
+  if (auto written = store->log->commit(*writes, now); !written) return std::move(written).error();
+  return store->found.bytes();
 }
 
 Result<void> rename_replica(const std::string& directory, port::ReplicaName from, port::ReplicaName to) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/port/replica_stores.hpp"
+#include "storage/closed_store.hpp"
 
 namespace peerq::storage {
 
@@ -40,6 +41,11 @@ Result<ReplicaListing> list_replicas(const std::string& directory);
 
 /// Adds complete replicas to REPLICAS. The caller must hold the directory's lock. **Durable** on return.
 Result<void> register_replicas(const std::string& directory, const std::vector<port::ReplicaName>& names);
+
+/// Verifies a replica that is not open, unless `options` has the result already, and gives it the identity
+/// and the entries in one commit. Returns its size. **Durable** on return.
+Result<std::uint64_t> renew_replica(ClosedStoreOptions options, const port::Identity& identity,
+                                    const port::EpochWrites& begin);
 
 /// Renames the folder of a replica that is not open. **Durable** on return.
 Result<void> rename_replica(const std::string& directory, port::ReplicaName from, port::ReplicaName to);

@@ -492,7 +492,11 @@ TEST_CASE("a leaving peer stays while it can hand over its replicas, or while a 
   CHECK_FALSE(stays_with({on(1), on(2), on(3)}));
   CHECK(stays_with({on(1), on(2, {}, true), on(3)}));
   CHECK(stays_with({on(1), on(2, engine::ReplicaStage::joining), on(3)}));
+  CHECK(test.data.group().pursued.back().back().role == port::ServerRole::standby);
   CHECK_FALSE(stays_with({on(1), on(2, {}, true)}));
+  test.advance(10min);
+  test.hear_only({2});
+  CHECK_FALSE(stays_with({on(1), on(2, {}, true), on(3)}));
 }
 
 TEST_CASE("a leader that is to leave transfers both shards instead of changing their members") {

@@ -125,7 +125,7 @@ class CatalogEngine {
   Error place(const CreateQueue& command, ShardMap& map, QueueConfig& config) const;
   void count_parts(ShardMap map, const QueueConfig& config, bool is_added);
   void save_shards(ShardMap map);
-  void unconfirm_spread_queues();
+  void unconfirm_spread_queues(const ChangeShards& command, Reply& reply);
 
   T* tables_;
   detail::CatalogCounters<T> counters_;

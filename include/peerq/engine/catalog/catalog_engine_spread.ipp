@@ -1,6 +1,7 @@
 #pragma once
 // CatalogEngine: the shards of spread queues (S84).
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -76,22 +77,27 @@ void CatalogEngine<T>::execute(const ChangeShards& command, Reply& reply) {
   if (Error error = apply_change(command, map); error.code != errc::ok)
     return detail::fail(reply, std::move(error));
   save_shards(std::move(map));
-  if (command.verb == ShardVerb::gather) unconfirm_spread_queues();
+  if (command.verb == ShardVerb::gather || command.verb == ShardVerb::recover)
+    unconfirm_spread_queues(command, reply);
 }
 
-/// The shards that were gathered may be empty, or older or newer than the catalog, so they are configured
-/// again. A shard ignores a version that is not above its own, so the versions skip any that were lost.
+/// Shards that were gathered or recovered may be empty, or older or newer than the catalog, so they are
+/// configured again. A shard ignores a version that is not above its own, so the versions skip any that were
+/// lost.
 template <Tables T>
-void CatalogEngine<T>::unconfirm_spread_queues() {
+void CatalogEngine<T>::unconfirm_spread_queues(const ChangeShards& command, Reply& reply) {
+  const bool is_for_all = command.verb == ShardVerb::gather;
   constexpr std::uint64_t versions_skipped = std::uint64_t{1} << 32;
   const TextKey last{"\x7f"};
   TextKey name;
   while (auto found = tables_->template first<CatalogQueueRow>(name, last)) {
     name.text = found->key.text + '\0';
-    if (found->row.config.shards.empty()) continue;
+    const auto& parts = found->row.config.shards;
+    if (is_for_all ? parts.empty() : std::ranges::count(parts, command.shard) == 0) continue;
     found->row.config.version += versions_skipped;
     found->row.confirmed = 0;
     save_queue(found->row);
+    if (!is_for_all) reply.to_configure.push_back({std::move(found->row.config), false});
   }
 }
 

@@ -54,6 +54,30 @@ VoterCount count_voters(const ShardPlace& shard, const auto& is_up) {
   return voters;
 }
 
+/// Whether a majority of the shard is available however far Raft has got with a move: before it, with both
+/// the old and the new replicas as voters, and after it. Only a shard for which this is false may be
+/// recovered.
+bool keeps_majority(const ShardPlace& shard, const auto& is_up) {
+  VoterCount both;
+  VoterCount after;
+  for (const ReplicaPlace& replica : shard.replicas) {
+    const std::size_t available = !replica.is_lost && is_up(replica.peer) ? 1 : 0;
+    both = {both.total + 1, both.available + available};
+    if (replica.stays()) after = {after.total + 1, after.available + available};
+  }
+  return count_voters(shard, is_up).has_majority() && both.has_majority() && after.has_majority();
+}
+
+/// The available replicas from which the shard can be recovered. A joining one may have no data yet.
+std::vector<ReplicaPlace> survivors_of(const ShardPlace& shard, const auto& is_up) {
+  std::vector<ReplicaPlace> survivors;
+  for (const ReplicaPlace& replica : shard.replicas) {
+    if (replica.stage != ReplicaStage::joining && !replica.is_lost && is_up(replica.peer))
+      survivors.push_back(replica);
+  }
+  return survivors;
+}
+
 namespace detail {
 
 /// Places a new shard on the reachable peers that have the fewest replicas.
@@ -127,6 +151,17 @@ inline Error gather_shards(const ChangeShards& change, ShardMap& map) {
   return {};
 }
 
+/// The new id keeps the former replicas out: their messages name the old one (I19).
+inline Error recover_shard(const ChangeShards& change, ShardPlace& shard, ReplicaId& last_replica) {
+  const ReplicaPlace* const own = shard.on(change.peer);
+  const bool has_origin = change.replica == ReplicaId() || (own != nullptr && own->id == change.replica);
+  if (change.peer == PeerId() || !has_origin) return impossible_step(shard);
+  shard.replicas = {{.id = ReplicaId(++last_replica.value), .peer = change.peer}};
+  shard.founders = {{change.replica, change.peer, ReplicaStage::leaving}, shard.replicas.front()};
+  shard.leader = change.peer;
+  return {};
+}
+
 /// Whether so many of the shard's voters are lost or on unreachable peers that it cannot have a leader.
 inline bool lacks_majority(const ShardPlace& shard, std::span<const ShardHolder> holders) {
   const auto is_reachable = [holders](PeerId peer) {
@@ -182,6 +217,7 @@ inline Error apply_change(const ChangeShards& change, ShardMap& map) {
     case ShardVerb::move: error = detail::begin_move(change, *shard, map.last_replica); break;
     case ShardVerb::finish: detail::finish_move(*shard); break;
     case ShardVerb::keep: error = detail::keep_replica(change.replica, *shard); break;
+    case ShardVerb::recover: error = detail::recover_shard(change, *shard, map.last_replica); break;
     case ShardVerb::lead:
       if (shard->on(change.peer) == nullptr) return detail::impossible_step(*shard);
       shard->leader = change.peer;

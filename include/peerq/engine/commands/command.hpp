@@ -23,7 +23,7 @@ inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 6;
+inline constexpr std::uint16_t entry_version = 7;
 /// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
 inline constexpr std::uint16_t entry_version_base = 3;
 /// From this version on, a redrive is refunded for a message that its target refuses.
@@ -32,6 +32,8 @@ inline constexpr std::uint16_t entry_version_refunds = 4;
 inline constexpr std::uint16_t entry_version_shards = 5;
 /// From this version on, users have access keys.
 inline constexpr std::uint16_t entry_version_access_keys = 6;
+/// From this version on, a spread shard that has lost its majority can be recovered.
+inline constexpr std::uint16_t entry_version_shard_recovery = 7;
 
 /// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
 /// read.
@@ -467,7 +469,8 @@ enum class ShardVerb : std::uint8_t {
   lead = 4,       ///< `peer` should lead
   lose = 5,       ///< the files of `replica` are gone
   retire = 6,     ///< removes a shard that has no queue
-  gather = 7      ///< in a new epoch: `peer` has the only replica of each shard, with ids from `replica` on
+  gather = 7,     ///< in a new epoch: `peer` has the only replica of each shard, with ids from `replica` on
+  recover = 8  ///< all replicas are dropped, and `peer` gets a new one: with the data of `replica`, or empty
 };
 
 struct ChangeShards {
@@ -506,12 +509,18 @@ inline bool concerns_access_keys(const CommandBody& body) noexcept {
   return std::holds_alternative<AddAccessKey>(body) || std::holds_alternative<RemoveAccessKey>(body);
 }
 
+inline bool is_shard_recovery(const CommandBody& body) noexcept {
+  const auto* change = std::get_if<ChangeShards>(&body);
+  return change != nullptr && change->verb == ShardVerb::recover;
+}
+
 /// The lowest entry version under which these commands follow the current rules.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
   std::uint16_t version = entry_version_base;
   for (const Command& command : commands) {
-    if (concerns_access_keys(command.body)) return entry_version_access_keys;
-    if (concerns_shards(command.body)) version = entry_version_shards;
+    if (is_shard_recovery(command.body)) return entry_version_shard_recovery;
+    if (concerns_access_keys(command.body)) version = entry_version_access_keys;
+    if (concerns_shards(command.body) && version < entry_version_shards) version = entry_version_shards;
     const auto* moved = std::get_if<Moved>(&command.body);
     if (moved != nullptr && moved->refused != errc::ok && version < entry_version_refunds)
       version = entry_version_refunds;

@@ -127,10 +127,11 @@ class Transfers {
 
  private:
   /// A recovery can join spread shards of different ages, and the older one then sends a message again under
-  /// a new number. A shard can store an id only once, because the id is the key of the payload.
+  /// a new number. A shard can store an id only once, because the id is the key of the payload. Either
+  /// shard may be the recovered one; the sender's transfer numbers have then skipped at least 2^32.
   bool is_second_copy(const Arrive& command) const {
-    if (!(is_spread(command.queue) || is_spread(command.from)) || queues_.epoch().receipt_epoch == 0)
-      return false;
+    const bool follows_recovery = queues_.epoch().receipt_epoch != 0 || command.transfer >> 32 != 0;
+    if (!(is_spread(command.queue) || is_spread(command.from)) || !follows_recovery) return false;
     const MessageKey key{command.id.incarnation, command.id.sequence};
     if (const auto row = tables_.template find<MessageRow>(key); row && row->id(key) == command.id)
       return true;

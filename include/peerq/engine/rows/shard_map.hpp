@@ -63,7 +63,8 @@ struct ShardPlace {
   std::uint64_t version = 1;
   /// In the order of their ids.
   std::vector<ReplicaPlace> replicas = {};
-  /// The replicas that the first entry of the shard's log names.
+  /// The replicas that the first entry of the shard's log names. After the step `recover`: its `origin`, as
+  /// leaving, and the replica that took over from it.
   std::vector<ReplicaPlace> founders = {};
   /// The peer that should lead.
   PeerId leader = {};
@@ -78,6 +79,11 @@ struct ShardPlace {
   const ReplicaPlace* on(PeerId peer) const noexcept {
     const auto found = std::ranges::find(replicas.rbegin(), replicas.rend(), peer, &ReplicaPlace::peer);
     return found == replicas.rend() ? nullptr : &*found;
+  }
+  /// If the shard was recovered: the replica from whose data it continues, with id 0 if it was given up.
+  /// Otherwise null.
+  const ReplicaPlace* origin() const noexcept {
+    return !founders.empty() && !founders.front().stays() ? &founders.front() : nullptr;
   }
   bool is_moving() const noexcept {
     return std::ranges::any_of(replicas, [](const auto& one) { return one.stage != ReplicaStage::member; });
