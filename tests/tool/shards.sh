@@ -138,7 +138,14 @@ leaderless() {
   expect 3 'not done yet: shard 4 has no leader' at a cluster promote "shm://$work/a" --wait 300ms
   join b
   soon 0 '/a  *true' at a health
+  expect 2 'shard 4 has a majority' at a cluster recover-shard 4
+  expect 0 '' at a send jobs kept
   stop_peer KILL b
+  soon 3 'see peerq cluster recover-shard' at a cluster status
+  soon 0 'nothing was changed.* continues from the replica on peer' at a cluster recover-shard 4 --dry-run
+  expect 3 'shard 4 has no leader' at a health
+  expect 0 '"shard":4,"survivor":[0-9]*,"queues":1,"dry_run":false' at a --json cluster recover-shard 4
+  soon 0 'kept' at a peek jobs
   stop KILL
 }
 

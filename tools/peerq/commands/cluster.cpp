@@ -424,6 +424,50 @@ void add_recover(CLI::App& cluster, const Common& common, const std::shared_ptr<
   command->callback([wanted, &common] { recover(common, *wanted); });
 }
 
+struct ShardRecoveryRequest {
+  std::uint32_t shard = 0;
+  ShardRecoveryOptions options;
+  /// Its `peer` is the survivor, if one is named.
+  PeerRequest survivor;
+};
+
+void recover_shard(const Common& common, ShardRecoveryRequest wanted) {
+  Reached service = reach(common);
+  ShardRecoveryOptions& options = wanted.options;
+  standardise_address(service, wanted.survivor.peer);
+  if (!wanted.survivor.peer.empty()) options.survivor = resolve_peer(service, wanted.survivor).id;
+  const bool is_dry_run = std::exchange(options.dry_run, true);
+  auto summary = need(service.recover_shard(wanted.shard, options));
+  if (!is_dry_run) {
+    confirm(common, summary.warning + " Continue?");
+    summary =
+        need(service.recover_shard(wanted.shard, {.survivor = summary.survivor, .give_up = options.give_up}));
+  }
+  say(common, is_dry_run ? "Dry run; nothing was changed. " + summary.warning : summary.warning,
+      {{"shard", wanted.shard},
+       {"survivor", summary.survivor != 0 ? Json(summary.survivor) : Json()},
+       {"queues", summary.queues},
+       {"dry_run", is_dry_run},
+       {"warning", summary.warning}});
+}
+
+void add_recover_shard(CLI::App& cluster, const Common& common) {
+  const auto wanted = std::make_shared<ShardRecoveryRequest>();
+  auto* command = cluster.add_subcommand(
+      "recover-shard",
+      "Recover a spread shard that has lost its majority for good, while the cluster runs. Whatever only its "
+      "lost replicas had is lost");
+  command->add_option("shard", wanted->shard, "The shard's id, as in peerq cluster status")->required();
+  auto* survivor =
+      command->add_option("--survivor", wanted->survivor.peer,
+                          "The id or address of the peer whose replica is kept, if several have one");
+  command->add_flag("--give-up", wanted->options.give_up, "Start the shard empty, and lose all its messages")
+      ->excludes(survivor);
+  command->add_flag("--dry-run", wanted->options.dry_run, "Only show what may be lost");
+  examples(command, {"peerq cluster recover-shard 4", "peerq cluster recover-shard 4 --give-up"});
+  command->callback([wanted, &common] { recover_shard(common, *wanted); });
+}
+
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, const Common& common) {
@@ -441,6 +485,7 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
   add_leadership(cluster, common, wanted);
   add_shard_settings(cluster, common);
   add_recover(cluster, common, wanted);
+  add_recover_shard(cluster, common);
   examples(cluster, {"peerq cluster status", "peerq cluster add tls://d.example:7400"});
 }
 

@@ -117,8 +117,10 @@ std::vector<std::uint32_t> leaderless_shards(const ClusterStatus& status) {
 std::string leaderless_text(const ClusterStatus& status) {
   const auto ids = leaderless_shards(status);
   if (ids.empty()) return "";
-  if (ids.size() == 1) return fmt::format("shard {} has no leader", ids.front());
-  return fmt::format("shards {} have no leader", fmt::join(ids, ", "));
+  const char* const advice =
+      status.peers.empty() ? "" : " (if the peers are lost for good, see peerq cluster recover-shard)";
+  if (ids.size() == 1) return fmt::format("shard {} has no leader{}", ids.front(), advice);
+  return fmt::format("shards {} have no leader{}", fmt::join(ids, ", "), advice);
 }
 
 std::vector<std::string> shard_moves(const ClusterStatus& status) {

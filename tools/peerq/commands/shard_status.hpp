@@ -12,7 +12,7 @@ namespace peerq::tool {
 /// The ids of the shards that have no leader.
 std::vector<std::uint32_t> leaderless_shards(const ClusterStatus& status);
 
-/// Such as "shard 4 has no leader"; empty if every shard has one.
+/// Such as "shard 4 has no leader", with the remedy; empty if every shard has one.
 std::string leaderless_text(const ClusterStatus& status);
 
 /// A sentence for each shard that is moving, such as "shard 4 is moving from peer 1 to peer 2, 12 MiB left".
