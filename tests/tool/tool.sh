@@ -115,6 +115,11 @@ commands() {
   serve "shm://$work/socket"
   expect 0 '{"created":"failed"}' "$tool" --json queue create failed
   expect 0 '' "$tool" queue create orders --dead-letter-queue failed --max-receives 1
+  [ ! -s errors ] || fail "a warning about sound options: $(cat errors)"
+  unlimited='warning: queue hint: --dead-letter-queue is set without --max-receives'
+  expect 0 "$unlimited" "$tool" queue create hint --dead-letter-queue failed
+  expect 0 "$unlimited" "$tool" queue update hint --delay 1s
+  expect 0 'deleted hint' "$tool" queue delete hint
   expect 0 'updated orders' "$tool" queue update orders --visibility-timeout 100ms
   expect 0 '"max_receives":1,"dead_letter_queue":"failed"' "$tool" --json queue show orders
   expect 0 'visibility_timeout_ms *100$' "$tool" queue show orders

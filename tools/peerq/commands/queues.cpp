@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -40,6 +41,12 @@ void refuse_beside_if_exists(QueueService& service, const std::string& name, con
       {errc::queue_exists, fmt::format("queue {} exists, and --beside applies only to a new queue", name)}};
 }
 
+void warn_about_flags(const Common& common, const CLI::App& command, const std::string& name,
+                      const QueueOptions& options) {
+  const std::string warning = options_warning(name, options);
+  if (!warning.empty()) warn(common, with_flag_names(warning, command));
+}
+
 /// The library ignores `placement` and `beside` if the queue exists.
 void create_queue(const Common& common, const std::string& name, const QueueOptions& wanted) {
   Reached service = reach(common);
@@ -61,16 +68,21 @@ void show_queue(const Common& common, const Queue& queue) {
   print(common, out);
 }
 
-void update_queue(const Common& common, const std::string& name, const Edits& edits) {
+/// Returns the new options.
+QueueOptions update_queue(const Common& common, const std::string& name, const Edits& edits) {
   if (edits.empty()) warn(common, "no option was given, so nothing changes; see peerq queue update --help");
   Reached service = reach(common);
-  auto changed = service.edit_queue(name, [&](QueueOptions& options) { options = edited(options, edits); });
+  QueueOptions wanted;
+  auto changed =
+      service.edit_queue(name, [&](QueueOptions& options) { options = wanted = edited(options, edits); });
   if (!changed && changed.error() == errc::not_supported) {
     // An older server can only replace all options.
-    changed = service.update_queue(name, edited(need(need(service.open_queue(name)).options()), edits));
+    wanted = edited(need(need(service.open_queue(name)).options()), edits);
+    changed = service.update_queue(name, wanted);
   }
   need(std::move(changed));
   say(common, "updated " + name, {{"updated", name}});
+  return wanted;
 }
 
 /// "its 5 messages", or "all its messages" if the user may not read the statistics.
@@ -112,8 +124,10 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
   auto* create =
       parent.add_subcommand("create", "Create a queue; succeeds if it exists with the same options");
   create->add_option("queue", *name, "Name of the queue")->required();
-  create->callback([name, edits = add_parameters(*create, true), &common] {
-    create_queue(common, *name, edited({}, *edits));
+  create->callback([name, edits = add_parameters(*create, true), create, &common] {
+    const QueueOptions options = edited({}, *edits);
+    create_queue(common, *name, options);
+    warn_about_flags(common, *create, *name, options);
   });
   examples(create, {"peerq queue create orders", "peerq queue create payments --type fifo",
                     "peerq queue create orders --max-receives 5 --dead-letter-queue failed",
@@ -121,8 +135,9 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
 
   auto* update = parent.add_subcommand("update", "Change the given options of a queue, and keep the others");
   update->add_option("queue", *name, "Name of the queue")->required();
-  update->callback(
-      [name, edits = add_parameters(*update, false), &common] { update_queue(common, *name, *edits); });
+  update->callback([name, edits = add_parameters(*update, false), update, &common] {
+    warn_about_flags(common, *update, *name, update_queue(common, *name, *edits));
+  });
   examples(update, {"peerq queue update orders --visibility-timeout 2m --rate 100",
                     "peerq queue update orders --max-messages none"});
 
