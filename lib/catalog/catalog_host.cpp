@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::node {
@@ -11,6 +12,21 @@ namespace {
 
 /// The approximate size of a change in an entry.
 constexpr std::size_t change_bytes = 1024;
+
+/// Each new shard of a spread queue needs a store with reserves of its own. A cluster can do without a peer
+/// that has no space for one.
+Error check_room_for_queue(ShardRunner& catalog, const engine::CreateQueue& create) {
+  const Context& context = catalog.services.context;
+  if (Error error = catalog.replica.check_room(0); error != errc::ok) return error;
+  if (create.holders.empty() || context.is_clustered()) return {};
+  engine::ShardMap map = *catalog.view.catalog().shards;
+  const std::size_t before = map.shards.size();
+  (void)engine::choose_shards(map, create.holders, create.options.partitions);
+  const std::size_t added = map.shards.size() - before;
+  if (added <= context.store->usage().replica_room) return {};
+  return {errc::storage_full,
+          "there is no room for the " + std::to_string(added) + " new shards of a spread queue"};
+}
 
 }  // namespace
 
@@ -27,7 +43,7 @@ void CatalogHost::admit_queues(const RequestPointer& request) {
   }
   if (results.refuse(request, placement_.check_home(*request))) return;
   const auto* create = command_if<engine::CreateQueue>(*request);
-  Error no_room = create != nullptr ? catalog_.replica.check_room(0) : Error();
+  Error no_room = create != nullptr ? check_room_for_queue(catalog_, *create) : Error();
   if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
   // An existing queue needs no space, so a program that drains a full disk gets its handle (S6).
   request->reply.config = find_equal(*create);

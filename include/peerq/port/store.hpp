@@ -76,6 +76,8 @@ struct StoreUsage {
   std::uint64_t lease_room = std::numeric_limits<std::uint64_t>::max();
   /// The log has only the space left that a purge needs, until a checkpoint trims it.
   bool is_log_exhausted = false;
+  /// About how many replicas of spread shards can still be created beside this store.
+  std::uint32_t replica_room = std::numeric_limits<std::uint32_t>::max();
 };
 
 /// The figures from which a node decides when to shrink its store.

@@ -32,7 +32,9 @@ Health health_of(const SharedParts& shared, PeerId self) {
   if (std::ranges::any_of(statuses, [](const auto& status) { return status->role.is_stopped(); }))
     return is_root ? Health::shard_stopped : Health::good;
   const StorageMonitor& storage = shared.storage;
-  if (!storage.accepts_sends() || storage.is_retrying() || storage.send_room() < healthy_room_min)
+  // Writes that wait, such as those of an interval queue, have taken their part of the room already.
+  const std::uint64_t needed = healthy_room_min + shared.writer.room_needed();
+  if (!storage.accepts_sends() || storage.is_retrying() || storage.send_room() < needed)
     return Health::disk_full;
   const SteadyTime now = resources.clock->steady();
   if (shared.writer.busy_since() + healthy_commit_max <= now) return Health::disk_stalled;

@@ -64,6 +64,12 @@ std::size_t size_of_results(const std::vector<SharedBytes>& results) {
   return bytes;
 }
 
+/// Each message is charged for its rows too, which are most of the size of a small one.
+std::size_t stored_size(const Outgoing& messages) {
+  constexpr std::size_t rows_bytes = 192;
+  return messages.payload_bytes + rows_bytes * messages.items.size();
+}
+
 /// About what a note takes without its reason, or the rows of a held group or a redrive.
 constexpr std::size_t note_bytes = 256;
 
@@ -214,7 +220,7 @@ std::optional<Error> Admission::admit_send(const RequestPointer& request) {
     send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
     return Error();
   }
-  if (Error error = shard_.replica.check_room(send.payload_bytes); error != errc::ok) return error;
+  if (Error error = shard_.replica.check_room(stored_size(send)); error != errc::ok) return error;
   if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
   identify_by_content(context_, queue.options, send);
   if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok)
@@ -258,15 +264,17 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
     part.name = config->name;  // a client sends no names
   }
   std::size_t stored = 0;
+  std::size_t charged = 0;
   std::size_t overhead = command_bytes;
   for (const auto& part : transact.parts) {
     if (Error error = check_sizes(*machine.config(part.queue), part.sends.items, true); error != errc::ok)
       return error;
     stored += part.sends.payload_bytes + size_of_results(part.results);
+    charged += stored_size(part.sends) + size_of_results(part.results);
     overhead += 32 * part.sends.items.size() + 24 * part.erases.size();
   }
   if (stored > 0) {
-    if (Error error = shard_.replica.check_room(stored); error != errc::ok) return error;
+    if (Error error = shard_.replica.check_room(charged); error != errc::ok) return error;
     if (Error error = sequencer_.check_waiting(transact); error != errc::ok) return error;
   }
   for (auto& part : transact.parts) {

@@ -30,6 +30,10 @@ constexpr std::uint64_t notes_divisor = 2;
 constexpr std::uint64_t leases_divisor = 4;
 /// What `promised` counts for deltas that hold next to nothing, because they allocate rows in blocks.
 constexpr std::uint64_t empty_deltas_bytes = std::uint64_t{192} << 10;
+/// The least that a new replica takes with its files, and its largest reserves with the default memory
+/// budget.
+constexpr std::uint64_t replica_bytes_min = std::uint64_t{768} << 10;
+constexpr std::uint64_t replica_reserves_max = std::uint64_t{4} << 20;
 /// What the commits of a purge need in the LMDB log, given that the last one's pages are not reusable yet.
 constexpr std::uint64_t purge_log_pages = 48;
 
@@ -104,17 +108,33 @@ void DiskSpace::set_messages(std::uint64_t count, std::uint64_t row_bytes) {
   allowance_ = count * message_rows_bytes - std::min(count * message_rows_bytes, row_bytes);
 }
 
+std::uint64_t DiskSpace::wanted_bytes() const noexcept {
+  std::uint64_t wanted = small_files_bytes + journal_bytes_ + reserve_file_.held();
+  for (const File& file : files_) {
+    const std::uint64_t least = is_log(file) ? log_size_min() : 0;
+    wanted += std::max({file.size(), file.live + promised(file) + allowance(file) + file.reserve, least});
+  }
+  return wanted;
+}
+
+/// A new replica's reserves are a third of the disk or the limit, up to what its memory budget needs.
+std::uint32_t DiskSpace::replica_room() const noexcept {
+  std::uint64_t count = std::min<std::uint64_t>(disk_left_ / replica_bytes_min, limits::shards_max);
+  if (max_bytes_ != 0) {
+    const std::uint64_t reserves =
+        std::min(std::min(options_.max_bytes, disk_left_) / 3, replica_reserves_max);
+    const std::uint64_t left = max_bytes_ - std::min(max_bytes_, wanted_bytes());
+    count = std::min(count, left / std::max(reserves + small_files_bytes, replica_bytes_min));
+  }
+  return static_cast<std::uint32_t>(count);
+}
+
 void DiskSpace::update_claim() {
   max_bytes_ = options_.max_bytes;
   if (share_ == nullptr || max_bytes_ == 0) return;
-  std::uint64_t used = small_files_bytes + journal_bytes_ + reserve_file_.held();
-  std::uint64_t wanted = used;
-  for (const File& file : files_) {
-    const std::uint64_t least = is_log(file) ? log_size_min() : 0;
-    used += file.size();
-    wanted += std::max({file.size(), file.live + promised(file) + allowance(file) + file.reserve, least});
-  }
-  max_bytes_ = share_->claim(options_.max_bytes, used, wanted);
+  const std::uint64_t used =
+      small_files_bytes + journal_bytes_ + reserve_file_.held() + files_[0].size() + files_[1].size();
+  max_bytes_ = share_->claim(options_.max_bytes, used, wanted_bytes());
   if (max_bytes_ < options_.max_bytes) max_bytes_ -= small_files_bytes;
 }
 
@@ -346,6 +366,7 @@ port::StoreUsage DiskSpace::measure_room(std::uint64_t unwritten) {
   port::StoreUsage room;
   room.send_room = capacity(data_divisor, left);
   room.accepts_sends = room.send_room > 0;
+  room.replica_room = replica_room();
   // Allocate blocks for what has been accepted now, in case another program fills the disk.
   for (File& file : files_) top_up(file, promised(file));
   if (held_allowance(state) != 0) top_up(state, promised(state) + allowance_);
@@ -353,10 +374,12 @@ port::StoreUsage DiskSpace::measure_room(std::uint64_t unwritten) {
   if (PEERQ_PLANTED(growth_not_budgeted)) return room;
   room.note_room = room.send_room >= reserves() ? room.send_room : capacity(notes_divisor, left);
   if (room.accepts_sends) return room;
-  // Without the allowance, the leases must be able to end within a part of what is left.
+  // Without the allowance, all leases must be able to end in what is left. Each has half of its rows already.
+  // Those of one more receive can wait in memory until they are deleted.
   const std::uint64_t writable = writable_bytes(state);
-  if (writable < allowance_ + state.reserve / leases_divisor)
-    room.lease_room = writable / leases_divisor / message_rows_bytes;
+  const std::uint64_t usable = writable - std::min(writable, state.reserve / leases_divisor);
+  if (usable == 0 || usable < allowance_)
+    room.lease_room = usable / (message_rows_bytes / 2) + limits::receive_messages_max;
   const std::uint64_t for_purge = std::max(log.reserve / 4, purge_log_pages * options_.log_page_size);
   room.is_log_exhausted = writable_bytes(log) < promised(log) + for_purge;
   return room;

@@ -217,6 +217,10 @@ class DiskSpace {
   std::uint64_t allowance(const File& file) const noexcept { return is_log(file) ? 0 : allowance_; }
   /// The allowance, if blocks are preallocated for it: only on a disk that is nearly full.
   std::uint64_t held_allowance(const File& file) const noexcept;
+  /// What the store takes once all that it has accepted is written, with its reserves.
+  std::uint64_t wanted_bytes() const noexcept;
+  /// See port::StoreUsage.
+  std::uint32_t replica_room() const noexcept;
   /// Updates this store's claim in the share, and `max_bytes_`.
   void update_claim();
 

@@ -21,7 +21,9 @@
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/client.hpp"
 #include "peerq/node.hpp"
+#include "peerq/server.hpp"
 #include "storage/disk/reserve_file.hpp"
 #include "support/history/body.hpp"
 #include "support/storage/page_size.hpp"
@@ -661,6 +663,169 @@ TEST_CASE("api node: dead letters from memory wait until the disk has room for t
     return arrived == 61;
   }));
   small.check_purge();
+}
+
+/// Sends messages of 100 bytes until a checkpoint finds no more room. Returns how many were stored.
+std::uint64_t fill_with_small_messages(const Queue& queue) {
+  const std::vector<Message> batch(50, Message{.body = std::string(100, 'x')});
+  for (int refusals = 0; refusals < 10;) {
+    const auto sent = queue.send(batch);
+    refusals = sent ? 0 : refusals + 1;
+    if (sent) continue;
+    REQUIRE(sent.error() == errc::storage_full);
+    std::this_thread::sleep_for(20ms);
+  }
+  return queue.statistics().value().ready;
+}
+
+enum class Ending : std::uint8_t { none, delay, reason, reject, dead_letter };
+
+/// Receives `count` messages and ends their leases. Returns how many batches were refused for space.
+int lease_and_end(const Queue& queue, std::uint64_t count, Ending ending) {
+  int refused = 0;
+  while (count > 0) {
+    const auto received = queue.receive({.max_messages = 50});
+    if (!received) FAIL(received.error().text());
+    REQUIRE_FALSE(received->empty());
+    count -= received->size();
+    if (ending == Ending::none) continue;
+    const std::string reason(ending == Ending::reason ? 1'000 : 0, 'r');
+    const Error error = ending == Ending::reject
+                            ? queue.reject(*received, reason).error()
+                            : queue.nack(*received, {.delay = 5min, .reason = reason}).error();
+    if (error != errc::ok && error != errc::storage_full) FAIL(error.text());
+    refused += error == errc::storage_full ? 1 : 0;
+  }
+  return refused;
+}
+
+TEST_CASE("api node: every message of a full node can be leased and returned within the budget (S54)",
+          "[disk][heavy]") {
+  const bool has_limit = GENERATE(false, true);
+  const Ending ending =
+      GENERATE(Ending::none, Ending::delay, Ending::reason, Ending::reject, Ending::dead_letter);
+  CAPTURE(has_limit, ending);
+  constexpr std::uint64_t size = 6 << 20;
+  SmallDisk disk(has_limit ? "32m" : "6m");
+  const NodeOptions options{
+      .data_dir = disk.data(), .max_disk_bytes = has_limit ? size : 0, .call_timeout = 10s};
+  auto node = Node::open(options).value();
+  const Queue queue = node.create_queue("orders", {.visibility_timeout = 1h,
+                                                   .max_receives = ending == Ending::dead_letter ? 1U : 9U,
+                                                   .dead_letter_queue = "dead"})
+                          .value();
+  const std::uint64_t sent = fill_with_small_messages(queue);
+  CHECK(sent > 5'000);
+  if (!has_limit) disk.fill();
+  const int refused = lease_and_end(queue, sent, ending);
+  if (ending != Ending::reject) CHECK((refused > 0) == (ending == Ending::reason));
+  const auto files = node.statistics().value();
+  CHECK(files.log_bytes + files.state_bytes <= size);
+  close(node);
+
+  node = Node::open(options).value();
+  const Queue again = node.open_queue("orders").value();
+  const Queue dead = node.open_queue("dead").value();
+  const auto left = again.statistics().value();
+  CHECK(left.in_flight + left.delayed + dead.statistics().value().ready == sent);
+  CHECK(again.purge());
+  CHECK(dead.purge());
+  CHECK(accepts_soon(again, 1));
+}
+
+/// Leaves `count` messages of 1 kB in a directory as a crash does: only the journal has them.
+void crash_with_messages(const std::string& directory, int count) {
+  const TemporaryDirectory first;
+  auto node = Node::open({.data_dir = first.inside("data")}).value();
+  const Queue queue = node.create_queue("orders").value();
+  const std::vector<Message> batch(100, Message{.body = std::string(1'000, 'x')});
+  for (int sent = 0; sent < count; sent += 100) REQUIRE(queue.send(batch));
+  std::filesystem::copy(first.inside("data"), directory, std::filesystem::copy_options::recursive);
+}
+
+std::size_t delete_all(const Queue& queue) {
+  for (std::size_t deleted = 0;;) {
+    const auto received = queue.receive({.max_messages = 100});
+    if (!received) FAIL(received.error().text());
+    if (received->empty()) return deleted;
+    const auto erased = queue.erase(*received);
+    if (!erased) FAIL(erased.error().text());
+    deleted += received->size();
+  }
+}
+
+TEST_CASE("api node: after a crash, a limit below the present size lets a queue be drained or purged (S54)",
+          "[disk]") {
+  const bool purges = GENERATE(false, true);
+  const TemporaryDirectory directory;
+  crash_with_messages(directory.inside("data"), 5'000);
+  auto node =
+      Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 2 << 20, .call_timeout = 10s})
+          .value();
+  const Queue queue = node.open_queue("orders").value();
+  CHECK(queue.send("more").error() == errc::storage_full);
+  if (purges) CHECK(queue.purge());
+  CHECK(delete_all(queue) == (purges ? 0 : 5'000));
+  CHECK(accepts_soon(queue, 1));
+  close(node);
+}
+
+TEST_CASE("api node: a directory whose log does not fit into its state opens, and can be emptied (S54)",
+          "[disk]") {
+  const bool purges = GENERATE(false, true);
+  SmallDisk disk("32m");
+  crash_with_messages(disk.data(), 5'000);
+  // The records move to the log's own file, as they have when a node has run out of space.
+  const int log = ::open((disk.data() + "/log/data.mdb").c_str(), O_WRONLY | O_CLOEXEC);
+  REQUIRE(::fallocate(log, FALLOC_FL_KEEP_SIZE, 0, 8 << 20) == 0);
+  ::close(log);
+  disk.take_all_but(2 << 20, "others");
+  const NodeOptions options{
+      .data_dir = disk.data(), .memory_budget = limits::memory_budget_min, .call_timeout = 10s};
+  for (int run = 0; run < 2; ++run) {
+    auto opened = Node::open(options);
+    if (!opened) FAIL(opened.error().text());
+    const Queue queue = opened->open_queue("orders").value();
+    CHECK(queue.statistics().value().ready == 5'000);
+    CHECK(queue.send("more").error() == errc::storage_full);
+    if (run == 1 && purges) CHECK(queue.purge());
+    if (run == 1) CHECK(delete_all(queue) == (purges ? 0 : 5'000));
+    // A checkpoint finds space then, and the log drops the 50 sends.
+    CHECK((run == 0 || eventually([&] {
+             const auto found = inspect(disk.data());
+             return found && found->shards.at(data_shard.value).first_index > 50;
+           })));
+    close(*opened);
+  }
+  CHECK(inspect(disk.data(), {.check = true}).value().damage_count == 0);
+}
+
+TEST_CASE("api node: a spread queue is refused at once if its shards do not fit (S54)", "[disk]") {
+  const bool has_limit = GENERATE(false, true);
+  SmallDisk disk("16m");
+  auto node = Node::open({.data_dir = disk.data(), .max_disk_bytes = has_limit ? 1U << 20 : 0}).value();
+  REQUIRE(node.create_queue("orders"));
+  if (!has_limit) disk.take_all_but(256 << 10, "others");
+  const auto refused = node.create_queue("spread", {.partitions = 2, .placement = QueuePlacement::spread});
+  CHECK(refused.error() == errc::storage_full);
+  CHECK(node.open_queue("spread").error() == errc::queue_not_found);
+}
+
+TEST_CASE("a client that connects to a full node can return messages and purge (S18, S54)", "[disk]") {
+  const TemporaryDirectory directory;
+  crash_with_messages(directory.inside("data"), 2'000);
+  auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 1 << 20}).value();
+  REQUIRE_FALSE(node.statistics().value().accepts_sends);
+  const Server server = Server::start(node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
+  auto client =
+      Client::connect(server.addresses(), {.credentials = {.insecure = true}, .call_timeout = 10s}).value();
+  const Queue queue = client.open_queue("orders").value();
+  const Delivery delivery = queue.receive().value().at(0);
+  CHECK(delivery.nack({.reason = "needs a note"}).error() == errc::storage_full);
+  CHECK(delivery.nack({.delay = 5min}));
+  CHECK(queue.pause_group("needs a row").error() == errc::storage_full);
+  CHECK(queue.purge());
+  CHECK(accepts_soon(queue, 1));
 }
 
 }  // namespace

@@ -219,7 +219,44 @@ TEST_CASE("when the state has outgrown the limit, the log still commits, and sen
   space.committed(storage::DataFile::state, 13 << 20, 9 << 20);  // only the pages beyond its share are free
   CHECK(space.send_capacity(0) == 0);
   space.committed(storage::DataFile::state, 13 << 20, 256 << 10);
-  CHECK(space.send_capacity(0) == 1'120 << 10);
+  CHECK(space.send_capacity(0) == 736 << 10);  // what the log's minimum size has beyond its reserve
+  CHECK(space.prepare(storage::DataFile::log, 4 << 20));
+}
+
+TEST_CASE("as the state fills the disk, data, notes, leases and checkpoints are refused in turn (S54)") {
+  SmallDisk disk("size=12m");
+  const storage::Descriptor log(open((disk / "log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor state(open((disk / "state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  storage::SystemFileSystem files;
+  storage::DiskSpace space({.log_reserve = 1 << 20, .state_reserve = 1 << 20}, files);
+  space.attach(storage::DataFile::log, log.number(), [] {});
+  space.attach(storage::DataFile::state, state.number(), [] {});
+  space.committed(storage::DataFile::log, 4 << 20, 0);
+  disk.fill("others");
+  // The state has 8 MiB, of which 1 MiB is the allowance of its messages.
+  space.set_messages(8'192, 1 << 20);
+  const auto with_free = [&](std::uint64_t kib) {
+    space.committed(storage::DataFile::state, 8 << 20, (8'192 - kib) << 10);
+    return space.measure_room(0);
+  };
+  constexpr auto unlimited = port::StoreUsage().lease_room;
+  CHECK(with_free(2'048 + 24).send_room == 16 << 10);
+  CHECK_FALSE(with_free(2'048).accepts_sends);
+  CHECK(with_free(1'536 + 24).note_room == 16 << 10);
+  CHECK(with_free(1'536).note_room == 0);
+  CHECK(with_free(1'280).lease_room == unlimited);
+  CHECK(with_free(1'279).lease_room == 1'023 * 8 + limits::receive_messages_max);
+  CHECK(space.may_checkpoint((8'192 - 256) << 10));
+  CHECK_FALSE(space.may_checkpoint((8'192 - 255) << 10));
+  CHECK(with_free(0).lease_room == limits::receive_messages_max);
+  CHECK(space.may_checkpoint(8 << 20));
+  // A small snapshot replaces the state that has filled the disk.
+  CHECK(space.may_stage(256 << 10, 256 << 10));
+  CHECK_FALSE(space.may_stage(257 << 10, 256 << 10));
+  space.set_journal(0, (4 << 20) - (256 << 10));
+  CHECK_FALSE(space.measure_room(0).is_log_exhausted);
+  space.set_journal(0, (4 << 20) - (255 << 10));
+  CHECK(space.measure_room(0).is_log_exhausted);
 }
 
 TEST_CASE("an upgrade on a full disk is refused before it changes the data") {
