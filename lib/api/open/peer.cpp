@@ -369,7 +369,8 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
     own.waiting_bytes = waiting;
     own.spread_shard = shard;
     own.no_quorum_detail = fmt::format(
-        "shard {0} has no leader that this peer can reach; if most of its replicas are lost for good, run peerq cluster recover-shard {0}",
+        "shard {0} has no leader that this peer can reach; if most of its replicas are lost for good, "
+        "run peerq cluster recover-shard {0}",
         shard.value);
     return make_forwarding_client(core->lock(), std::move(own), std::move(timers));
   };
