@@ -57,7 +57,10 @@ Error result_of_both_attempts(const Request& request, Error error) {
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
     // A session does not remember this refusal, so a first attempt that is still on its way may yet be
     // stored.
-    case errc::storage_full: return sends_messages(request) ? unknown() : error;
+    case errc::storage_full: {
+      const bool is_session_change = request.origin.session.value != 0 && may_change(request);
+      return sends_messages(request) || is_session_change ? unknown() : error;
+    }
     // What was to be removed is gone.
     case errc::queue_deleted:
     case errc::queue_not_found: return holds<engine::DeleteQueue>(request) ? Error() : error;

@@ -248,6 +248,13 @@ TEST_CASE("a repeated send that meets a full disk may still be stored by its fir
   CHECK(error.detail == "the first attempt may have taken effect; its retry failed with storage_full");
 }
 
+TEST_CASE("a repeated reject that meets a full disk may still be applied by its first attempt") {
+  node::SettleRequest reject;
+  reject.verb = engine::Verb::reject;
+  reject.origin.session = SessionId(7);
+  CHECK(node::result_of_both_attempts(reject, errc::storage_full) == errc::outcome_unknown);
+}
+
 TEST_CASE("passed on: a second try at a shard that has stopped is unknown, unless it is about a session") {
   for (const errc code : {errc::corrupt, errc::version_mismatch}) {
     CHECK(node::result_of_both_attempts(node::SendRequest(), code).code == errc::outcome_unknown);
