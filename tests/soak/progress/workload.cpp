@@ -120,9 +120,9 @@ void send_without_blocking(Step& step) {
 
 void send_until_refused(Step& step) {
   const Shape shape = random_shape(step);
-  const std::size_t count = std::min<std::size_t>(1'000, 100'000 / shape.size);
-  for (int batch = 0; batch < 100 && step.can_send(); ++batch) {
-    if (step.checked.send(step.queue, make_messages(step, shape, count)) < count) return;
+  std::size_t count = std::min<std::size_t>(1'000, 400'000 / shape.size);
+  for (int batch = 0; batch < 30 && count > 0 && step.can_send(); ++batch) {
+    if (step.checked.send(step.queue, make_messages(step, shape, count)) < count) count /= 8;
   }
 }
 
