@@ -72,7 +72,7 @@ Result<std::string> path_of(const std::string& address) {
   return path;
 }
 
-Descriptor make_socket() noexcept {
+Descriptor make_socket() {
   os::reserve_standard_descriptors();
   return Descriptor::closed_on_fork(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
 }

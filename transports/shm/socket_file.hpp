@@ -45,6 +45,6 @@ enum class Connected { yes, busy, no_one, no_right, failed };
 /// Begins a connection, without blocking: `busy` when too many wait there.
 Connected connect_to(const Descriptor& socket, const std::string& path) noexcept;
 
-Descriptor make_socket() noexcept;
+Descriptor make_socket();
 
 }  // namespace peerq::shm

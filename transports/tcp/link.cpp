@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <boost/asio/post.hpp>
 #include <cstdint>
 #include <limits>
 #include <utility>
@@ -42,7 +41,7 @@ std::shared_ptr<port::Connection> Link::for_user() {
 
 // The loop keeps its members alive; what is posted after their end does nothing.
 void Link::post(Turn turn) {
-  boost::asio::post(loop_->context(), [weak = weak_from_this(), turn] {
+  loop_->post([weak = weak_from_this(), turn] {
     if (const auto self = weak.lock()) (self.get()->*turn)();
   });
 }

@@ -2,7 +2,6 @@
 
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/v6_only.hpp>
-#include <boost/asio/post.hpp>
 #include <cerrno>
 #include <utility>
 
@@ -58,12 +57,18 @@ void Listening::accept_next() {
     return log_.full(options_.listen.connections_max);
   const std::lock_guard lock(mutex_);
   if (is_stopped_) return;
-  is_waiting_ = true;
   socket_.async_wait(Link::Socket::wait_read, [self = shared_from_this()](boost::system::error_code error) {
+    self->is_waiting_ = false;
     Link::Socket socket(self->loop_->context());
     if (!error) error = self->accept(socket);
     self->accepted(error, std::move(socket));
   });
+  is_waiting_ = true;
+}
+
+bool Listening::resume() {
+  accept_next();
+  return true;
 }
 
 boost::system::error_code Listening::accept(Link::Socket& socket) {
@@ -73,7 +78,6 @@ boost::system::error_code Listening::accept(Link::Socket& socket) {
 }
 
 void Listening::accepted(const boost::system::error_code& error, Link::Socket socket) {
-  is_waiting_ = false;
   if (error == boost::asio::error::operation_aborted) return;
   if (error == boost::asio::error::would_block) return accept_next();
   if (error) return pause(error);
@@ -84,12 +88,12 @@ void Listening::accepted(const boost::system::error_code& error, Link::Socket so
 
 void Listening::pause(const boost::system::error_code& error) {
   log_.paused(os::error_text(error.value()));
-  is_waiting_ = true;
   pause_.expires_after(os::accept_retry_interval);
   pause_.async_wait([self = shared_from_this()](const boost::system::error_code&) {
     self->is_waiting_ = false;
     self->accept_next();
   });
+  is_waiting_ = true;
 }
 
 void Listening::welcome(Link::Socket socket) {
@@ -105,8 +109,8 @@ void Listening::welcome(Link::Socket socket) {
     handler = acceptor_(link->for_user());
   }
   if (!handler) return link->end(errc::peer_rejected);
-  loop_->add(link);
   link->set_handler(std::move(handler));
+  loop_->add(link);
   auto stream = options_.tls ? options_.tls->accept(handle)
                              : Result<std::unique_ptr<Stream>>(make_plain_stream(handle));
   if (!stream) return link->end(std::move(stream).error());
@@ -117,7 +121,7 @@ std::shared_ptr<void> Listening::take_place() {
   ++connections_count_;
   return {this, [self = shared_from_this()](void*) {
             // Not at once: a connection may be refused while another is being accepted.
-            boost::asio::post(self->loop_->context(), [weak = self->weak_from_this()] {
+            self->loop_->post([weak = self->weak_from_this()] {
               const auto listening = weak.lock();
               if (!listening) return;
               --listening->connections_count_;

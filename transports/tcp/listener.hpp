@@ -41,6 +41,7 @@ class Listening final : public Member, public std::enable_shared_from_this<Liste
   /// Returns when the acceptor is not running any more. **Thread** any; not the acceptor itself.
   void stop();
   void end_with_loop() override;
+  bool resume() override;
 
  private:
   boost::system::error_code accept(Link::Socket& socket);

@@ -1,7 +1,9 @@
 #include "loop.hpp"
 
+#include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <chrono>
 #include <utility>
 
 #include "os/descriptors.hpp"
@@ -55,6 +57,7 @@ void Loop::post_costly(Task task) {
 
 // Asio polls the sockets before it runs a handler that another has posted.
 void Loop::run_next_costly() {
+  if (costly_tasks_.empty()) return;
   Task task = std::move(costly_tasks_.front());
   costly_tasks_.pop_front();
   if (!costly_tasks_.empty()) boost::asio::post(context_, [this] { run_next_costly(); });
@@ -69,7 +72,7 @@ void Loop::stop() {
     thread = std::move(thread_);
   }
   if (!thread.joinable()) return;
-  boost::asio::post(context_, [this] { end_members(); });
+  post([this] { end_members(); });
   if (runs_caller()) {
     thread.detach();
   } else {
@@ -79,18 +82,48 @@ void Loop::stop() {
 
 void Loop::run() {
   runs_on_.store(std::this_thread::get_id());
-  context_.run();
+  while (work_.owns_work() || must_recover_.load()) {
+    try {
+      context_.restart();
+      if (must_recover_.exchange(false)) recover();
+      context_.run();
+    } catch (...) {
+      must_recover_.store(true);
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+  }
   runs_on_.store(std::thread::id());  // the system gives the id to another thread
+}
+
+/// Ends the connections, of which the owners may dial new ones meanwhile, and resumes the listeners.
+void Loop::recover() {
+  costly_tasks_.clear();
+  std::unique_lock lock(mutex_);
+  if (is_stopping_) {
+    lock.unlock();
+    return end_members();
+  }
+  for (const auto& [key, member] : members_) member->is_broken_ = !member->resume();
+  for (;;) {
+    const auto broken =
+        std::ranges::find_if(members_, [](const auto& one) { return one.second->is_broken_; });
+    if (broken == members_.end()) return;
+    auto member = std::move(members_.extract(broken).mapped());
+    lock.unlock();
+    std::exchange(member, nullptr)->end_with_loop();
+    lock.lock();
+  }
 }
 
 // The thread ends when nothing is left to do, and without members nothing comes in any more.
 void Loop::end_members() {
-  decltype(members_) members;
-  {
-    const std::lock_guard lock(mutex_);
-    members = members_;
+  std::unique_lock lock(mutex_);
+  while (!members_.empty()) {
+    auto member = std::move(members_.extract(members_.begin()).mapped());
+    lock.unlock();
+    std::exchange(member, nullptr)->end_with_loop();
+    lock.lock();
   }
-  for (const auto& [key, member] : members) member->end_with_loop();
   work_.reset();
 }
 

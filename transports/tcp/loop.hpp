@@ -4,11 +4,14 @@
 #include <atomic>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <thread>
 #include <unordered_map>
+#include <utility>
 
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
@@ -21,6 +24,13 @@ class Member {
   virtual ~Member() = default;
   /// On the loop's thread.
   virtual void end_with_loop() = 0;
+  /// After an exception on the loop, which may have lost a handler of this member. Returns false if it must
+  /// end. Must not call the loop.
+  virtual bool resume() { return false; }
+
+ private:
+  friend class Loop;
+  bool is_broken_ = false;
 };
 
 /// **Thread** any.
@@ -38,6 +48,18 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void add(std::shared_ptr<Member> member);
   void remove(const Member* member);
 
+  /// For destructors, and for what the caller cannot repeat. If there is no memory for the task, all
+  /// connections end instead.
+  template <class Function>
+  void post(Function&& function) noexcept {
+    try {
+      boost::asio::post(context_, std::forward<Function>(function));
+    } catch (const std::bad_alloc&) {
+      must_recover_.store(true);
+      context_.stop();
+    }
+  }
+
   /// Queues a task that takes much CPU time. The loop serves all ready sockets between two such tasks, so
   /// that any number of them cannot hold up the frames of open connections. **Thread** the loop's.
   void post_costly(Task task);
@@ -50,12 +72,15 @@ class Loop : public std::enable_shared_from_this<Loop> {
   void start_thread_once();
   void run();
   void run_next_costly();
+  void recover();
   void end_members();
 
   // Asked for one thread, Asio spares locks where the loop posts to itself; others may still post.
   boost::asio::io_context context_{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{context_.get_executor()};
   std::atomic<std::thread::id> runs_on_{};
+  /// After an exception it is unknown which connection is in what state. Their owners reconnect.
+  std::atomic<bool> must_recover_{false};
   std::mutex mutex_;
   std::unordered_map<const Member*, std::shared_ptr<Member>> members_;
   std::thread thread_;
