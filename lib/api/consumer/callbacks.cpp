@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <mutex>
+#include <new>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -86,10 +87,13 @@ ConsumerWait::ConsumerWait(ConsumerKey target) {
     is_circular_ = is_circular_ || graph.reaches(target, code->consumer_);
   }
   if (is_circular_) return;
-  for (const UserCode* code = innermost_user_code; code != nullptr; code = code->outer_) {
-    graph.edges.push_back({code->consumer_, target, this});
-  }
   is_registered_ = true;
+  try {
+    for (const UserCode* code = innermost_user_code; code != nullptr; code = code->outer_)
+      graph.edges.push_back({code->consumer_, target, this});
+  } catch (const std::bad_alloc&) {
+    is_circular_ = true;  // a wait that others cannot see must not block
+  }
 }
 
 ConsumerWait::~ConsumerWait() {

@@ -12,7 +12,12 @@ namespace peerq {
 Consumer::Consumer(std::unique_ptr<detail::HandlerRunner> runner, const Queue& queue,
                    ConsumerOptions options) {
   state_ = std::make_shared<detail::ConsumerState>(queue, std::move(options), std::move(runner));
-  state_->start();
+  try {
+    state_->start();
+  } catch (...) {
+    detail::ConsumerState::destroy(std::move(state_));
+    throw;
+  }
 }
 
 Consumer::Consumer(Consumer&&) noexcept = default;

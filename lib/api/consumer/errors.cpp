@@ -54,8 +54,10 @@ void ErrorReporter::call(const Error& error) const {
   try {
     on_error_(error);
   } catch (...) {
-    node_->core().observer().log(LogLevel::error, "a consumer's on_error threw an exception: " +
-                                                      text_of_exception(std::current_exception()));
+    node_->contain([this] {
+      node_->core().observer().log(LogLevel::error, "a consumer's on_error threw an exception: " +
+                                                        text_of_exception(std::current_exception()));
+    });
   }
 }
 

@@ -45,6 +45,44 @@ class ConsumerPipeline::HandlerCall {
   HeldPtr held_;
 };
 
+/// Goes with the handler of a request. If an exception destroys that, the consumer stops waiting for it.
+class ConsumerPipeline::Pending {
+ public:
+  explicit Pending(ConsumerPipeline& pipeline) : pipeline_(pipeline.shared_from_this()) {}
+  Pending(Pending&&) noexcept = default;
+  Pending& operator=(Pending&&) = delete;
+  ~Pending() {
+    if (pipeline_ != nullptr && std::uncaught_exceptions() != 0) pipeline_->give_up();
+  }
+
+  /// Calls `work` with the pipeline, once the request has ended.
+  template <class Work>
+  void end(Work work) {
+    const auto pipeline = std::move(pipeline_);
+    pipeline->contain([&] { work(*pipeline); });
+  }
+
+ private:
+  std::shared_ptr<ConsumerPipeline> pipeline_;
+};
+
+/// An exception in the consumer's own code stops the node, as one in any other part does.
+template <class Work>
+void ConsumerPipeline::contain(Work work) {
+  if (!node().contain(std::move(work))) give_up();
+}
+
+/// Stops without an allocation. The leases of the messages expire.
+void ConsumerPipeline::give_up() {
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = activity_.has_given_up = true;
+    if (status_.code == errc::ok) status_ = errc::node_failed;
+  }
+  with_.threads->stop();
+  node().contain([this] { advance(); });
+}
+
 ConsumerPipeline::ConsumerPipeline(PipelineDependencies dependencies, std::shared_ptr<HandlerRunner> runner)
     : with_(std::move(dependencies)),
       runner_(std::move(runner)),
@@ -52,7 +90,7 @@ ConsumerPipeline::ConsumerPipeline(PipelineDependencies dependencies, std::share
 
 void ConsumerPipeline::start() {
   const auto on_lost = [weak = weak_from_this()](const HeldPtr& held) {
-    if (const auto self = weak.lock()) self->lose(held);
+    if (const auto self = weak.lock()) self->contain([&] { self->lose(held); });
   };
   bool needs_limit = false;
   {
@@ -70,7 +108,8 @@ void ConsumerPipeline::advance() {
   if (stopping_) {
     const bool has_handlers = activity_.handlers > 0;
     std::vector<Task> tasks;
-    if (!has_handlers && activity_.executor_calls + activity_.requests == 0) tasks.swap(when_idle_);
+    if (!has_handlers && activity_.executor_calls == 0 && !activity_.awaits_requests())
+      tasks.swap(when_idle_);
     lock.unlock();
     if (!has_handlers && with_.host != nullptr) with_.host->stop();
     changed_.notify_all();
@@ -82,7 +121,8 @@ void ConsumerPipeline::advance() {
   lock.unlock();
   for (std::size_t i = 0; i < tasks; ++i) {
     if (with_.options.executor) {
-      run_on_callback_lane(node(), [self = shared_from_this()] { self->call_executor(); });
+      run_on_callback_lane(
+          node(), [self = shared_from_this()] { self->contain([&self] { self->call_executor(); }); });
     } else {
       with_.threads->post([self = shared_from_this()] { self->run_next(); });
     }
@@ -115,8 +155,11 @@ void ConsumerPipeline::receive_more() {
     if (!options) break;
     ++activity_.requests;
     lock.unlock();
-    auto answer = [self = shared_from_this(), options = *options](Result<std::vector<Delivery>> result) {
-      result ? self->received(options, std::move(*result)) : self->receive_failed(options, result.error());
+    auto answer = [pending = Pending(*this),
+                   options = *options](Result<std::vector<Delivery>> result) mutable {
+      pending.end([&](ConsumerPipeline& self) {
+        result ? self.received(options, std::move(*result)) : self.receive_failed(options, result.error());
+      });
     };
     with_.queue.receive_async(*options, std::move(answer), RunOn::any_thread);
     lock.lock();
@@ -232,10 +275,12 @@ void ConsumerPipeline::call_executor() {
     const UserCode scope(with_.key, UserCode::Kind::executor);
     with_.options.executor([self = shared_from_this()] { self->run_next(); });
   } catch (...) {
-    const Error error(errc::limit_exceeded, "the consumer's executor refused a task: " +
-                                                text_of_exception(std::current_exception()));
-    stop(error);
-    with_.errors->report(error);
+    contain([this] {
+      const Error error(errc::limit_exceeded, "the consumer's executor refused a task: " +
+                                                  text_of_exception(std::current_exception()));
+      stop(error);
+      with_.errors->report(error);
+    });
   }
   {
     const std::lock_guard lock(mutex_);
@@ -256,7 +301,13 @@ void ConsumerPipeline::run_next() {
     runner = runner_;
     ++activity_.handlers;
   }
-  const auto call = std::make_shared<HandlerCall>(shared_from_this(), runner, held);
+  run_handler(runner, held);
+}
+
+void ConsumerPipeline::run_handler(const std::shared_ptr<HandlerRunner>& runner, const HeldPtr& held) {
+  std::shared_ptr<HandlerCall> call;
+  contain([&] { call = std::make_shared<HandlerCall>(shared_from_this(), runner, held); });
+  if (call == nullptr) return finished(held, {.outcome = release}, false);
   const UserCode scope(with_.key, with_.host == nullptr ? UserCode::Kind::handler : UserCode::Kind::other);
   try {
     runner->run(held->delivery, held->stop.get_token(),
@@ -274,7 +325,8 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     const std::lock_guard lock(mutex_);
     interruption = stopping_ ? Interruption::consumer_stopped : Interruption::lease_lost;
   }
-  const Decision decision = decide(held->delivery, verdict, interruption, with_.host != nullptr);
+  Decision decision{.outcome = release, .own = OwnSettlement::none};
+  contain([&] { decision = decide(held->delivery, verdict, interruption, with_.host != nullptr); });
   {
     const std::lock_guard lock(mutex_);
     held->settled = true;
@@ -285,10 +337,13 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict, boo
     if (decision.failed) ++statistics_.failed;
     intake_.note_handled(held->delivery, !decision.failed && !held->lost);
   }
-  apply_decision(
-      with_.queue, held->delivery, decision,
-      [self = shared_from_this(), held](const Settlement& result) { self->settled(held, result); });
-  advance();
+  contain([&] {
+    apply_decision(with_.queue, held->delivery, decision,
+                   [pending = Pending(*this), held](const Settlement& result) mutable {
+                     pending.end([&](ConsumerPipeline& self) { self.settled(held, result); });
+                   });
+    advance();
+  });
 }
 
 void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement) {
@@ -364,15 +419,17 @@ void ConsumerPipeline::release_all(const HeldList& messages) {
       deliveries.push_back((*next)->delivery);
     }
     // A single message fails only if its lease has ended, which is as good as a release.
-    auto answer = [self = shared_from_this(),
-                   batch = std::move(batch)](const Result<std::vector<Result<Returned>>>& result) {
-      if (!result && !ends_consumer(result.error().code)) self->with_.errors->report(result.error());
-      {
-        const std::lock_guard lock(self->mutex_);
-        self->activity_.requests -= batch.size();
-        for (const auto& held : batch) self->held_.erase(held);
-      }
-      self->advance();
+    auto answer = [pending = Pending(*this),
+                   batch = std::move(batch)](const Result<std::vector<Result<Returned>>>& result) mutable {
+      pending.end([&](ConsumerPipeline& self) {
+        if (!result && !ends_consumer(result.error().code)) self.with_.errors->report(result.error());
+        {
+          const std::lock_guard lock(self.mutex_);
+          self.activity_.requests -= batch.size();
+          for (const auto& held : batch) self.held_.erase(held);
+        }
+        self.advance();
+      });
     };
     with_.queue.release_async(deliveries, std::move(answer), RunOn::any_thread);
   }
@@ -381,19 +438,21 @@ void ConsumerPipeline::release_all(const HeldList& messages) {
 // Stopping
 
 void ConsumerPipeline::stop(const Error& cause) {
-  HeldList unwanted;
-  std::stop_source cancellation(std::nostopstate);
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-    if (status_.code == errc::ok) status_ = cause;
-    unwanted = begin_release(order_.drop_waiting(0));
-    cancellation = intake_.take_cancellation();
-  }
-  with_.threads->stop();
-  cancellation.request_stop();
-  release_all(unwanted);
-  advance();
+  contain([&] {
+    HeldList unwanted;
+    std::stop_source cancellation(std::nostopstate);
+    {
+      const std::lock_guard lock(mutex_);
+      stopping_ = true;
+      if (status_.code == errc::ok) status_ = cause;
+      unwanted = begin_release(order_.drop_waiting(0));
+      cancellation = intake_.take_cancellation();
+    }
+    with_.threads->stop();
+    cancellation.request_stop();
+    release_all(unwanted);
+    advance();
+  });
 }
 
 /// The messages that are being handled.
@@ -434,9 +493,17 @@ void ConsumerPipeline::watch_interrupted() {
 }
 
 void ConsumerPipeline::interrupt_handlers() {
-  watch_interrupted();
+  contain([this] { watch_interrupted(); });
   const UserCode scope(with_.key, UserCode::Kind::other);
-  for (const auto& held : running()) held->stop.request_stop();
+  // Without a list of them, because a destructor calls this.
+  const auto next = [this] {
+    const std::lock_guard lock(mutex_);
+    const auto found = std::ranges::find_if(held_, [](const HeldPtr& held) {
+      return held->begun && !held->settled && !held->stop.stop_requested();
+    });
+    return found != held_.end() ? *found : nullptr;
+  };
+  while (const HeldPtr held = next()) held->stop.request_stop();
 }
 
 void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
@@ -457,13 +524,15 @@ void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
 }
 
 void ConsumerPipeline::abandon_handlers() {
-  HeldList messages = running();
-  {
-    const std::lock_guard lock(mutex_);
-    std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
-    messages = begin_release(messages);
-  }
-  release_all(messages);
+  contain([this] {
+    HeldList messages = running();
+    {
+      const std::lock_guard lock(mutex_);
+      std::erase_if(messages, [](const HeldPtr& held) { return held->settled; });
+      messages = begin_release(messages);
+    }
+    release_all(messages);
+  });
 }
 
 bool ConsumerPipeline::wait(SteadyTime until, const std::function<bool(const ConsumerActivity&)>& reached) {

@@ -34,6 +34,10 @@ struct ConsumerActivity {
   std::size_t executor_calls = 0;
   /// Receives and settlements.
   std::size_t requests = 0;
+  /// After an exception, `requests` may count some that will never end.
+  bool has_given_up = false;
+
+  bool awaits_requests() const noexcept { return requests != 0 && !has_given_up; }
 };
 
 struct PipelineDependencies {
@@ -81,8 +85,12 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
 
  private:
   class HandlerCall;
+  class Pending;
   using HeldList = std::vector<HeldPtr>;
 
+  template <class Work>
+  void contain(Work work);
+  void give_up();
   void advance();
   void read_limit(bool is_first);
   void receive_more();
@@ -94,6 +102,7 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::size_t startable() const;
   void call_executor();
   void run_next();
+  void run_handler(const std::shared_ptr<HandlerRunner>& runner, const HeldPtr& held);
   void finished(const HeldPtr& held, const Verdict& verdict, bool is_interruptible);
   void settled(const HeldPtr& held, const Settlement& settlement);
   void lose(const HeldPtr& held);

@@ -39,15 +39,22 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
       host_(runner->host()),
       errors_(std::make_shared<ErrorReporter>(node_, key_, std::exchange(options.on_error, nullptr))),
       start_error_(check_consumer(queue, options)) {
-  if (start_error_.code == errc::ok) {
-    Task loop = host_ == nullptr ? Task() : host_->start(options.executor);
-    const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
-    start_error_ = threads_->start(threads);
-    can_start_ = threads == 0 || !threads_->empty();
-    if (loop) threads_->post(std::move(loop));
+  try {
+    if (start_error_.code == errc::ok) {
+      Task loop = host_ == nullptr ? Task() : host_->start(options.executor);
+      const std::size_t threads = loop ? 1 : options.executor ? 0 : options.concurrency;
+      start_error_ = threads_->start(threads);
+      can_start_ = threads == 0 || !threads_->empty();
+      if (loop) threads_->post(std::move(loop));
+    }
+    pipeline_ = std::make_shared<ConsumerPipeline>(
+        PipelineDependencies{queue, std::move(options), key_, host_, threads_, errors_}, std::move(runner));
+  } catch (...) {
+    if (host_ != nullptr) host_->stop();
+    threads_->stop();
+    threads_->join();
+    throw;
   }
-  pipeline_ = std::make_shared<ConsumerPipeline>(
-      PipelineDependencies{queue, std::move(options), key_, host_, threads_, errors_}, std::move(runner));
 }
 
 void ConsumerState::start() {
@@ -55,7 +62,7 @@ void ConsumerState::start() {
   if (start_error_.code != errc::ok) errors_->report_now(start_error_);
   if (!can_start_) return;
   node_->add(shared_from_this());
-  pipeline_->start();
+  if (!node_->contain([this] { pipeline_->start(); })) pipeline_->stop(errc::node_failed);
 }
 
 void ConsumerState::begin_stop() { pipeline_->stop(); }
@@ -85,7 +92,7 @@ bool ConsumerState::wait_for_requests(SteadyTime until) {
   if (node::completes_here(node_->core().executor())) until = now();
   const std::size_t own = UserCode::count(key_, UserCode::Kind::executor);
   return pipeline_->wait(until, [own](const ConsumerActivity& activity) {
-    return activity.requests == 0 && activity.executor_calls <= own;
+    return !activity.awaits_requests() && activity.executor_calls <= own;
   });
 }
 
@@ -172,7 +179,10 @@ void ConsumerState::shut_down() {
   pipeline_->drop_handler();
 }
 
-Result<void> ConsumerState::status() const { return node_->forked() ? errc::forked : pipeline_->status(); }
+Result<void> ConsumerState::status() const {
+  if (node_->forked()) return errc::forked;
+  return node_->has_failed() ? node_->failure() : pipeline_->status();
+}
 
 ConsumerStatistics ConsumerState::statistics() const {
   return node_->forked() ? ConsumerStatistics() : pipeline_->statistics();

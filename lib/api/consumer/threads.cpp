@@ -20,18 +20,15 @@ Error HandlerThreads::start(std::size_t count) {
       task();
     }
   };
-  std::vector<std::thread> started;
-  started.reserve(count);
-  Error error;
-  try {
-    while (started.size() < count) started.emplace_back(run);
-  } catch (const std::system_error& failure) {
-    error = {errc::limit_exceeded, fmt::format("could start only {} of {} handler threads: {}",
-                                               started.size(), count, failure.what())};
-  }
   const std::lock_guard lock(mutex_);
-  threads_ = std::move(started);
-  return error;
+  threads_.reserve(count);
+  try {
+    while (threads_.size() < count) threads_.emplace_back(run);
+  } catch (const std::system_error& failure) {
+    return {errc::limit_exceeded, fmt::format("could start only {} of {} handler threads: {}",
+                                              threads_.size(), count, failure.what())};
+  }
+  return {};
 }
 
 bool HandlerThreads::empty() const {
