@@ -21,7 +21,7 @@ inline constexpr std::array leader_shards{catalog_shard, data_shard};
 /// **Thread** the shard's strand.
 class NodeView {
  public:
-  NodeView(const Context& context, StatusBoard& board, Replica& replica) noexcept
+  NodeView(const Context& context, StatusBoard& board, Replica& replica)
       : context_(context), board_(board), replica_(replica) {}
 
   /// Reads the others' newest statuses. Returns whether anything was published since the last call.

@@ -53,11 +53,12 @@ class DirectoryStore final : public port::Store {
  public:
   DirectoryStore(const port::StoreOptions& options, port::FileSystem& file_system, MapPlan maps,
                  OpenNodeCount count, std::unique_ptr<DiskShare::Member> share,
-                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink)
+                 std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink, std::function<void()> on_exception)
       : directory_(options.directory),
         maps_(std::move(maps)),
         count_(std::move(count)),
         shrink_(shrink),
+        on_exception_(std::move(on_exception)),
         memory_(std::move(memory)),
         space_(std::make_shared<DiskSpace>(DiskSpace::Options(), file_system)) {
     space_->set_share(std::move(share));
@@ -68,7 +69,11 @@ class DirectoryStore final : public port::Store {
     // Only a clean close, whose checkpoints leave the deltas empty, ends with writes: a node that is
     // destroyed without it must release the directory at once. The next open recovers what stays in the
     // journal.
-    if (machines_ != nullptr && budget_->total() == 0) (void)journal_->close(JournalLog::Closing::quickly);
+    try {
+      if (machines_ != nullptr && budget_->total() == 0) (void)journal_->close(JournalLog::Closing::quickly);
+    } catch (const std::bad_alloc&) {
+      // The next open also recovers from a move that was cut short.
+    }
     space_->set_share(nullptr);
   }
 
@@ -121,6 +126,7 @@ class DirectoryStore final : public port::Store {
   MapPlan maps_;
   OpenNodeCount count_;
   const ShrinkOptions shrink_;
+  const std::function<void()> on_exception_;
   const std::shared_ptr<DeltaShare> memory_;
   /// Shared with copiers, which may outlive the store.
   std::shared_ptr<DiskSpace> space_;
@@ -191,6 +197,7 @@ Result<void> DirectoryStore::open_journal(std::uint64_t size_limit, Observer& ob
   auto journal = JournalLog::open(*log_, *space_, size_limit);
   if (!journal) return std::move(journal).error();
   journal_ = std::move(*journal);
+  journal_->report_exceptions_to(on_exception_);
   if (journal_->is_torn()) {
     observer.log(LogLevel::warning, journal_path(directory_.log_folder()) +
                                         ": discarded an incomplete last commit; this is expected after a "
@@ -363,7 +370,8 @@ ShrinkOptions supported_shrink(ShrinkOptions shrink, const port::StoreOptions& o
 Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& options,
                                                 port::FileSystem& file_system, port::Entropy& entropy,
                                                 Observer& observer, std::shared_ptr<DiskShare> share,
-                                                std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink) {
+                                                std::shared_ptr<DeltaShare> memory, ShrinkOptions shrink,
+                                                std::function<void()> on_exception) {
   if (auto supported = check_lmdb_version(); !supported) return std::move(supported).error();
   const DataDirectory directory(options.directory);
   auto facts = directory.inspect(file_system);
@@ -392,9 +400,9 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
     if (auto made = directory.make(); !made) return std::move(made).error();
   }
   const bool is_limited = maps->is_limited();
-  auto store = std::make_unique<DirectoryStore>(options, file_system, std::move(*maps), std::move(count),
-                                                std::move(*member), std::move(memory),
-                                                supported_shrink(shrink, options, observer));
+  auto store = std::make_unique<DirectoryStore>(
+      options, file_system, std::move(*maps), std::move(count), std::move(*member), std::move(memory),
+      supported_shrink(shrink, options, observer), std::move(on_exception));
   if (auto opened = store->open(options, *facts, entropy, observer); !opened)
     return std::move(opened).error();
   if (open_lock) open_lock.unlock();

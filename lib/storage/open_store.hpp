@@ -1,6 +1,7 @@
 #pragma once
 // Opens a data directory and assembles a store from its log, state and state machines.
 
+#include <functional>
 #include <memory>
 
 #include "peerq/base/result.hpp"
@@ -22,6 +23,8 @@ struct DeltaShare;
 /// gets storage_full if the others leave no room for its reserves; an existing one opens in any case. Stores
 /// with the same `memory` keep their deltas within it together.
 ///
+/// If the store's background thread meets an exception, it calls `on_exception` from its catch block.
+///
 /// **Errors** data_dir_locked, data_dir_unsupported, storage_full, corrupt: nothing was written, and the
 /// detail says what to do; node_failed.
 /// **Durable** a newly created directory, on return.
@@ -31,6 +34,7 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
                                                 Observer& observer,
                                                 std::shared_ptr<DiskShare> share = nullptr,
                                                 std::shared_ptr<DeltaShare> memory = nullptr,
-                                                ShrinkOptions shrink = {});
+                                                ShrinkOptions shrink = {},
+                                                std::function<void()> on_exception = nullptr);
 
 }  // namespace peerq::storage

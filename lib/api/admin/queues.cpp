@@ -265,7 +265,7 @@ Result<NodeStatistics> QueueService::statistics() {
 void QueueService::statistics_async(UniqueFunction<void(Result<NodeStatistics>)> answer, RunOn where) {
   auto request = node::make_query({.question = Question::usage});
   request->on_done = [answer = std::move(answer)](node::Request& finished) mutable {
-    answer(node_statistics_of(detail::take_answer(finished)));
+    detail::answer_with(answer, [&] { return node_statistics_of(detail::take_answer(finished)); });
   };
   state_->submit(std::move(request), state_->call_timeout(), where);
 }

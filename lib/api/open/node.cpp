@@ -52,6 +52,7 @@ struct HostEnvironment {
   std::shared_ptr<storage::DiskShare> disk = std::make_shared<storage::DiskShare>();
   std::shared_ptr<storage::DeltaShare> memory;
   storage::ShrinkOptions shrink;
+  std::function<void()> on_exception;
 };
 
 /// Some files are opened later, when the working directory may have changed.
@@ -91,7 +92,7 @@ detail::SpreadDependencies spread_dependencies(const port::StoreOptions& options
   const auto open = [environment, entropy = parts.entropy,
                      observer = parts.observer](const port::StoreOptions& own) {
     return storage::open_store(own, environment->file_system, *entropy, *observer, environment->disk,
-                               environment->memory, environment->shrink);
+                               environment->memory, environment->shrink, environment->on_exception);
   };
   const std::shared_ptr<runtime::ThreadPool> pool =
       environment->host == nullptr ? runtime::make_thread_pool(parts.observer) : nullptr;
@@ -121,7 +122,8 @@ std::vector<std::shared_ptr<node::LocalNode>> replica_nodes_of(const spread::Sha
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
                             const std::shared_ptr<HostEnvironment>& environment) {
   auto store = storage::open_store(options, environment->file_system, *parts.entropy, *parts.observer,
-                                   environment->disk, environment->memory, environment->shrink);
+                                   environment->disk, environment->memory, environment->shrink,
+                                   environment->on_exception);
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
@@ -277,6 +279,7 @@ Result<Node> open_once(const NodeOptions& options) {
   parts.entropy = security::make_system_entropy();
   auto environment = std::make_shared<HostEnvironment>();
   environment->host = options.executor;
+  environment->on_exception = [guard = parts.guard] { guard->fail(); };
   environment->shrink = {.trim_heap = options.trim_heap, .compact_files = options.compact_files};
   environment->memory = std::make_shared<storage::DeltaShare>(options.memory_budget);
   port::StoreOptions store_options{.directory = absolute_path(options.data_dir),

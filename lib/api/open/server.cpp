@@ -22,7 +22,13 @@ class ServerState {
   ServerState(std::shared_ptr<NodeState> node, std::shared_ptr<remote::Server> server,
               std::vector<std::shared_ptr<port::Transport>> transports)
       : node_(std::move(node)), transports_(std::move(transports)), server_(std::move(server)) {}
-  ~ServerState() { server_->close(); }
+  ~ServerState() {
+    try {
+      server_->close();
+    } catch (const std::bad_alloc&) {
+      // The listeners have stopped, and the connections end with their transports.
+    }
+  }
 
   Result<void> listen(const std::string& address) {
     const auto transport = remote::transport_for(transports_, address);

@@ -181,7 +181,7 @@ void Queue::send_async(std::string_view body, const SendOptions& options,
   auto request = handle_->node->send_pool().take();
   fill_single(*handle_, body, options, *request);
   request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& r) mutable {
-    answer(single_result(*queue, r));
+    detail::answer_with(answer, [&] { return single_result(*queue, r); });
   };
   handle_->node->submit(std::move(request), options.timeout.value_or(handle_->timeout), where);
 }
@@ -195,7 +195,8 @@ void Queue::send_async(std::span<const Message> messages, const BatchOptions& op
                                   batch_result(*handle_, nullptr, std::move(batch->refused)), where);
   batch->request->on_done = [queue = handle_, refused = std::move(batch->refused),
                              answer = std::move(answer)](node::Request& r) mutable {
-    answer(batch_result(*queue, &r.get<SendRequest>(), std::move(refused)));
+    detail::answer_with(answer,
+                        [&] { return batch_result(*queue, &r.get<SendRequest>(), std::move(refused)); });
   };
   handle_->node->submit(std::move(batch->request), options.timeout.value_or(handle_->timeout), where);
 }

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "node/completion.hpp"
+#include "node/guard/guarded_handler.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"
@@ -336,10 +337,11 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
       .identification = config_.identification,
       .clock = environment().clock,
       .frame_bytes_max = answer_bytes_max};
+  auto dialling = std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
+                                                *config_.entropy);
   return transport_for(config_.transports, link.address)
       ->dial(link.address, {.timeout = timeout, .observer = environment().observer},
-             std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
-                                           *config_.entropy));
+             std::make_shared<node::GuardedHandler>(environment().guard, std::move(dialling)));
 }
 
 std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) {
@@ -483,7 +485,11 @@ void Client::abandon() {
 
 /// The transports are destroyed here and not with the client, whose last owner may be one of their threads.
 void Client::shut() {
-  abandon();
+  if (!node::guarded(environment().guard.get(), [this] { abandon(); })) {
+    Connections released;  // the guard has ended the calls
+    const std::lock_guard lock(mutex_);
+    released = connections_.close();
+  }
   std::vector<std::shared_ptr<port::Transport>> transports;
   const std::lock_guard lock(mutex_);
   transports.swap(config_.transports);

@@ -49,7 +49,7 @@ struct ServerConfig {
 
 /// **Thread** any.
 struct ServerContext {
-  explicit ServerContext(ServerConfig own) noexcept
+  explicit ServerContext(ServerConfig own)
       : config(std::move(own)), refusals(config.service), inbox(config.peer_listener) {}
 
   bool accepts_clients() const noexcept { return !is_retired && !is_outsider; }

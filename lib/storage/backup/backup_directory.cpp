@@ -140,13 +140,15 @@ CopyTarget::~CopyTarget() {
 }
 
 /// Removes the marker last, so that what a crash leaves behind is never mistaken for a usable directory.
-void CopyTarget::remove() const noexcept {
+void CopyTarget::remove() const noexcept try {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(path_, ignored)) {
     if (entry.path().filename() != copying_file) std::filesystem::remove_all(entry.path(), ignored);
   }
   std::filesystem::remove(path_ + "/" + copying_file, ignored);
   if (made_) std::filesystem::remove(path_, ignored);
+} catch (const std::exception&) {
+  // What is left still has the marker.
 }
 
 Result<void> CopyTarget::finish_backup(const BackupManifest& manifest) {
