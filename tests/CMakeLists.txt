@@ -26,6 +26,9 @@ if(NOT PEERQ_SANITIZE MATCHES "thread") # these have one thread
   peerq_test_suite(model RECURSE COMPUTES always)
 endif()
 peerq_test_suite(integration RECURSE TIMEOUT 300 WAYS ${ways} USUAL_WAYS ${usual_ways})
+if(NOT PEERQ_SANITIZE MATCHES "thread") # it replaces operator new
+  peerq_test_suite(allocations TIMEOUT 300)
+endif()
 if(PEERQ_WITH_HTTP)
   peerq_test_suite(http RECURSE TIMEOUT 300 PROGRAM peerq_http_tests LIBRARIES peerq_http)
 endif()

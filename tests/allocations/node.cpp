@@ -1,0 +1,122 @@
+// Whichever allocation fails, a node goes on or says that it has failed, closes, and loses nothing.
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <thread>
+
+#include "allocations/sweep.hpp"
+#include "runtime/thread_pool.hpp"
+
+namespace peerq::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// With the smallest memory budget, two of these cause a checkpoint.
+constexpr std::size_t large_message_bytes = 600'000;
+
+/// The second node reads payloads from the disk, and is destroyed without a close.
+void use_two_nodes(AllocationTrial& trial, const QueueOptions& options, std::shared_ptr<HostExecutor> host) {
+  if (auto node = trial.open(host)) {
+    if (const auto queue = trial.create(*node, options)) {
+      trial.send(*queue);
+      trial.send_async(*queue, RunOn::callback_lane);
+      trial.send_async(*queue, RunOn::any_thread);
+      trial.receive_and_settle(*queue);
+      for (int i = 0; i < 2; ++i) trial.send(*queue, large_message_bytes);
+      (void)trial.value_of([&] { return node->metrics(); });
+      trial.check_readiness(*node, *queue);
+    }
+    trial.close(*node);
+  }
+  if (FailingAllocations::has_failed()) return;
+  if (auto node = trial.open(std::move(host))) {
+    if (const auto queue = trial.value_of([&] { return node->open_queue("orders"); })) {
+      trial.await_answer([&](auto handler) { queue->receive_async({.max_messages = 10}, handler); });
+      trial.check_readiness(*node, *queue);
+    }
+  }
+}
+
+void use_plain_queue(AllocationTrial& trial) { use_two_nodes(trial, {}, nullptr); }
+
+void use_spread_queue(AllocationTrial& trial) {
+  QueueOptions options;
+  options.partitions = 2;
+  options.placement = QueuePlacement::spread;
+  use_two_nodes(trial, options, nullptr);
+}
+
+void use_host_executor(AllocationTrial& trial) {
+  // It lives as long as the process, because a destroyed node may still be ending.
+  static std::shared_ptr<HostExecutor> pool;
+  if (AllocationTrial::attempt([] { pool = runtime::make_thread_pool(nullptr); }))
+    use_two_nodes(trial, {}, pool);
+}
+
+/// Calls of several steps, and a call that is still waiting when the node closes.
+void use_waiting_calls(AllocationTrial& trial) {
+  auto node = trial.open_undisturbed();
+  const auto queue = trial.value_of([&] { return node->open_queue("orders"); });
+  if (!queue) return;
+  QueueOptions in_memory;
+  in_memory.durability = Durability::memory;
+  const auto other = trial.value_of([&] { return node->create_queue("other", in_memory); });
+  if (!other) return;
+  const std::array both{WeightedQueue{*queue}, WeightedQueue{*other}};
+  (void)trial.value_of([&] { return node->receive_from(both, {.wait = 2ms}); });
+  trial.await_answer([&](auto handler) { node->receive_from_async(both, {.wait = 2ms}, handler); });
+  trial.await_answer([&](auto handler) {
+    other->request_async("question", {.timeout = 1h}, handler);
+    trial.send(*queue);
+    trial.check_readiness(*node, *queue);
+    trial.close(*node);
+  });
+}
+
+void use_consumer(AllocationTrial& trial) {
+  auto node = trial.open_undisturbed();
+  const auto queue = trial.value_of([&] { return node->open_queue("orders"); });
+  if (!queue) return;
+  constexpr int messages = 3;
+  for (int i = 0; i < messages; ++i) trial.send(*queue);
+  std::atomic<int> handled{0};
+  AllocationTrial::attempt([&] {
+    Consumer consumer(*queue, {.concurrency = 2}, [&](const Delivery& delivery) {
+      trial.may_delete(delivery.body());
+      return ++handled != 1;
+    });
+    while (handled < messages && !FailingAllocations::has_failed()) std::this_thread::sleep_for(1ms);
+    consumer.stop(AllocationTrial::call_timeout);
+    trial.check(consumer.status().error());
+  });
+  trial.check_readiness(*node, *queue);
+  trial.close(*node);
+}
+
+TEST_CASE("allocations: a node works or fails, whichever allocation fails") {
+  CHECK(sweep_allocations(use_plain_queue, 1, 60) == "");
+}
+
+TEST_CASE("allocations: a node fails and closes without any memory") {
+  CHECK(sweep_allocations(use_plain_queue, FailingAllocations::all, 40) == "");
+}
+
+TEST_CASE("allocations: a node with a spread queue works or fails") {
+  CHECK(sweep_allocations(use_spread_queue, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
+}
+
+TEST_CASE("allocations: a node on a host's executor works or fails") {
+  CHECK(sweep_allocations(use_host_executor, 1, 30) == "");
+}
+
+TEST_CASE("allocations: calls of several steps are answered once") {
+  CHECK(sweep_allocations(use_waiting_calls, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
+}
+
+TEST_CASE("allocations: a consumer stops, whichever allocation fails") {
+  CHECK(sweep_allocations(use_consumer, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
+}
+
+}  // namespace
+}  // namespace peerq::test
