@@ -59,9 +59,9 @@ class PEERQ_API Node : public QueueService {
   /// Opens or creates the data directory and recovers its contents. Blocks on disk I/O; a peer of a new
   /// cluster also waits for all the other initial members.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
-  /// version_mismatch, node_failed. For a peer also in_use; config_insecure; timeout: the detail names the
-  /// missing members, or says that this peer was not added; peer_rejected: the cluster was formed without
-  /// this directory.
+  /// version_mismatch, node_failed, limit_exceeded. For a peer also in_use; config_insecure; timeout: the
+  /// detail names the missing members, or says that this peer was not added; peer_rejected: the cluster was
+  /// formed without this directory.
   static Result<Node> open(const NodeOptions& options);
 
   /// Confirms that a wall clock jump of more than a day was correct, so that time-to-live and retention
@@ -69,7 +69,8 @@ class PEERQ_API Node : public QueueService {
   void confirm_clock();
 
   /// Returns this peer's figures for monitoring. It asks no other peer, so it also answers without a quorum.
-  /// **Errors** closed, timeout. **Thread** blocks while the shards are read, but not for a commit.
+  /// **Errors** closed, timeout, node_failed.
+  /// **Thread** blocks while the shards are read, but not for a commit.
   Result<Metrics> metrics(const MetricsOptions& options = {}) const;
   /// Returns whether requests can be served now, or why not. Never blocks.
   Readiness readiness() const;

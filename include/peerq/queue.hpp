@@ -32,6 +32,7 @@ namespace peerq {
 /// fail with `closed`, `queue_deleted` (this incarnation was deleted), `node_failed` or `forked`. The
 /// `*_async` forms never block. They call `answer` exactly once, where `RunOn` says, even for an invalid
 /// argument. With `callback_lane`, they call it inline only in a forked process or after the node was closed.
+/// An exception that leaves `answer` stops the node with `node_failed`.
 /// **Thread** any.
 class PEERQ_API Queue : private detail::refused::QueueCalls {
  public:

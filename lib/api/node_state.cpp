@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <exception>
-#include <future>
 #include <new>
 #include <thread>
 
@@ -212,22 +211,30 @@ bool NodeState::end(SteadyTime until) noexcept {
 /// or be the caller itself.
 /// **Errors** as std::thread; std::bad_alloc.
 bool NodeState::end_in_background(SteadyTime until) {
-  std::promise<void> promise;
-  const auto ended = promise.get_future();
+  // Not a std::promise, whose destructor allocates if the thread cannot be started.
+  struct End {
+    std::mutex mutex;
+    std::condition_variable changed;
+    bool is_reached = false;
+  };
+  const auto ended = std::make_shared<End>();
   {
     const port::SignalsBlocked blocked;
-    std::thread([self = shared_from_this(), promise = std::move(promise),
-                 ending = EndingNodes::add()]() mutable {
+    std::thread([self = shared_from_this(), ended, ending = EndingNodes::add()]() mutable {
       self->core().quiet(SteadyTime::never());
       self->shut();
       self.reset();
       ending.reset();
-      promise.set_value();
+      const std::lock_guard lock(ended->mutex);
+      ended->is_reached = true;
+      ended->changed.notify_one();
     }).detach();
   }
-  if (until == SteadyTime::never()) return ended.wait(), true;
+  std::unique_lock lock(ended->mutex);
+  const auto is_reached = [&ended] { return ended->is_reached; };
+  if (until == SteadyTime::never()) return ended->changed.wait(lock, is_reached), true;
   const auto left = std::max(until - core().clock().steady(), std::chrono::nanoseconds(0));
-  return ended.wait_for(left) == std::future_status::ready;
+  return ended->changed.wait_for(lock, left, is_reached);
 }
 
 /// The fallback when no thread can be started, or memory is short.

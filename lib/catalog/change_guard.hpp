@@ -20,7 +20,7 @@ namespace peerq::node {
 /// **Thread** the catalog's strand.
 class ChangeGuard {
  public:
-  explicit ChangeGuard(const Context& context) noexcept : context_(context) {}
+  explicit ChangeGuard(const Context& context) : context_(context) {}
 
   void note_applied(std::span<const engine::Command> commands) {
     for (const engine::Command& command : commands) applied_.record(command, context_.now);

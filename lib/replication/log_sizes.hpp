@@ -13,7 +13,7 @@ namespace peerq::replication {
 class LogSizes {
  public:
   /// An empty log that begins after this entry.
-  explicit LogSizes(LogIndex before) noexcept : before_(before) {}
+  explicit LogSizes(LogIndex before) : before_(before) {}
 
   void append(std::size_t record_bytes) { ends_.push_back(end() + record_bytes); }
 

@@ -17,7 +17,7 @@ namespace peerq::replication {
 
 class PendingWrites {
  public:
-  PendingWrites(const RaftOptions& options, const Libraft& raft, RaftLog& log) noexcept
+  PendingWrites(const RaftOptions& options, const Libraft& raft, RaftLog& log)
       : options_(options), raft_(raft), log_(log) {}
 
   /// The log has been read from disk, so all of it is durable.

@@ -9,7 +9,7 @@ namespace peerq::node {
 
 /// **Thread** the strand.
 struct Intake {
-  Intake(const Replica& replica, Results& results) noexcept : replica_(replica), results_(results) {}
+  Intake(const Replica& replica, Results& results) : replica_(replica), results_(results) {}
 
   /// `bytes` is the request's approximate size in an entry. It is handed back if the shard is not served
   /// here.

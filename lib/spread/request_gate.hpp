@@ -27,8 +27,7 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
   };
 
   /// `completions` is the executor that completes requests.
-  RequestGate(std::shared_ptr<Timers> timers, std::shared_ptr<port::Executor> completions,
-              bool is_open) noexcept
+  RequestGate(std::shared_ptr<Timers> timers, std::shared_ptr<port::Executor> completions, bool is_open)
       : timers_(std::move(timers)), completions_(std::move(completions)), is_open_(is_open) {}
 
   /// Completes nothing, so it may be called under a lock.

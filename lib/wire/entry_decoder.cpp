@@ -24,8 +24,7 @@ using engine::SettleItem;
 
 class Decoder final : public port::EntryDecoder {
  public:
-  Decoder(PayloadsAs payloads, std::size_t commands_max) noexcept
-      : payloads_(payloads), commands_max_(commands_max) {}
+  Decoder(PayloadsAs payloads, std::size_t commands_max) : payloads_(payloads), commands_max_(commands_max) {}
   Result<engine::EntryView> decode(SharedBytes bytes) override;
 
  private:

@@ -38,7 +38,7 @@ namespace peerq {
   X(unreachable, no, "the other side could not be reached, or the connection was lost")               \
   X(corrupt, no, "corrupt data was found")                                                            \
   X(version_mismatch, no, "the data or the other side has an incompatible version")                   \
-  X(node_failed, unknown, "the node has stopped after a storage failure")                             \
+  X(node_failed, unknown, "the node has stopped after a storage failure or an exception")             \
   X(closed, no, "the node, client or connection is closed")                                           \
   X(forked, no, "the node or client was opened before this process was forked; open it after fork()") \
   X(data_dir_locked, no, "the data directory is already open in this or another process")             \

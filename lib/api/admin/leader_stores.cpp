@@ -33,9 +33,13 @@ class LeaderStore final : public port::PinnedStore {
   LeaderStore& operator=(const LeaderStore&) = delete;
   /// Does not wait: a leader that misses this drops the backup by itself.
   ~LeaderStore() override {
-    auto request = request_for({.step = BackupStep::end});
-    request->on_done = [](node::Request&) {};
-    service_.submit(std::move(request), leader_poll_interval, RunOn::any_thread);
+    try {
+      auto request = request_for({.step = BackupStep::end});
+      request->on_done = [](node::Request&) {};
+      service_.submit(std::move(request), leader_poll_interval, RunOn::any_thread);
+    } catch (const std::bad_alloc&) {
+      // As if the request were lost.
+    }
   }
 
   ShardId shard() const noexcept { return shard_; }

@@ -11,6 +11,7 @@
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
 #include "api/open/local_transport.hpp"
+#include "node/guard/exception_guard.hpp"
 #include "node/local_node.hpp"
 #include "peerq/engine/wording.hpp"
 #include "remote/peer/joining.hpp"
@@ -58,7 +59,10 @@ std::shared_ptr<remote::Client> make_forwarding_client(const std::shared_ptr<nod
   auto timer = std::make_shared<remote::TimerExecutor>(std::move(environment.executor));
   timers ? timer->start(std::move(timers)) : timer->start(core);
   environment.executor = std::move(timer);
-  return std::make_shared<remote::Client>(std::move(environment), std::move(config));
+  auto client = std::make_shared<remote::Client>(std::move(environment), std::move(config));
+  if (const auto& guard = core->environment().guard)
+    guard->on_discard(client, [](remote::Client& failed) { failed.shut(); });
+  return client;
 }
 
 }  // namespace
@@ -410,6 +414,8 @@ std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<no
                                                             .links = joined.links,
                                                             .transports = transports_});
   core->set_forwarder(joined.router);
+  if (const auto& guard = core->environment().guard)
+    guard->on_discard(joined.router, [](remote::Router& failed) { failed.shut(); });
   return joined.router;
 }
 

@@ -20,7 +20,7 @@ namespace peerq::node {
 /// Only the shard's leader has a state. **Thread** the shard's strand.
 class SessionMirror {
  public:
-  explicit SessionMirror(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
+  explicit SessionMirror(ShardRunner& shard) : shard_(shard), context_(shard.services.context) {}
 
   /// Whether the request can go on. Otherwise it is handed back to the router once its session is open here.
   bool admit(const RequestPointer& request);

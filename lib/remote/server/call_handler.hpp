@@ -23,7 +23,7 @@ namespace peerq::remote {
 /// others on any thread.
 class CallHandler final : public node::WaitObserver, public std::enable_shared_from_this<CallHandler> {
  public:
-  explicit CallHandler(std::shared_ptr<ServerChannel> channel) noexcept : channel_(std::move(channel)) {}
+  explicit CallHandler(std::shared_ptr<ServerChannel> channel) : channel_(std::move(channel)) {}
 
   /// Keeps a call of `principal` for `submit_received`. The call's views point into `frame`. `forwarder`:
   /// the peer that sent it; 0 = a client did.

@@ -24,7 +24,7 @@ class ServerConnection;
 /// **Ownership** connections and their unfinished requests keep the server alive. **Thread** any.
 class Server : public std::enable_shared_from_this<Server> {
  public:
-  explicit Server(ServerConfig config) noexcept : context_(std::move(config)) {}
+  explicit Server(ServerConfig config) : context_(std::move(config)) {}
 
   /// Returns the address in the form that clients dial. **Errors** as for `port::Transport::listen`.
   Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address);

@@ -20,7 +20,7 @@ using ReceivedRuns = std::array<RunInfo, tables_in_runs.size()>;
 /// **Thread** one at a time.
 class ReceivedRows final : public RowSource {
  public:
-  ReceivedRows(ShardId shard, std::size_t page_size) noexcept
+  ReceivedRows(ShardId shard, std::size_t page_size)
       : shard_(shard), page_size_(page_size), run_changes_(shard) {}
 
   /// The rows of one table must come in key order.
