@@ -23,6 +23,16 @@ std::string text_of(port::ReplicaName name) {
   return fmt::format("replica {} of shard {}", name.replica.value, name.shard.value);
 }
 
+/// Whether a store that has left the map still counts for a recovery from a survivor. The survivor's is
+/// renamed by the replica that takes over. The others are all there is to salvage if that fails, so they stay
+/// until the planner adds a replica, which it does only to a shard that has a leader.
+bool is_kept_for_recovery(const engine::ShardPlace& place, ReplicaId replica) {
+  const engine::ReplicaPlace* const origin = place.origin();
+  if (origin == nullptr || origin->id == ReplicaId()) return false;
+  return origin->id == replica ||
+         (place.replicas.size() == 1 && place.replicas[0].id == place.founders.back().id);
+}
+
 }  // namespace
 
 ReplicaKeeper::ReplicaKeeper(const Dependencies& dependencies, std::shared_ptr<ShardRoutes> routes,
@@ -244,11 +254,8 @@ void ReplicaKeeper::remove_stores(const engine::ShardMap& map) {
     const engine::ShardPlace* const place = map.find(name.shard);
     const bool has_left =
         name.replica <= map.last_replica && (place == nullptr || place->find(name.replica) == nullptr);
-    // The replica that takes over from the survivor of a recovery renames its store.
-    const bool is_origin =
-        place != nullptr && place->origin() != nullptr && place->origin()->id == name.replica;
-    if (!has_left || is_origin || replicas_->find(name.shard).name == name ||
-        !busy_.insert(name.shard).second)
+    const bool is_kept = place != nullptr && is_kept_for_recovery(*place, name.replica);
+    if (!has_left || is_kept || replicas_->find(name.shard).name == name || !busy_.insert(name.shard).second)
       return false;
     failures_.erase(name);
     offload([this, name] { return dependencies_.stores->remove(name); },

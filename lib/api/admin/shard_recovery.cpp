@@ -19,6 +19,18 @@ namespace peerq {
 
 namespace {
 
+/// Names a peer whose replica is lost but may still have files. Empty if there is none.
+std::string salvage_advice(const port::ShardView& shard) {
+  for (const port::ReplicaView& replica : shard.replicas) {
+    if (!replica.place.is_lost) continue;
+    return fmt::format(
+        "The replica on peer {} is damaged or missing, and giving up deletes what is left of it. To save its "
+        "intact messages, first stop that peer and run peerq salvage on its data directory",
+        replica.place.peer.value);
+  }
+  return {};
+}
+
 /// The replica from which the shard is to continue, or one with id 0 if it is given up. A peer counts as
 /// reachable unless it is known not to be, so that the ignorance of a new leader permits nothing.
 Result<engine::ReplicaPlace> choose_survivor(const port::ShardView& shard, const port::ClusterView& cluster,
@@ -40,10 +52,13 @@ Result<engine::ReplicaPlace> choose_survivor(const port::ShardView& shard, const
     peers.push_back(replica.peer.value);
   }
   if (peers.empty()) {
-    return Error(errc::invalid_argument,
-                 fmt::format("no replica of shard {} is reachable; restart a peer that has one, "
-                             "or set give_up to lose its messages",
-                             shard.id.value));
+    const bool may_return = std::ranges::count(place.replicas, false, &engine::ReplicaPlace::is_lost) != 0;
+    const std::string advice = salvage_advice(shard);
+    return Error(
+        errc::invalid_argument,
+        fmt::format("no intact replica of shard {} is reachable; {}set give_up to lose its messages{}",
+                    shard.id.value, may_return ? "restart a peer that has one, or " : "",
+                    advice.empty() ? "" : ". " + advice));
   }
   return Error(errc::invalid_argument,
                fmt::format("survivor must be a peer with a reachable replica of shard {}: {}", shard.id.value,
@@ -53,10 +68,11 @@ Result<engine::ReplicaPlace> choose_survivor(const port::ShardView& shard, const
 std::string loss_text(const port::ShardView& shard, PeerId survivor) {
   const std::string queues = fmt::format("{} {}", shard.queues, shard.queues == 1 ? "queue" : "queues");
   if (survivor == PeerId()) {
+    const std::string advice = salvage_advice(shard);
     return fmt::format(
         "Shard {} has parts of {}, and starts empty. All its messages, schedules and "
-        "deduplication ids are lost, even if one of its peers returns. The queues remain.",
-        shard.id.value, queues);
+        "deduplication ids are lost, even if one of its peers returns. The queues remain.{}",
+        shard.id.value, queues, advice.empty() ? "" : " " + advice + ".");
   }
   return fmt::format(
       "Shard {} has parts of {}, and continues from the replica on peer {}. Whatever only its other "

@@ -111,8 +111,14 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
           : std::vector<port::Server>{{self, std::string(joining_address), port::ServerRole::standby}});
   if (const engine::ReplicaPlace* const origin = place.origin(); is_founder && origin != nullptr) {
     const port::EpochWrites begin = replica_epoch(node::servers_of(place.founders).front(), now);
-    if (auto made = stores.inherit({place.id, replica}, origin->id, options, begin); !made)
-      return std::move(made).error();
+    Error error = stores.inherit({place.id, replica}, origin->id, options, begin).error();
+    if (error == errc::corrupt && origin->id != ReplicaId()) {
+      error.detail = fmt::format(
+          "the recovery cannot continue from replica {}: {}; stop this peer and run peerq salvage on its "
+          "data directory before recover-shard --give-up, which deletes that replica",
+          origin->id.value, error.detail);
+    }
+    if (error != errc::ok) return error;
   }
   auto store = stores.open({place.id, replica}, options);
   if (!store) return std::move(store).error();

@@ -5,10 +5,16 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
 #include <filesystem>
+#include <memory>
+#include <string>
+#include <thread>
 
 #include "integration/spread/spread.hpp"
 #include "integration/support/clustered.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/salvage.hpp"
+#include "support/storage/damaged_files.hpp"
 
 namespace peerq::test {
 
@@ -58,6 +64,62 @@ TEST_CASE("peers of a dead shard are replaced at their addresses, and it is reco
   REQUIRE(cluster.open(0));
   REQUIRE(in_the_end([&] { return cluster.node(0).open_queue("jobs").has_value(); }));
   CHECK(drain_bodies(cluster.node(0).open_queue("jobs").value()).size() == (gives_up ? 1 : 11));
+}
+
+TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a salvage that works (S84)",
+          "[heavy]") {
+  using Catch::Matchers::ContainsSubstring;
+  Clustered cluster(3, 1, "inproc");
+  const auto log = std::make_shared<RecordedLog>();
+  NodeOptions options = cluster.options(0);
+  options.observer = log;
+  REQUIRE(cluster.open(0, options));
+  const auto is_copied = [&cluster] {
+    const auto status = cluster.node(0).cluster_status();
+    return status && status->is_settled() && status->shards.size() == 1 &&
+           std::ranges::count(status->shards[0].replicas, std::optional<std::uint64_t>(0),
+                              &ReplicaSummary::lag_bytes) == 3;
+  };
+  for (const std::size_t peer : {1U, 2U}) {
+    REQUIRE(cluster.node(0).add_peer(cluster.address(peer), {.votes = false, .holds_shards = true}));
+    REQUIRE(cluster.open(peer));
+  }
+  REQUIRE(in_the_end([&] { return cluster.node(0).cluster_status().value().is_settled(); }));
+  REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)));
+  for (const char* body : {"first", "the body to be damaged", "last"})
+    REQUIRE(cluster.node(0).open_queue("jobs").value().send(body));
+  REQUIRE(in_the_end(is_copied));
+  const auto folder_of = [&cluster](std::size_t peer) {
+    return std::filesystem::directory_iterator(cluster.directory_of(peer) + "/shards")->path().string();
+  };
+  const std::string survivor = folder_of(0);
+  const std::string former = folder_of(1);
+  cluster.close(0);
+  flip_bit_in(survivor + "/state/data.mdb", "the body to be damaged");
+  REQUIRE(cluster.open(0, options));
+  REQUIRE(in_the_end(is_copied));
+
+  for (const std::size_t peer : {1U, 2U}) cluster.abandon(peer);
+  const auto dry_run = [&cluster] { return cluster.node(0).recover_shard(4, {.dry_run = true}); };
+  REQUIRE(in_the_end([&] { return dry_run().has_value(); }));
+  REQUIRE(cluster.node(0).recover_shard(4));
+  REQUIRE(in_the_end([&] { return dry_run().error().detail.starts_with("no intact replica"); }));
+  CHECK(log->count(LogLevel::error, "run peerq salvage") != 0);
+  CHECK_THAT(dry_run().error().detail, ContainsSubstring("peerq salvage") && !ContainsSubstring("restart"));
+  CHECK_THAT(cluster.node(0).recover_shard(4, {.give_up = true, .dry_run = true}).value().warning,
+             ContainsSubstring("peerq salvage"));
+
+  REQUIRE(cluster.node(0).create_queue("later"));
+  REQUIRE(cluster.open(1));
+  REQUIRE(in_the_end([&] { return cluster.node(1).open_queue("later").has_value(); }));
+  std::this_thread::sleep_for(1s);  // time in which it would delete its former replica
+  CHECK(std::filesystem::exists(former));
+  cluster.abandon(1);
+  cluster.close(0);
+  const SalvageSummary saved = salvage(cluster.directory_of(0), cluster.directory().inside("saved")).value();
+  const auto jobs = std::ranges::find(saved.queues, std::string("jobs"), &SalvagedQueue::name);
+  REQUIRE(jobs != saved.queues.end());
+  CHECK(jobs->messages == 2);
 }
 
 }  // namespace peerq::test
