@@ -140,7 +140,25 @@ void Balancer::submit(const engine::ChangeShards& step) {
   const auto request = node::make_command(step);
   request->deadline = routes_->timers().now() + round_timeout;
   request->is_forwarded = true;  // so that no other leader gets it
+  if (step.verb == engine::ShardVerb::recover) {
+    request->inline_done = true;
+    request->on_done = [self = shared_from_this(), shard = step.shard](node::Request& done) {
+      if (done.error != errc::not_supported) return;
+      self->routes_->timers().executor().post(
+          port::Lane::core, [self, shard, error = done.error] { self->log_refused_recovery(shard, error); });
+    };
+  }
   core_->submit(request);
+}
+
+/// A peer that this leader has never heard from may be too old, and only an operator can rule that out.
+void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
+  const auto history = history_.find(shard);
+  if (history == history_.end() || std::exchange(history->second.is_refusal_logged, true)) return;
+  core_->observer().log(
+      LogLevel::warning,
+      fmt::format("shard {} has no queues and has lost its majority, but cannot be recovered: {}",
+                  shard.value, error.detail));
 }
 
 /// A snapshot that does not fit is deleted and sent again, so the disk is full only now and then. A replica
@@ -210,6 +228,7 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
     if (shard.leader != PeerId()) {
       history.load += (static_cast<double>(shard.operations_per_second) - history.load) / load_rounds;
       history.led_at = now;
+      history.is_refusal_logged = false;
     }
     if (shard.queues != 0 || shard.has_transfers) history.used_at = now;
     mean_load += history.load / static_cast<double>(shards.size());

@@ -45,6 +45,8 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
     SteadyTime used_at;
     /// When it last had a leader, or was last considered for a recovery.
     SteadyTime led_at;
+    /// A refusal of its recovery has been logged since it last had a leader.
+    bool is_refusal_logged = false;
   };
 
   void begin_round();
@@ -52,6 +54,7 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   void recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
                       const std::vector<PlannedPeer>& peers);
   void submit(const engine::ChangeShards& step);
+  void log_refused_recovery(ShardId shard, const Error& error);
   void track_full_disks(const port::Answer& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::CatalogView& catalog);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
