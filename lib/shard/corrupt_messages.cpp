@@ -33,6 +33,22 @@ bool parks_failing_groups(const engine::QueueConfig* queue) {
          queue->options.poison == Poison::park_group;
 }
 
+/// `is_set_aside` is false for a message that was only listed, or is already deleted.
+bool stop_or_log_corruption(ShardRunner& shard, const Error& error, bool is_set_aside) {
+  Replica& replica = shard.replica;
+  if (replica.is_stopped()) return false;
+  if (replica.group != nullptr && replica.group->members().size() > 1) {
+    shard.stop({errc::corrupt, "the stored " + error.detail});
+    return false;
+  }
+  shard.has_corrupt_message = true;
+  const char* const advice =
+      is_set_aside ? ", and cancel this message where it is parked or dead-lettered" : "";
+  shard.services.context.observer->log(
+      LogLevel::error, error.text() + "; the other messages are still served. Check the disk" + advice);
+  return replica.serves;
+}
+
 }  // namespace
 
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause) {
@@ -41,18 +57,7 @@ Error corrupt_message_error(std::string_view queue, MessageId id, const Error& c
 }
 
 bool report_corrupt_message(ShardRunner& shard, const Error& error) {
-  Replica& replica = shard.replica;
-  if (replica.is_stopped()) return false;
-  if (replica.group != nullptr && replica.group->members().size() > 1) {
-    shard.stop({errc::corrupt, "the stored " + error.detail});
-    return false;
-  }
-  shard.has_corrupt_message = true;
-  shard.services.context.observer->log(
-      LogLevel::error, error.text() +
-                           "; the other messages are still served. Check the disk, and cancel this message "
-                           "where it is parked or dead-lettered");
-  return replica.serves;
+  return stop_or_log_corruption(shard, error, true);
 }
 
 void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMessage>& messages,
@@ -64,11 +69,12 @@ void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMes
   std::map<QueueId, Leases> leases;
   for (const FetchedMessage& message : messages) {
     const bool is_corrupt = message.error != errc::ok;
-    if (is_corrupt && !report_corrupt_message(shard, message.error)) {
+    const bool is_leased = message.lease != engine::LeaseRef{};
+    if (is_corrupt && !stop_or_log_corruption(shard, message.error, is_leased)) {
       leases.clear();
       break;
     }
-    if (message.lease == engine::LeaseRef{}) continue;
+    if (!is_leased) continue;
     const bool parks_group = is_corrupt && parks_failing_groups(shard.replica.queues->config(message.queue));
     if (parks_group) {
       shard.intake.push(make_command(engine::ChangeGroup{message.queue, engine::GroupVerb::park,

@@ -52,6 +52,7 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
       const auto name = names.find(message.queue);
       const MessageId id = with_payload_rows(request, [i](auto& rows) { return rows[i].id; });
       message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
+      if (receive != nullptr && receive->erase) message.error.detail += "; it was deleted and is lost";
     }
     // The intact messages of a repeated receive may have been delivered by the first one.
     if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
