@@ -35,11 +35,6 @@ struct LocalNode::Parts {
   void poke_from_network(std::span<Strand* const> strands) {
     first == catalog_shard ? shared.scheduler.poke(strands) : shared.scheduler.poke_on_lane(strands);
   }
-  /// After an exception: releases the store without another step.
-  void discard() {
-    for (const auto& loop : loops) loop->discard();
-    shared.resources.store.reset();
-  }
   Runners own_runners() const { return Runners(runners).subspan(first.value); }
 
   /// The lowest shard id.
@@ -73,8 +68,6 @@ std::shared_ptr<StatusBoard> LocalNode::board() { return {shared_from_this(), &p
 Result<void> LocalNode::recover() {
   Scheduler& scheduler = parts_->shared.scheduler;
   scheduler.set_owner(weak_from_this());
-  if (const auto& guard = environment().guard)
-    guard->on_discard(shared_from_this(), [](LocalNode& failed) { failed.parts_->discard(); });
   if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
   parts_->shared.storage.refresh();
   // The links to other peers request timers as soon as they have the members' addresses.
@@ -146,6 +139,11 @@ void LocalNode::shut() {
   const auto step = [this] { parts_->shared.scheduler.run_stopped(); };
   while (guarded(environment().guard.get(), step) && !parts_->shutdown.has_released_store())
     std::this_thread::yield();
+}
+
+void LocalNode::discard() {
+  for (const auto& loop : parts_->loops) loop->discard();
+  parts_->shared.resources.store.reset();
 }
 
 std::shared_ptr<const port::Permissions> LocalNode::permissions() const {

@@ -54,6 +54,8 @@ class LocalNode final : public Service,
   bool quiet(SteadyTime deadline) override;
   /// Also releases the store.
   void shut() override;
+  /// For `ExceptionGuard::on_discard`: releases the store without another step.
+  void discard();
 
   std::shared_ptr<const port::Permissions> permissions() const override;
   void confirm_clock() override;

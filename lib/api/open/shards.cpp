@@ -9,6 +9,7 @@
 
 #include "api/admin/new_epoch.hpp"
 #include "cluster/replica_manager.hpp"
+#include "node/guard/exception_guard.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
 #include "replication/single_replicator.hpp"
@@ -155,7 +156,11 @@ Result<std::shared_ptr<node::LocalNode>> make_local_node(node::NodeResources res
     if (auto opened = open_replicator(resources, ShardId(id.value++), reopen, shard); !opened)
       return std::move(opened).error();
   }
-  return std::make_shared<node::LocalNode>(std::move(resources), std::move(shards), reopen);
+  auto made = std::make_shared<node::LocalNode>(std::move(resources), std::move(shards), reopen);
+  // Before anything else owns the node, and may keep its store open after an exception.
+  if (const auto& guard = made->environment().guard)
+    guard->on_discard(made, [](node::LocalNode& failed) { failed.discard(); });
+  return made;
 }
 
 std::shared_ptr<spread::ShardRouter> make_shard_router(const NodeDependencies& parts,

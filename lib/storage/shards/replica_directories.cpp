@@ -1,5 +1,6 @@
 #include "storage/shards/replica_directories.hpp"
 
+#include <dirent.h>
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -40,10 +41,16 @@ std::optional<port::ReplicaName> parse_folder_name(const std::string& text) {
 /// The names in the folder; none if it does not exist.
 Result<std::vector<std::string>> entries_of(const std::string& folder) {
   std::vector<std::string> names;
-  std::error_code failed;
-  for (std::filesystem::directory_iterator at(folder, failed), end; !failed && at != end;
-       at.increment(failed))
-    names.push_back(at->path().filename().string());
+  // Not std::filesystem::directory_iterator, which ends the process if an allocation fails.
+  const auto close = [](DIR* open) { ::closedir(open); };
+  const std::unique_ptr<DIR, decltype(close)> directory(::opendir(folder.c_str()), close);
+  while (directory != nullptr) {
+    errno = 0;
+    const dirent* const entry = ::readdir(directory.get());  // NOLINT(concurrency-mt-unsafe): own stream
+    if (entry == nullptr) break;
+    if (const std::string_view name = entry->d_name; name != "." && name != "..") names.emplace_back(name);
+  }
+  const std::error_code failed(errno, std::generic_category());
   if (failed && failed.value() != ENOENT && failed.value() != ENOTDIR)
     return file_error(failed.value(), folder, "cannot be listed");
   return names;
