@@ -185,11 +185,11 @@ class PEERQ_API Delivery {
   /// **Errors** as `Queue::send`; invalid_argument: the message has no `reply_to`; queue_not_found.
   Result<Replied> reply(std::string_view body, const SendOptions& options = {}) const;
   /// Returns the message to the queue and counts the attempt (S36). **Errors** stale_receipt,
-  /// message_not_found, and those of every `Queue` call.
+  /// message_not_found, storage_full (only with a reason), and those of every `Queue` call.
   Result<Returned> nack(const NackOptions& options = {}) const;
   /// Returns the message to the queue without counting the attempt.
   Result<Returned> release() const;
-  /// Moves the message to the dead-letter queue now, or parks it if there is none.
+  /// Moves the message to the dead-letter queue now, or parks it if there is none. **Errors** storage_full.
   Result<Deleted> reject(std::string_view reason = {}) const;
   /// Sets the lease to end `duration` from now (S35). **Errors** lease_expired, stale_receipt,
   /// message_not_found, and those of every `Queue` call.

@@ -21,8 +21,8 @@ namespace peerq {
 struct NodeOptions {
   /// The data directory; created if missing. Only one node can have it open at a time.
   std::string data_dir = {};
-  /// Disk limit in bytes for both data files: at least 1 MiB, or 0 for no limit. Part of it is reserved for
-  /// deletes and checkpoints, so sends get `storage_full` before the limit is reached.
+  /// Disk budget in bytes: at least 1 MiB, or 0 for no limit. Part of it is reserved for leases, deletes and
+  /// checkpoints, so sends get `storage_full` before it is reached. It never refuses a delete.
   std::uint64_t max_disk_bytes = 0;
   /// Bytes of memory for changes that are not yet checkpointed; at least 4 MiB. The rest is kept only on
   /// disk.

@@ -55,8 +55,8 @@ struct RequestId {
 /// `interval` queue's messages therefore loses the requests that sent them, and a `memory` queue always loses
 /// its requests. If the `interval` log lost the session itself, calls to its queues get `session_expired`.
 ///
-/// A session expires `SessionOptions::idle` after its last request or `keep_alive`, counting only time in
-/// which the node runs. Requests of one durability keep it alive in the others, to within a tenth of that
+/// A session expires `SessionOptions::idle` after its last request or `keep_alive`, even while the node is
+/// closed (S2). Requests of one durability keep it alive in the others, to within a tenth of that
 /// time. A request in an ended session gets `session_expired` and is not applied.
 /// **Thread** any. A cheap handle: copies refer to the same session, and destroying them does not end it.
 class PEERQ_API Session {
