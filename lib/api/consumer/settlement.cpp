@@ -51,6 +51,18 @@ auto on_returned(SettlementAnswer answer) {
   };
 }
 
+/// A full disk may have no room for the reason. The message must return all the same.
+void nack_message(const Queue& queue, const Delivery& delivery, const NackOptions& options,
+                  SettlementAnswer answer) {
+  auto nacked = [queue, delivery, delay = options.delay, has_reason = !options.reason.empty(),
+                 answer = std::move(answer)](const Result<Returned>& result) mutable {
+    if (result.error() == errc::storage_full && has_reason)
+      return nack_message(queue, delivery, {.delay = delay}, std::move(answer));
+    on_returned(std::move(answer))(result);
+  };
+  queue.nack_async(delivery, options, std::move(nacked), RunOn::any_thread);
+}
+
 /// Logs the failure and nacks the message, with a delay even if the queue has no retry policy.
 void nack_with_backoff(const Queue& queue, const Delivery& delivery, const std::string& reason,
                        SettlementAnswer answer) {
@@ -68,7 +80,7 @@ void nack_with_backoff(const Queue& queue, const Delivery& delivery, const std::
       options.delay = Milliseconds(
           engine::retry_delay_ms(policy, delivery.receive_count(), delivery.id(), delivery.attempt()));
     }
-    queue.nack_async(delivery, options, on_returned(std::move(answer)), RunOn::any_thread);
+    nack_message(queue, delivery, options, std::move(answer));
   };
   read_queue_options(queue, std::move(nack));
 }
@@ -88,8 +100,7 @@ void apply_outcome(const Queue& queue, const Delivery& delivery, const Outcome& 
   }
   if (outcome.delay < Milliseconds(0))
     return nack_with_backoff(queue, delivery, outcome.reason, std::move(answer));
-  queue.nack_async(delivery, {.delay = outcome.delay, .reason = outcome.reason},
-                   on_returned(std::move(answer)), where);
+  nack_message(queue, delivery, {.delay = outcome.delay, .reason = outcome.reason}, std::move(answer));
 }
 
 }  // namespace

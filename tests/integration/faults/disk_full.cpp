@@ -22,6 +22,7 @@
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/client.hpp"
+#include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
 #include "storage/disk/reserve_file.hpp"
@@ -767,6 +768,18 @@ TEST_CASE("api node: after a crash, a limit below the present size lets a queue 
   if (purges) CHECK(queue.purge());
   CHECK(delete_all(queue) == (purges ? 0 : 5'000));
   CHECK(accepts_soon(queue, 1));
+  close(node);
+}
+
+TEST_CASE("api node: a consumer returns a failed message when its reason does not fit (S54)", "[disk]") {
+  const TemporaryDirectory directory;
+  crash_with_messages(directory.inside("data"), 5'000);
+  auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 2 << 20}).value();
+  const Queue queue = node.open_queue("orders").value();
+  REQUIRE(queue.receive().value().at(0).nack({.reason = "failed"}).error() == errc::storage_full);
+  Consumer consumer(queue, [](const Delivery&) { return retry_in(1h, "failed"); });
+  CHECK(eventually([&] { return queue.statistics().value().delayed > 0; }));
+  consumer.stop();
   close(node);
 }
 
