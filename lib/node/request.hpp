@@ -242,6 +242,12 @@ struct Outgoing {
   Outgoing(Outgoing&&) = default;
   Outgoing& operator=(Outgoing&&) = default;
 
+  /// What the disk budget is charged. The rows are most of the size of a small message.
+  std::size_t stored_size() const noexcept {
+    constexpr std::size_t rows_bytes = 192;
+    return payload_bytes + rows_bytes * items.size();
+  }
+
   std::vector<engine::SendItem> items;
   std::vector<SharedBytes> payloads;
   /// Group and deduplication ids.

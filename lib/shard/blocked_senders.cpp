@@ -166,10 +166,9 @@ void BlockedSenders::poll() {
     while (!queue.waiting.empty() && replica_.queues->config(id) != nullptr) {
       SendRequest& first = *queue.waiting.begin()->second;
       const bool goes = may_go(queue, first);
-      std::size_t bytes = 0;
-      for (const auto& item : first.items) bytes += item.payload.size();
       // The disk may have filled up since it was admitted (S54).
-      if (Error error = goes ? replica_.check_room(bytes) : check_limits(first); error != errc::ok) {
+      if (Error error = goes ? replica_.check_room(first.stored_size()) : check_limits(first);
+          error != errc::ok) {
         end(first, std::move(error));
       } else if (goes) {
         reserve_and_propose(queue, take_first(queue));

@@ -64,12 +64,6 @@ std::size_t size_of_results(const std::vector<SharedBytes>& results) {
   return bytes;
 }
 
-/// Each message is charged for its rows too, which are most of the size of a small one.
-std::size_t stored_size(const Outgoing& messages) {
-  constexpr std::size_t rows_bytes = 192;
-  return messages.payload_bytes + rows_bytes * messages.items.size();
-}
-
 /// About what a note takes without its reason, or the rows of a held group or a redrive.
 constexpr std::size_t note_bytes = 256;
 
@@ -220,7 +214,7 @@ std::optional<Error> Admission::admit_send(const RequestPointer& request) {
     send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
     return Error();
   }
-  if (Error error = shard_.replica.check_room(stored_size(send)); error != errc::ok) return error;
+  if (Error error = shard_.replica.check_room(send.stored_size()); error != errc::ok) return error;
   if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
   identify_by_content(context_, queue.options, send);
   if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok)
@@ -270,7 +264,7 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
     if (Error error = check_sizes(*machine.config(part.queue), part.sends.items, true); error != errc::ok)
       return error;
     stored += part.sends.payload_bytes + size_of_results(part.results);
-    charged += stored_size(part.sends) + size_of_results(part.results);
+    charged += part.sends.stored_size() + size_of_results(part.results);
     overhead += 32 * part.sends.items.size() + 24 * part.erases.size();
   }
   if (stored > 0) {
