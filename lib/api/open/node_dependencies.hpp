@@ -48,7 +48,7 @@ struct NodeDependencies {
   std::shared_ptr<Observer> observer;
   std::shared_ptr<port::Entropy> entropy;
   /// The guard of `executor`; null in a simulation.
-  std::shared_ptr<node::ExceptionGuard> guard;
+  std::shared_ptr<node::ExceptionGuard> guard = nullptr;
   std::unique_ptr<port::Store> store;
   /// Objects that must live as long as the node, such as the host's executor and the file system.
   std::shared_ptr<void> keep_alive;

@@ -132,10 +132,10 @@ class BareShards {
               all.runners, id == catalog_shard ? &guard : nullptr) {}
 
     void step(node::Round&) override {
-      node::Mail* const mail = strand.mailbox().take();
+      node::Mailbox::Taken mail = strand.mailbox().take();
       view.refresh();
       node::Mailbox::handle(
-          mail, [](const node::RequestPointer&) {}, [](Task& task) { task(); });
+          std::move(mail), [](const node::RequestPointer&) {}, [](Task& task) { task(); });
       if (poll) poll();
       view.publish();
     }

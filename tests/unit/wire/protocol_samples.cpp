@@ -28,7 +28,11 @@ PEERQ_FIELDS(port::Refusal, a)
 PEERQ_FIELDS(port::Ping, a)
 PEERQ_FIELDS(port::CancelCall, a, b)
 PEERQ_FIELDS(port::LeaseProof, a, b)
-PEERQ_FIELDS(port::StoreUsage, a, b, c, d)
+/// The last four fields are the node's own budget, and are not sent.
+auto fields_of(auto& value, port::StoreUsage*) {
+  auto& [a, b, c, d, note_room, lease_room, is_log_exhausted, replica_room] = value;
+  return std::tie(a, b, c, d);
+}
 PEERQ_FIELDS(Error, a, b)
 PEERQ_FIELDS(MessageId, a, b)
 PEERQ_FIELDS(ClusterId, a)
