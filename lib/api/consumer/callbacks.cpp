@@ -55,14 +55,16 @@ void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std
     const UserCode scope(consumer, UserCode::Kind::other);
     copy.request_stop();
   };
+  const bool has_lane = !node.has_failed();
   try {
-    if (may_start_thread) {
+    if (may_start_thread || !has_lane) {
       const port::SignalsBlocked blocked;
       return std::thread(request).detach();
     }
   } catch (const std::system_error&) {
-    // No thread is available: fall back to the lane.
+    // No thread is available: fall back to the lane, or to this thread.
   }
+  if (!has_lane) return request();
   node.core().executor().post(port::Lane::helper, std::move(request));
 }
 

@@ -17,6 +17,7 @@ void run_on_callback_lane(NodeState& node, Task task);
 
 /// Stops a handler's token without waiting for its stop callbacks, which are user code, and without waiting
 /// for the callback lane. Uses a short-lived thread if `may_start_thread`, else the node's helper lane.
+/// A node that an exception has stopped has no such lane: it then uses a thread, or else the calling one.
 void request_stop_in_background(NodeState& node, ConsumerKey consumer, const std::stop_source& source,
                                 bool may_start_thread);
 

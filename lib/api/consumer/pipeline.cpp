@@ -455,6 +455,11 @@ void ConsumerPipeline::stop(const Error& cause) {
   });
 }
 
+void ConsumerPipeline::stop_after_failure() {
+  stop(errc::node_failed);
+  if (!node().contain([this] { interrupt_in_background(running()); })) interrupt_handlers();
+}
+
 /// The messages that are being handled.
 ConsumerPipeline::HeldList ConsumerPipeline::running() const {
   const std::lock_guard lock(mutex_);

@@ -59,6 +59,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   /// Stops receiving and starting handlers, and releases the messages that no handler has. `cause`, if it is
   /// an error, becomes the status.
   void stop(const Error& cause = {});
+  /// After an exception has stopped the node: stops, and interrupts the handlers, whose leases are lost.
+  void stop_after_failure();
 
   // After `stop`:
 

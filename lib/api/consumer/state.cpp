@@ -5,6 +5,7 @@
 
 #include "api/arguments.hpp"
 #include "node/completion.hpp"
+#include "node/guard/exception_guard.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {
@@ -62,7 +63,25 @@ void ConsumerState::start() {
   if (start_error_.code != errc::ok) errors_->report_now(start_error_);
   if (!can_start_) return;
   node_->add(shared_from_this());
+  watch_for_failure();
   if (!node_->contain([this] { pipeline_->start(); })) pipeline_->stop(errc::node_failed);
+}
+
+/// An exception that stops the node drops its timers, and a busy consumer has no request that would tell it.
+void ConsumerState::watch_for_failure() {
+  node::ExceptionGuard* const guard = node_->core().environment().guard.get();
+  if (guard == nullptr) return;
+  failure_watch_ = std::make_shared<node::TimerRequest>();
+  failure_watch_->inline_done = true;
+  failure_watch_->on_done = [weak = std::weak_ptr(pipeline_)](node::Request&) {
+    if (const auto pipeline = weak.lock()) pipeline->stop_after_failure();
+  };
+  guard->run([&] { guard->track(failure_watch_); });
+}
+
+void ConsumerState::end_failure_watch() {
+  if (failure_watch_ == nullptr) return;
+  node_->core().environment().guard->run([this] { node::ExceptionGuard::untrack({&failure_watch_, 1}); });
 }
 
 void ConsumerState::begin_stop() { pipeline_->stop(); }
@@ -177,6 +196,7 @@ void ConsumerState::shut_down() {
   errors_->close(short_wait);
   have_ended ? threads_->join() : threads_->detach();
   pipeline_->drop_handler();
+  end_failure_watch();
 }
 
 Result<void> ConsumerState::status() const {

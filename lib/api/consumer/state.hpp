@@ -30,6 +30,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   SteadyTime now() const noexcept { return node_->core().clock().steady(); }
 
  private:
+  void watch_for_failure();
+  void end_failure_watch();
   void shut_down();
   bool can_resume() const { return host_ == nullptr || host_->can_resume(); }
   bool may_block(const ConsumerWait& wait) const;
@@ -44,6 +46,8 @@ class ConsumerState : public std::enable_shared_from_this<ConsumerState> {
   const ConsumerKey key_ = threads_.get();
   const std::shared_ptr<ErrorReporter> errors_;
   std::shared_ptr<ConsumerPipeline> pipeline_;
+  /// A request that only the node's exception guard has, so it ends only if the node fails.
+  node::RequestPointer failure_watch_;
   /// Invalid options, or too few threads.
   Error start_error_;
   bool can_start_ = false;

@@ -9,7 +9,9 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <future>
 #include <stdexcept>
+#include <stop_token>
 #include <string>
+#include <thread>
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
@@ -81,6 +83,40 @@ TEST_CASE("exceptions: one from a completion handler fails the node and ends its
   CHECK(consumer.status().error().code == errc::node_failed);
   CHECK_THAT(log->warnings(), ContainsSubstring("the node has stopped after an exception: a bug"));
   check_failed_node(node, queue, directory.inside("data"), "a bug");
+}
+
+TEST_CASE("exceptions: a failure of the node stops the tokens of running handlers", "[process]") {
+  const bool has_executor = GENERATE(false, true);
+  const bool is_stopping = GENERATE(false, true);
+  CAPTURE(has_executor, is_stopping);
+  std::atomic<bool> has_begun{false};
+  std::atomic<bool> was_interrupted{false};
+  std::atomic<bool> has_stopped{false};
+  const TemporaryDirectory directory;
+  auto node = Node::open({.data_dir = directory.inside("data")}).value();
+  const auto queue = node.create_queue("orders").value();
+  const auto other = node.create_queue("other").value();
+  REQUIRE(queue.send("first"));
+  ConsumerOptions options;
+  options.concurrency = 1;
+  options.prefetch = 0;  // no receive is waiting when the node fails
+  // The handler then blocks the callback lane.
+  if (has_executor) options.executor = [](auto task) { task(); };
+  Consumer consumer(queue, options, [&](const Delivery&, const std::stop_token& token) {
+    has_begun = true;
+    while (!token.stop_requested()) std::this_thread::sleep_for(1ms);
+    was_interrupted = true;
+  });
+  REQUIRE(eventually([&] { return has_begun.load(); }));
+  const auto stop = [&] { consumer.stop_async(1h, [&](const Result<void>&) { has_stopped = true; }); };
+
+  if (is_stopping) stop();
+  other.send_async(
+      "second", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, RunOn::any_thread);
+  REQUIRE(eventually([&] { return was_interrupted.load(); }));
+  if (!is_stopping) stop();
+  CHECK(eventually([&] { return has_stopped.load(); }));
+  CHECK(consumer.status().error().code == errc::node_failed);
 }
 
 TEST_CASE("exceptions: one from the host's executor fails the node", "[process]") {
