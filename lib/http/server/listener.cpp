@@ -5,7 +5,9 @@
 #include <sys/socket.h>
 
 #include <cerrno>
+#include <chrono>
 #include <new>
+#include <thread>
 #include <utility>
 
 #include "http/server/connection.hpp"
@@ -117,23 +119,32 @@ void Listener::admit(int descriptor, const ip::tcp::endpoint& from) {
     return log_.paused(os::error_text(code));
   const ip::address client = without_mapping(from.address());
   const bool is_surplus = shared_.connections >= shared_.max_connections;
-  if (is_surplus) {
-    ++shared_.surplus_connections;
-    log_.full(shared_.max_connections);
-  } else {
-    ++shared_.connections;
-    log_.accepted();
+  is_surplus ? log_.full(shared_.max_connections) : log_.accepted();
+  auto connection = std::make_shared<Connection>(
+      loop, std::move(socket), tls_ != nullptr ? tls_->current() : nullptr,
+      Admission{client.to_string(), client.is_loopback(), checks_host_, is_surplus});
+  // Counted before it is posted, because its loop may close it at once.
+  auto& count = is_surplus ? shared_.surplus_connections : shared_.connections;
+  ++count;
+  try {
+    loop->post([connection = std::move(connection)] { connection->start(); });
+  } catch (...) {
+    --count;
+    throw;
   }
-  loop->post([connection = std::make_shared<Connection>(
-                  loop, std::move(socket), tls_ != nullptr ? tls_->current() : nullptr,
-                  Admission{client.to_string(), client.is_loopback(), checks_host_, is_surplus})] {
-    connection->start();
-  });
 }
 
+/// Only this timer resumes accepting, so a failed allocation is retried, as in `IoLoop::run`.
 void Listener::pause() {
-  pause_.expires_after(os::accept_retry_interval);
-  pause_.async_wait([this](const boost::system::error_code&) { accept(); });
+  for (;;) {
+    try {
+      pause_.expires_after(os::accept_retry_interval);
+      pause_.async_wait([this](const boost::system::error_code&) { accept(); });
+      return;
+    } catch (const std::bad_alloc&) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+  }
 }
 
 }  // namespace peerq::http::server
