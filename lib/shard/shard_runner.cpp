@@ -102,10 +102,11 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
 void ShardRunner::call(const RequestPointer& request, UniqueFunction<void(const Request&)> then) {
   Strand& strand = services.strand;
   request->inline_done = true;
-  request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), request,
+  // Whoever completes the request owns it. It must not own itself, because after a failure it may never end.
+  request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), ended = std::weak_ptr(request),
                       then = std::move(then)](Request&) mutable {
     if (const auto alive = weak.lock())
-      strand.post(Task([request, then = std::move(then)]() mutable { then(*request); }));
+      strand.post(Task([request = ended.lock(), then = std::move(then)]() mutable { then(*request); }));
   };
   context_.forwards.emplace_back(OutboundCall{request});
 }
