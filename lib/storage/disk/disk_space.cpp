@@ -28,6 +28,8 @@ constexpr std::uint64_t small_files_bytes = std::uint64_t{128} << 10;
 constexpr std::uint64_t data_divisor = 1;
 constexpr std::uint64_t notes_divisor = 2;
 constexpr std::uint64_t leases_divisor = 4;
+/// Pending sends of up to the log's reserve divided by this are admitted without blocks of their own.
+constexpr std::uint64_t unsecured_divisor = 8;
 /// What `promised` counts for deltas that hold next to nothing, because they allocate rows in blocks.
 constexpr std::uint64_t empty_deltas_bytes = std::uint64_t{192} << 10;
 /// The least that a new replica takes with its files, and its largest reserves with the default memory
@@ -139,7 +141,17 @@ void DiskSpace::update_claim() {
 }
 
 bool DiskSpace::claim_sends(std::uint64_t bytes) {
-  return share_ == nullptr || options_.max_bytes == 0 || share_->claim_sends(in_both_files(bytes));
+  if (share_ != nullptr && options_.max_bytes != 0 && !share_->claim_sends(in_both_files(bytes)))
+    return false;
+  if (is_ample_.load(std::memory_order_relaxed) || bytes <= options_.log_reserve / unsecured_divisor)
+    return true;
+  // Another store or program may have taken the free space since it was measured, or may take it before the
+  // commit. A write that is admitted and then does not fit would block the log, and with it all deletes.
+  const std::lock_guard lock(mutex_);
+  if (!fits(bytes, data_divisor, disk_obtainable())) return false;
+  for (File& file : files_)
+    top_up(file, promised(file) + allowance(file) + (is_log(file) ? bytes : bytes + bytes / 2));
+  return fits(bytes, data_divisor, disk_obtainable());
 }
 
 /// Makes sparse files ordinary ones if the disk can easily afford it.
@@ -238,7 +250,9 @@ std::uint64_t DiskSpace::disk_left() {
   }
   // Query by descriptor: a relative path would be wrong after the process changes its working directory.
   cached_queries_left_ = cached_queries;
-  return disk_left_ = file_system_->free_bytes(files_[0].descriptor).value_or(0);
+  disk_left_ = file_system_->free_bytes(files_[0].descriptor).value_or(0);
+  is_ample_.store(disk_left_ >= ample_bytes, std::memory_order_relaxed);
+  return disk_left_;
 }
 
 /// When little space is left, a file takes only the blocks it needs, because the other file may need the

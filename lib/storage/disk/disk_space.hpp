@@ -78,7 +78,7 @@ class DiskSpace {
   /// From now on `max_bytes` is shared with the other members; null ends that. Call it while no other thread
   /// calls `claim_sends`.
   void set_share(std::unique_ptr<DiskShare::Member> member);
-  /// See port::Store::claim_room.
+  /// See port::Store::claim_room. On a disk that is nearly full, it also allocates their blocks.
   bool claim_sends(std::uint64_t bytes);
 
   /// Allocates blocks for `bytes` more in the file, and returns whether the disk and the file's own limit
@@ -231,8 +231,8 @@ class DiskSpace {
   /// As reported to `set_journal`.
   std::atomic<std::uint64_t> journal_bytes_{0};
   std::atomic<std::uint64_t> journalled_bytes_{0};
-  /// The argument of the last `measure_room`.
-  std::atomic<std::uint64_t> unwritten_{0};
+  std::atomic<std::uint64_t> unwritten_{0};  ///< The argument of the last `measure_room`.
+  std::atomic<bool> is_ample_{false};        ///< Whether `disk_left` last found plenty of space.
   /// Guards the members that are not atomic.
   mutable std::mutex mutex_;
   std::array<File, 2> files_;

@@ -1,14 +1,19 @@
 // The stores of one node share its max_disk_bytes (S54).
+#include <sys/mman.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
 #include <deque>
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "peerq/peerq.hpp"
+#include "storage/disk/disk_space.hpp"
 #include "storage/disk/map_plan.hpp"
 #include "support/storage/disk_usage.hpp"
 #include "support/storage/scratch_directory.hpp"
@@ -150,6 +155,49 @@ TEST_CASE("a node that was idle while another filled the shared limit refuses se
   CHECK(idle_queue.send(batch).error() == errc::storage_full);
   CHECK(idle_queue.receive_and_delete().value().size() == 1);
   CHECK(disk_usage(scratch.path()) <= shared_limit);
+}
+
+/// Counts the blocks that files take from a small disk.
+struct CountedDisk final : port::FileSystem {
+  Result<port::FileSystemFacts> facts(const std::string&) override { return port::FileSystemFacts(); }
+  Result<std::uint64_t> free_bytes(int) override { return left; }
+  Result<std::uint64_t> allocated_bytes(int descriptor) override { return allocated[descriptor]; }
+  Result<void> preallocate(int descriptor, std::uint64_t size) override {
+    const std::uint64_t added = size - std::min(size, allocated[descriptor]);
+    if (added > left) return errc::storage_full;
+    left -= added;
+    allocated[descriptor] += added;
+    return {};
+  }
+
+  std::uint64_t left = std::uint64_t{4} << 20;
+  std::map<int, std::uint64_t> allocated;
+};
+
+TEST_CASE("a large send is admitted only with its blocks, which nobody else can take afterwards (S54)") {
+  constexpr std::uint64_t bytes = 800'000;
+  const ScratchDirectory scratch;
+  CountedDisk disk;
+  const int log = memfd_create("log", MFD_CLOEXEC);
+  const int state = memfd_create("state", MFD_CLOEXEC);
+  storage::DiskSpace space({}, disk);
+  space.attach(storage::DataFile::log, log, {});
+  space.attach(storage::DataFile::state, state, {});
+  space.allocate_reserve({.log_reserve = 256 << 10, .state_reserve = 128 << 10}, scratch / "RESERVE");
+  REQUIRE(space.send_capacity(0) >= bytes);
+
+  SECTION("the disk fills before the send") {
+    disk.left = 0;
+    CHECK_FALSE(space.claim_sends(bytes));
+  }
+  SECTION("the disk fills after the send") {
+    CHECK(space.claim_sends(bytes));
+    disk.left = 0;
+    CHECK(space.prepare(storage::DataFile::log, bytes));
+    CHECK(space.prepare(storage::DataFile::state, bytes + bytes / 2));
+  }
+  close(log);
+  close(state);
 }
 
 TEST_CASE("the maps of 65 stores take at most a third of the address space, whatever the disk") {
