@@ -39,7 +39,6 @@ class StorageMonitor {
   void note_full() { set_accepts_sends(false); }
 
   bool accepts_sends() const noexcept { return accepts_sends_.load(std::memory_order_relaxed); }
-  std::uint64_t send_room() const noexcept { return send_room_.load(std::memory_order_relaxed); }
   /// Whether a commit or a checkpoint waits for space.
   bool is_retrying() const noexcept { return writer_.is_retrying() || tables_.postponed != 0; }
   /// Whether the rest of the log is kept for a purge, because no checkpoint fits that would trim it.
@@ -51,6 +50,8 @@ class StorageMonitor {
   /// Whether the disk is full, or a commit has taken several election timeouts.
   bool is_full_or_stalled(SteadyTime now) const;
 
+  /// Whether `bytes` of new data fit, as of the last `refresh`. If so, it claims the space.
+  bool has_room(std::uint64_t bytes) const;
   /// Checks that `bytes` of new data fit; 0 stands for a small command. **Errors** storage_full.
   Error check_room(std::size_t bytes);
   /// Checks that the budget allows this growth. **Errors** storage_full.
@@ -82,7 +83,6 @@ class StorageMonitor {
   static constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
 
   std::uint64_t pending_bytes() const;
-  bool has_room(std::uint64_t bytes) const;
   bool allows(Growth growth, std::uint64_t amount) const;
   void set_accepts_sends(bool accepts);
 

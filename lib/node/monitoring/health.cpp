@@ -32,10 +32,9 @@ Health health_of(const SharedParts& shared, PeerId self) {
   if (std::ranges::any_of(statuses, [](const auto& status) { return status->role.is_stopped(); }))
     return is_root ? Health::shard_stopped : Health::good;
   const StorageMonitor& storage = shared.storage;
-  // Writes that wait, such as those of an interval queue, have taken their part of the room already.
-  const std::uint64_t needed = healthy_room_min + shared.writer.room_needed();
-  if (!storage.accepts_sends() || storage.is_retrying() || storage.send_room() < needed)
-    return Health::disk_full;
+  // The same test as for a send whose record takes `healthy_room_min`.
+  constexpr std::uint64_t send_bytes = healthy_room_min - 1024;
+  if (storage.is_retrying() || !storage.has_room(send_bytes)) return Health::disk_full;
   const SteadyTime now = resources.clock->steady();
   if (shared.writer.busy_since() + healthy_commit_max <= now) return Health::disk_stalled;
   if (!is_root || resources.network == nullptr) return Health::good;
