@@ -70,7 +70,8 @@ void PartConfigurator::attempt(Job& job) {
     catalog_.call(request, [this, part, id = queue.id, version = queue.version](const Request& ended) {
       Job& own = jobs_.at(id);
       if (ended.error == errc::ok) own.confirmed[part] = version;
-      if (own.error == errc::ok) own.error = ended.error;
+      if (ended.error != errc::ok && (own.error == errc::ok || own.error == errc::storage_full))
+        own.error = ended.error;
       if (--own.open_calls == 0) attempt_ended(id, version);
     });
   }
@@ -79,7 +80,9 @@ void PartConfigurator::attempt(Job& job) {
 void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
   Job& job = jobs_.at(queue);
   if (job.error != errc::ok) {
-    if (!is_unanswered(job.error)) answer(job, job.error);
+    // Only a part whose shard has no space for its store yet reports storage_full. It has nothing to delete.
+    const bool is_deleted = job.command.removed && job.error == errc::storage_full;
+    if (!is_unanswered(job.error)) answer(job, is_deleted ? Error() : job.error);
     job.pause = std::clamp(job.waiting.empty() ? 2 * job.pause : Milliseconds(0), part_retry_pause_min,
                            part_retry_pause_max);
     retry_at_ = std::min(retry_at_, context_.now + job.pause);
