@@ -45,8 +45,12 @@ void CheckedNode::destroy() {
 
 std::optional<Queue> CheckedNode::find(QueueKind kind) {
   const std::string_view name = queue_names.at(static_cast<std::size_t>(kind));
-  auto queue = call("open_queue", Space::not_needed, [&] { return node().open_queue(name); });
-  return queue ? std::optional(std::move(*queue)) : std::nullopt;
+  const bool may_be_incomplete = kind == QueueKind::spread && !ledger_.has_spread_queue;
+  auto queue = call("open_queue", may_be_incomplete ? Space::needed : Space::not_needed,
+                    [&] { return node().open_queue(name); });
+  if (!queue) return std::nullopt;
+  if (kind == QueueKind::spread) ledger_.has_spread_queue = true;
+  return std::move(*queue);
 }
 
 std::size_t CheckedNode::send(const Queue& queue, std::span<const Message> messages,

@@ -54,6 +54,15 @@ void lift_holds(CheckedNode& node, const Queue& queue) {
   }
 }
 
+/// A spread queue whose creation was interrupted may lack the space to open, but not to be deleted.
+void delete_incomplete_queue(CheckedNode& node) {
+  const std::string_view name = queue_names.at(static_cast<std::size_t>(QueueKind::spread));
+  (void)node.call("delete_queue", Space::not_needed, [&] { return node.node().delete_queue(name); });
+  const auto queue = node.call("open_queue", Space::not_needed, [&] { return node.node().open_queue(name); });
+  if (queue.error() != errc::queue_not_found)
+    node.ledger().violate("opening the deleted spread queue gives {}", name_of(queue.error().code));
+}
+
 void check_timers(CheckedNode& node) {
   const auto require = [&](const char* name, auto call) {
     return node.call(name, Space::not_needed, call).value();
@@ -77,6 +86,7 @@ void drain_under_faults(CheckedNode& node, bool purge) {
     if (queue && purge) node.purge(kind, *queue);
     if (queue) drain(node, *queue);
   }
+  if (!node.ledger().has_spread_queue) delete_incomplete_queue(node);
 }
 
 void check_recovery(CheckedNode& node) {

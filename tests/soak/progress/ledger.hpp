@@ -57,6 +57,9 @@ class Ledger {
   std::atomic<std::chrono::steady_clock::time_point> call_began = {};
   /// The last session that was opened.
   SessionId session = {};
+  /// Whether the spread queue has been created or opened since it was last deleted. Until then its creation
+  /// may have been interrupted, and its shards may still need space for their directories.
+  bool has_spread_queue = false;
 
  private:
   struct Record {

@@ -317,6 +317,7 @@ void purge_or_delete(Step& step) {
   if (step.kind == QueueKind::dead || step.random.chance(2, 3))
     return step.checked.purge(step.kind, step.queue);
   step.ledger.may_purge(step.kind);
+  if (step.kind == QueueKind::spread) step.ledger.has_spread_queue = false;
   step.require("delete_queue", [&] { return step.node.delete_queue(step.queue.name()); });
 }
 
@@ -370,6 +371,7 @@ void run_operation(CheckedNode& node, crash::Random& random, const std::string& 
                              [&] { return node.node().create_queue(name, options_of(kind)); });
     if (!created) return;
     queue = std::move(*created);
+    if (kind == QueueKind::spread) node.ledger().has_spread_queue = true;
   }
   Step step = {node, node.node(), node.ledger(), random, kind, std::move(*queue), backup_directory};
   random_operation(random)(step);
@@ -378,16 +380,21 @@ void run_operation(CheckedNode& node, crash::Random& random, const std::string& 
 void check_readiness(CheckedNode& node) {
   const auto queue = node.find(QueueKind::work);
   const bool was_disturbed = node.is_disturbed();
-  node.begin("readiness");
-  if (!queue || node.ledger().is_full() || !node.node().readiness().ready) return;
-  const std::string body = node.ledger().add(QueueKind::work, 8);
-  const auto sent = node.call("send", Space::needed, [&] { return queue->send(body); });
-  node.ledger().sent(body, sent.error().code);
-  // An allocation that fails during this very send may fail it alone.
-  if (sent || sent.error().code == errc::queue_full || node.is_disturbed() != was_disturbed) return;
-  if (node.node().readiness().ready)
-    node.ledger().violate("the node is ready, but a send gets {}: {}", name_of(sent.error().code),
-                          sent.error().detail);
+  // Background work, such as reclaiming a purged queue, can take the last space and return it between two
+  // probes. So storage_full counts only if the ready node repeats it.
+  constexpr int refusals_max = 3;
+  Error error;
+  for (int refusals = 0;; ++refusals) {
+    node.begin("readiness");
+    if (!queue || node.ledger().is_full() || !node.node().readiness().ready) return;
+    if (refusals == refusals_max || (refusals > 0 && error != errc::storage_full)) break;
+    const std::string body = node.ledger().add(QueueKind::work, 8);
+    error = node.call("send", Space::needed, [&] { return queue->send(body); }).error();
+    node.ledger().sent(body, error.code);
+    // An allocation that fails during this very send may fail it alone.
+    if (error == errc::ok || error == errc::queue_full || node.is_disturbed() != was_disturbed) return;
+  }
+  node.ledger().violate("the node is ready, but a send gets {}", error.text());
 }
 
 }  // namespace peerq::progress
