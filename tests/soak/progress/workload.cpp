@@ -103,7 +103,13 @@ void send_one(Step& step) {
 void send_batch(Step& step) {
   if (!step.can_send()) return;
   const auto messages = make_messages(step, random_shape(step), 1 + step.random.below(40));
-  step.checked.send(step.queue, messages, {.atomic = step.random.chance(1, 4)});
+  if (step.random.chance(3, 4)) {
+    step.checked.send(step.queue, messages);
+    return;
+  }
+  const auto sent =
+      step.checked.call("send_all", Space::needed, [&] { return step.queue.send_all(messages); });
+  for (const Message& message : messages) step.ledger.sent(message.body, sent.error().code);
 }
 
 void send_without_blocking(Step& step) {
@@ -204,7 +210,7 @@ void consume(Step& step) {
   Consumer consumer(step.queue, {.concurrency = 2, .prefetch = 2},
                     [calls](const Delivery&) { return ++*calls % 2 == 0 ? release : retry_in(1min); });
   for (int i = 0; i < 5 && *calls < 4; ++i) std::this_thread::sleep_for(1ms);
-  consumer.stop(1s);
+  step.require("stop_within", [&] { return consumer.stop_within(call_timeout); });
 }
 
 void request(Step& step) {
@@ -278,7 +284,8 @@ void change_catalog(Step& step) {
   const std::string name = fmt::format("extra{}", step.random.below(3));
   switch (step.random.below(7)) {
     case 0:
-      return step.attempt("create_or_update_queue", [&] { return node.create_or_update_queue(name, {}); });
+      return step.attempt("declare_queue",
+                          [&] { return node.declare_queue(name, {.delay = step.duration()}); });
     case 1: return step.require("delete_queue", [&] { return node.delete_queue(name); });
     case 2: return step.attempt("add_user", [&] { return node.add_user(name); });
     case 3: return step.attempt("grant", [&] { return node.grant(name, "*", Right::send); });
