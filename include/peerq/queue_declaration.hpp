@@ -102,7 +102,7 @@ struct QueueDeclaration {
   Named<std::string> beside = detail::Unnamed();
 };
 
-/// Returns one line about the options that lack another one to take effect, such as a dead-letter queue
+/// Returns one line about the options that have no effect without another, such as a dead-letter queue
 /// without `max_receives`, or an empty string. Calls that create or change a queue log it as a warning.
 PEERQ_API std::string options_warning(std::string_view queue, const QueueOptions& options);
 

@@ -83,7 +83,7 @@ class ExceptionGuard {
 
   // After a failure.
 
-  /// What a failure makes of a `word` that a thread inside the guard waits for, to wake that thread.
+  /// The value that is stored in a waiter's `word` to wake it after a failure.
   static constexpr std::uint32_t interrupted = ~std::uint32_t{0};
 
   /// Blocks until no thread is inside, so that no request is touched any more.
