@@ -34,7 +34,8 @@ def run(*command: object) -> str:
 def free_ports(count: int) -> list[int]:
     with ExitStack() as stack:
         sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [one.getsockname()[1] for one in sockets]
+        ports = [one.getsockname()[1] for one in sockets]
+    return ports
 
 
 def kill(process: "subprocess.Popen[bytes]") -> None:
@@ -136,7 +137,8 @@ def measure(options: argparse.Namespace, scheme: str) -> dict[str, float]:
         began = time.monotonic()
         cluster.start()
         cluster.await_service()
-        return {"creation": creation, "restart": time.monotonic() - began}
+        restart = time.monotonic() - began
+    return {"creation": creation, "restart": restart}
 
 
 def main() -> int:

@@ -8,15 +8,16 @@ import os
 import signal
 import sys
 
-from aiosmtpd.smtp import SMTP  # Debian's package python3-aiosmtpd
+from aiosmtpd.smtp import SMTP, Envelope, Session  # Debian's package python3-aiosmtpd
 
 
 class Policy:
     """busy.example accepts each recipient on the second attempt; refused.example never does."""
 
-    seen = set()
+    seen: set[str] = set()
 
-    async def handle_RCPT(self, server, session, envelope, address, options):
+    async def handle_RCPT(self, server: SMTP, session: Session, envelope: Envelope, address: str,
+                          options: list[str]) -> str:
         if address.endswith("@refused.example"):
             return "550 5.7.1 no mail from this sender"
         if address.endswith("@busy.example") and address not in self.seen:
@@ -25,12 +26,13 @@ class Policy:
         envelope.rcpt_tos.append(address)
         return "250 2.1.5 OK"
 
-    async def handle_DATA(self, server, session, envelope):
+    async def handle_DATA(self, server: SMTP, session: Session, envelope: Envelope) -> str:
+        assert isinstance(envelope.content, bytes)
         print(*envelope.rcpt_tos, email.message_from_bytes(envelope.content)["Message-ID"], flush=True)
         return "250 2.0.0 accepted"
 
 
-async def serve():
+async def serve() -> None:
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     loop.add_signal_handler(signal.SIGTERM, ended.set)
     loop.add_reader(sys.stdout, ended.set)  # fires when the reader closes the pipe

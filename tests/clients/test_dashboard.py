@@ -48,7 +48,8 @@ class BrowserTest(harness.ServerTest):
         self.assertEqual([line for line in logged if f"status of {self.expected_refusal}" not in line], [])
 
     def matching(self, selector, text=""):
-        return [found for found in self.browser.find_elements(By.CSS_SELECTOR, selector) if text in found.text]
+        elements = self.browser.find_elements(By.CSS_SELECTOR, selector)
+        return [found for found in elements if text in found.text]
 
     def find(self, selector, text=""):
         """Waits for an element that contains the text."""
@@ -117,7 +118,8 @@ class SingleNode(BrowserTest):
     def test_a_send_shows_in_the_rate_chart(self):
         def heights(line):
             points = self.browser.execute_script(
-                "return document.querySelector(arguments[0])?.getAttribute('points') ?? ''", f"polyline.{line}")
+                "return document.querySelector(arguments[0])?.getAttribute('points') ?? ''",
+                f"polyline.{line}")
             return {100 - float(point.split(",")[1]) for point in points.split()}
 
         self.create("rates")
@@ -205,7 +207,8 @@ class ThreePeers(BrowserTest):
             window.fetch = async (...call) => {
               const cluster = await (await real(...call)).json();
               Object.assign(cluster.shards[0].replicas[0], { stage: "leaving", peer: "11" });
-              Object.assign(cluster.shards[0].replicas[1], { stage: "joining", peer: "22", lag_bytes: "512" });
+              Object.assign(cluster.shards[0].replicas[1],
+                            { stage: "joining", peer: "22", lag_bytes: "512" });
               return new Response(JSON.stringify(cluster));
             };""")
         row = self.find("[data-key=Moves] tbody tr")

@@ -19,6 +19,15 @@ progress formatting
 xargs -P "$jobs" -n 16 "$(tool clang-format || echo clang-format)" --dry-run --Werror --ferror-limit=1 \
   <"$work/sources" >&2 || echo "clang-format failed; tools/dev/format.sh formats the sources" >>"$findings"
 
+progress Python
+# Debian's interpreter sees Debian's packages, whichever python3 is first on the path.
+python=$(command -v /usr/bin/python3 || command -v python3)
+grep "\.py$" "$work/all" | xargs "$python" -m flake8 --max-line-length 110 >&2 ||
+  echo "flake8 failed (messages are above)" >>"$findings"
+grep "\.py$" "$work/all" | grep -v "^tests/" |
+  xargs "$python" -m mypy --strict --no-error-summary --cache-dir "$work/mypy" >&2 ||
+  echo "mypy failed (messages are above)" >>"$findings"
+
 progress layers and text
 xargs awk -f tools/dev/check_layers.awk "$work/all" <"$work/sources" >>"$findings"
 tools/dev/check_text.sh "$work/all" >>"$findings"

@@ -54,17 +54,17 @@ class Comparison:
     ratio: float
 
 
-def format_value(value, unit):
+def format_value(value: float, unit: str) -> str:
     """Three significant digits, with the unit."""
     return f"{float(f'{value:.3g}'):,.0f}" + (" µs" if unit.startswith("us") else "/s")
 
 
-def format_ratio(ratio):
+def format_ratio(ratio: float) -> str:
     """Truncated like the benchmark's own output, so that it never overstates."""
     return f"{math.floor(ratio * 100 + 1e-6) / 100:.2f}×"
 
 
-def read_comparisons(path):
+def read_comparisons(path: Path) -> list[Comparison]:
     """Returns the cases that compare peerq with another system. Of a repeated case, the last one counts."""
     rows = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
     cases = {row["case"]: row for row in rows if row["suite"] == "peers"}
@@ -82,7 +82,7 @@ def read_comparisons(path):
     return comparisons
 
 
-def make_table(comparisons):
+def make_table(comparisons: list[Comparison]) -> str:
     lines = ["| case | peerq | compared with | its result | peerq's speed |",
              "| --- | ---: | --- | ---: | ---: |"]
     for row in comparisons:
@@ -91,11 +91,11 @@ def make_table(comparisons):
     return "\n".join(lines)
 
 
-def svg_text(x, y, text, style="plain"):
+def svg_text(x: float, y: int, text: str, style: str = "plain") -> str:
     return f'<text x="{x:.0f}" y="{y}" class="{style}">{escape(text)}</text>'
 
 
-def make_chart(comparisons):
+def make_chart(comparisons: list[Comparison]) -> str:
     """One bar per comparison, on a linear scale from 0, with a mark where both systems are equally fast."""
     scale = BAR_WIDTH / max(1, *(row.ratio for row in comparisons))
     parity = BAR_X + scale
@@ -123,7 +123,7 @@ def make_chart(comparisons):
         f'<rect width="{WIDTH}" height="{height}" rx="6" class="page"/>', *parts, "</svg>", ""])
 
 
-def replace_between_markers(page, text):
+def replace_between_markers(page: str, text: str) -> str:
     before, _, rest = page.partition(BEGIN)
     _, end, after = rest.partition(END)
     if not end:
@@ -131,7 +131,7 @@ def replace_between_markers(page, text):
     return f"{before}{BEGIN}\n{text}\n{END}{after}"
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("json", type=Path, help="the results of one run")
     parser.add_argument("--readme", type=Path, default=ROOT / "README.md", help="the page to update")

@@ -19,8 +19,8 @@ packages_of() {
     package-*) echo "dpkg-dev file" ;;
     bench-*) echo "libbenchmark-dev libsqlite3-dev libhiredis-dev librabbitmq-dev libnats-dev" ;;
     examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
-    check-debian-12) echo "clang-format-16 clang-tidy-16" ;;
-    check-*) echo "clang-format clang-tidy" ;;
+    check-debian-12) echo "clang-format-16 clang-tidy-16 flake8 mypy" ;;
+    check-*) echo "clang-format clang-tidy flake8 mypy" ;;
     clang-debian-12) echo "clang-16 libclang-rt-16-dev llvm-16" ;;
     clang-*) echo "clang libclang-rt-dev llvm" ;;
   esac
