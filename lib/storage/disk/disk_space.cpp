@@ -250,7 +250,8 @@ std::uint64_t DiskSpace::disk_left() {
   }
   // Query by descriptor: a relative path would be wrong after the process changes its working directory.
   cached_queries_left_ = cached_queries;
-  disk_left_ = file_system_->free_bytes(files_[0].descriptor).value_or(0);
+  const int descriptor = files_[0].descriptor >= 0 ? files_[0].descriptor : files_[1].descriptor;
+  disk_left_ = file_system_->free_bytes(descriptor).value_or(0);
   is_ample_.store(disk_left_ >= ample_bytes, std::memory_order_relaxed);
   return disk_left_;
 }
