@@ -46,7 +46,7 @@ class HelpFormat final : public CLI::Formatter {
   }
   /// A list of commands shows only the first sentence of each description.
   std::string make_subcommand(const CLI::App* command) const override {
-    constexpr std::size_t indent = 16;
+    constexpr std::size_t indent = 17;
     const std::string text = command->get_description();
     const std::string summary = text.substr(0, std::min(text.find(". "), text.find(".\n")));
     std::ostringstream out;
