@@ -42,10 +42,10 @@ class ReplicaStores {
   /// Opens the store, or creates it if it has never existed. `options.directory` is ignored.
   /// **Errors** corrupt: it is damaged or missing; those of opening a data directory.
   virtual Result<std::unique_ptr<Store>> open(ReplicaName name, StoreOptions options) = 0;
-  /// Makes the store of `name` from that of the replica `origin`, which must not be open and ceases to exist,
-  /// or from an empty one if that is 0. It gets `options.identity` and the entries of `begin`. Does nothing
-  /// once `name` has been opened, and can be repeated after a crash before that.
-  /// **Errors** corrupt: the store of `origin` is damaged or missing; those of `open` and `begin`.
+  /// Makes the store of `name` from that of the closed replica `origin`, which ceases to exist, or from an
+  /// empty one if that is 0. It gets `options.identity` and the entries of `begin`. It can be repeated after
+  /// a crash, and does nothing once `name` has been opened. **Errors** those of `open(origin)` and `begin`.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): implementations change the options, as in `open`
   virtual Result<void> inherit(ReplicaName /*name*/, ReplicaId /*origin*/, StoreOptions /*options*/,
                                const EpochWrites& /*begin*/) {
     return errc::not_supported;

@@ -8,7 +8,7 @@ namespace {
 class GuardedExecutor final : public port::Executor {
  public:
   GuardedExecutor(std::shared_ptr<ExceptionGuard> guard, std::shared_ptr<port::Executor> inner) noexcept
-      : guard_(std::move(guard)), inner_(std::move(inner)) {}
+      : guard_(std::move(guard)), inner_(std::move(inner)) {}  // NOLINT(bugprone-throw-keyword-missing)
 
   void post(port::Lane lane, Task task) override {
     inner_->post(lane, lane == port::Lane::callback ? outside(std::move(task)) : inside(std::move(task)));

@@ -15,7 +15,7 @@ class GuardedHandler final : public port::ConnectionHandler {
   /// `guard` may be null.
   GuardedHandler(std::shared_ptr<ExceptionGuard> guard,
                  std::shared_ptr<port::ConnectionHandler> inner) noexcept
-      : guard_(std::move(guard)), inner_(std::move(inner)) {}
+      : guard_(std::move(guard)), inner_(std::move(inner)) {}  // NOLINT(bugprone-throw-keyword-missing)
 
   void on_open() override { pass(&ConnectionHandler::on_open); }
   void on_frame(SharedBytes frame) override {

@@ -111,7 +111,7 @@ IntactLogHead read_intact_log_head(const DamagedFile& log) {
 }
 
 Result<IntactLog> read_intact_log(const DamagedFile& log, const IntactLogHead& head,
-                                  const std::string& journal_file,
+                                  const std::string& journal_name,
                                   const std::array<LogIndex, durable_shards>& applied) {
   IntactLog out;
   for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
@@ -121,7 +121,7 @@ Result<IntactLog> read_intact_log(const DamagedFile& log, const IntactLogHead& h
     });
   }
   if (head.identity && !head.identity->journal) return out;
-  const auto journal = DamagedFile::open(journal_file);
+  const auto journal = DamagedFile::open(journal_name);
   if (!journal) return journal.error();
   JournalSalvage(*journal, applied, out).run(head.identity ? head.identity->journal : std::nullopt);
   return out;

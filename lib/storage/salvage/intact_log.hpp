@@ -30,9 +30,9 @@ struct IntactLog {
 IntactLogHead read_intact_log_head(const DamagedFile& log);
 
 /// Reads the records after each shard's `applied` index from the LMDB log and from the journal at
-/// `journal_file`. **Errors** those of `DamagedFile::open`.
+/// `journal_name`. **Errors** those of `DamagedFile::open`.
 Result<IntactLog> read_intact_log(const DamagedFile& log, const IntactLogHead& head,
-                                  const std::string& journal_file,
+                                  const std::string& journal_name,
                                   const std::array<LogIndex, durable_shards>& applied);
 
 }  // namespace peerq::storage

@@ -46,22 +46,22 @@ class StoreSalvage {
   using Tables = DeltaTables<DiskBase>;
 
   Result<void> save_store(const std::string& path, const InspectedStore& inspected) {
-    const auto log_file = DamagedFile::open(path + "log/data.mdb");
-    if (!log_file) return log_file.error();
-    const auto state_file = DamagedFile::open(path + "state/data.mdb");
-    if (!state_file) return state_file.error();
-    const IntactLogHead head = read_intact_log_head(*log_file);
+    const auto damaged_log = DamagedFile::open(path + "log/data.mdb");
+    if (!damaged_log) return damaged_log.error();
+    const auto damaged_state = DamagedFile::open(path + "state/data.mdb");
+    if (!damaged_state) return damaged_state.error();
+    const IntactLogHead head = read_intact_log_head(*damaged_log);
     if (head.identity) first_queue_ = head.identity->identity.first_queue;
     lacks_rows_ =
-        !state_file->trees.empty() && std::ranges::any_of(inspected.damages.first(), [](auto& found) {
+        !damaged_state->trees.empty() && std::ranges::any_of(inspected.damages.first(), [](auto& found) {
           return found.file == "state/data.mdb" && !found.message;
         });
-    const IntactState state(*state_file, choose_sets(*state_file, head.sets, inspected));
+    const IntactState state(*damaged_state, choose_sets(*damaged_state, head.sets, inspected));
     for (std::uint32_t shard = 0; shard < durable_shards; ++shard) {
       const auto row = DiskBase(ShardId(shard), state).find<engine::ShardRow>({});
       applied_[shard] = row ? row->applied : LogIndex();
     }
-    const auto log = read_intact_log(*log_file, head, journal_path(path + "log"), applied_);
+    const auto log = read_intact_log(*damaged_log, head, journal_path(path + "log"), applied_);
     if (!log) return log.error();
     for (const std::string& loss : log->losses) sink_.add_loss({}, {}, folder_ + "log/journal: " + loss);
     if (auto saved = save_catalog(state, log->records[catalog_shard.value]); !saved) return saved;
