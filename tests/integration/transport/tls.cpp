@@ -337,7 +337,7 @@ TEST_CASE("new connections use certificates that were replaced, old ones live on
 }
 
 TEST_CASE("tls: the frames of an open connection do not wait behind a crowd of handshakes") {
-  constexpr int crowd_size = 64;
+  constexpr int handshakes = 64;
   struct Counts {
     std::atomic<int> accepted{0};
     std::atomic<int> ended{0};
@@ -369,8 +369,8 @@ TEST_CASE("tls: the frames of an open connection do not wait behind a crowd of h
   });
   const std::string address = listener.value()->address();
   std::deque<RawSocket> crowd;
-  for (int i = 0; i < crowd_size; ++i) crowd.emplace_back(address);
-  REQUIRE(eventually([&] { return counts.accepted == crowd_size; }));
+  for (int i = 0; i < handshakes; ++i) crowd.emplace_back(address);
+  REQUIRE(eventually([&] { return counts.accepted == handshakes; }));
   const auto beating = dial(*dialling, address);
   REQUIRE(beating.recorder->opens());
   const auto holding = dial(*dialling, address);
@@ -383,7 +383,7 @@ TEST_CASE("tls: the frames of an open connection do not wait behind a crowd of h
   REQUIRE(send_text(*beating.connection, "heartbeat"));
   REQUIRE(eventually([&] { return beating.connection->unsent_bytes() == 0; }));
   counts.is_held = false;
-  REQUIRE(eventually([&] { return counts.ended == crowd_size && counts.ended_before_heartbeat >= 0; }));
+  REQUIRE(eventually([&] { return counts.ended == handshakes && counts.ended_before_heartbeat >= 0; }));
   CHECK(counts.ended_before_heartbeat <= 2);
 }
 
