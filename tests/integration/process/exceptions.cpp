@@ -155,17 +155,16 @@ TEST_CASE("exceptions: handlers and reads run although their threads cannot be s
 // A sanitizer's allocator ends the process instead of throwing.
 TEST_CASE("exceptions: after a send beyond ulimit -d, the node works or says that it has failed",
           is_sanitized ? "[.]" : "[process]") {
-  constexpr std::size_t one_mib = std::size_t{1} << 20;
-  const std::size_t spare = GENERATE(4U, 12U, 20U) * one_mib;
+  const std::size_t spare = GENERATE(4U, 12U, 20U) << 20U;
   const TemporaryDirectory directory;
   const std::string problem = in_child([&]() -> std::string {
     ::alarm(30);
     auto node = Node::open({.data_dir = directory.inside("data")}).value();
     QueueOptions options;
-    options.max_message_size = 8 * one_mib;
+    options.max_message_size = 8U << 20U;
     const auto queue = node.create_queue("orders", options).value();
     (void)queue.send("first").value();
-    const std::string body(8 * one_mib, 'x');
+    const std::string body(8U << 20U, 'x');
     rlimit usual{};
     ::getrlimit(RLIMIT_DATA, &usual);
     const rlimit low{size_in_status("VmData") + spare, usual.rlim_max};
