@@ -119,6 +119,15 @@ port::Boot read_boot(const std::string& root) {
           .began = offset.value_or(SteadyTime())};
 }
 
+Result<void> create_clock_file(const std::string& directory) {
+  const std::string path = directory + "/CLOCK";
+  const Descriptor file(os::open_file(path, O_WRONLY | O_CREAT));
+  if (file.number() < 0) return file_error(errno, path, "cannot be created");
+  const std::array<std::byte, clock_slot_size> no_record{};
+  if (::pwrite(file.number(), no_record.data(), no_record.size(), 0) >= 0) return {};
+  return file_error(errno, path, "cannot be written");
+}
+
 std::shared_ptr<port::ClockRecords> open_clock_file(const std::string& directory, port::Boot boot) {
   return std::make_shared<ClockFile>(directory + "/CLOCK", boot);
 }

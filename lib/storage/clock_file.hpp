@@ -14,4 +14,7 @@ port::Boot read_boot(const std::string& root = "");
 /// Reads the file. The directory must be locked.
 std::shared_ptr<port::ClockRecords> open_clock_file(const std::string& directory, port::Boot boot);
 
+/// Gives the file its first block, so that records can be written after the disk has filled up.
+Result<void> create_clock_file(const std::string& directory);
+
 }  // namespace peerq::storage

@@ -10,6 +10,7 @@
 
 #include "storage/backup/backup_directory.hpp"
 #include "storage/backup/directory_copier.hpp"
+#include "storage/clock_file.hpp"
 #include "storage/data_directory.hpp"
 #include "storage/disk/disk_space.hpp"
 #include "storage/disk/files.hpp"
@@ -303,6 +304,8 @@ Result<void> DirectoryStore::create(const port::StoreOptions& options, port::Ent
   }
   if (auto created = JournalLog::create(*log_, entropy.number(), made, writes); !created) return created;
   identity_ = made.identity;
+  // A failure is reported when the first record is written.
+  if (!options.has_only_data) (void)create_clock_file(options.directory);
   return directory_.complete();
 }
 
