@@ -98,11 +98,19 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
   flip_bit_in(survivor + "/state/data.mdb", "the body to be damaged");
   REQUIRE(cluster.open(0, options));
   REQUIRE(in_the_end(is_copied));
+  // The restarted leader must learn the versions of the other peers, which come with the status reports.
+  REQUIRE(in_the_end([&] {
+    return std::ranges::all_of(cluster.node(0).cluster_status().value().peers,
+                               [](const PeerStatus& peer) { return peer.applied.has_value(); });
+  }));
+  std::this_thread::sleep_for(1s);  // the catalog's reports are separate, and the status does not show them
 
   for (const std::size_t peer : {1U, 2U}) cluster.abandon(peer);
   const auto dry_run = [&cluster] { return cluster.node(0).recover_shard(4, {.dry_run = true}); };
   REQUIRE(in_the_end([&] { return dry_run().has_value(); }));
-  REQUIRE(cluster.node(0).recover_shard(4));
+  const auto recovered = cluster.node(0).recover_shard(4);
+  INFO(recovered.error().text());
+  REQUIRE(recovered);
   REQUIRE(in_the_end([&] { return dry_run().error().detail.starts_with("no intact replica"); }));
   CHECK(log->count(LogLevel::error, "run peerq salvage") != 0);
   CHECK_THAT(dry_run().error().detail, ContainsSubstring("peerq salvage") && !ContainsSubstring("restart"));
