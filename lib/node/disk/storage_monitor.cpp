@@ -12,6 +12,9 @@ constexpr int stall_timeouts = 5;
 constexpr std::uint64_t leases_per_session = 16;
 /// Sessions that outlive their clients must not lock out the one that comes to purge.
 constexpr std::uint64_t sessions_min = 64;
+/// The measured room drops while a checkpoint is in progress or postponed. This much of it stays available
+/// for notes until they have used it, so that an occasional reject does not depend on that timing.
+constexpr std::uint64_t notes_kept = 8 << 10;
 
 }  // namespace
 
@@ -19,7 +22,9 @@ void StorageMonitor::refresh() {
   const std::lock_guard lock(measuring_);
   const auto usage = resources_.store->usage();
   send_room_.store(usage.send_room, std::memory_order_relaxed);
-  note_room_.store(usage.note_room, std::memory_order_relaxed);
+  const std::uint64_t note_room = note_room_.load(std::memory_order_relaxed);
+  const std::uint64_t kept = note_room == unlimited ? 0 : std::min(note_room, notes_kept);
+  note_room_.store(std::max(usage.note_room, kept), std::memory_order_relaxed);
   lease_room_.store(usage.lease_room, std::memory_order_relaxed);
   is_log_exhausted_.store(usage.is_log_exhausted, std::memory_order_relaxed);
   set_accepts_sends(usage.accepts_sends && tables_.postponed == 0);
@@ -54,9 +59,17 @@ Error StorageMonitor::check_room(std::size_t bytes) {
 }
 
 Error StorageMonitor::check(Growth growth, std::uint64_t amount) {
-  if (allows(growth, amount)) return {};
-  if (!writer_.is_retrying()) refresh();  // another program may have freed space
-  if (allows(growth, amount)) return {};
+  bool is_allowed = allows(growth, amount);
+  if (!is_allowed && !writer_.is_retrying()) {
+    refresh();  // another program may have freed space
+    is_allowed = allows(growth, amount);
+  }
+  if (is_allowed && growth == Growth::notes) {
+    std::uint64_t room = note_room_.load(std::memory_order_relaxed);
+    while (room != unlimited && !note_room_.compare_exchange_weak(room, room - std::min(room, amount))) {
+    }
+  }
+  if (is_allowed) return {};
   request_checkpoints();
   writer_.hurry();
   switch (growth) {
@@ -71,9 +84,11 @@ Error StorageMonitor::check(Growth growth, std::uint64_t amount) {
 
 bool StorageMonitor::allows(Growth growth, std::uint64_t amount) const {
   const std::uint64_t lease_room = lease_room_.load(std::memory_order_relaxed);
+  const std::uint64_t note_room = note_room_.load(std::memory_order_relaxed);
   switch (growth) {
     case Growth::notes:
-      return !is_retrying() && amount + pending_bytes() <= note_room_.load(std::memory_order_relaxed);
+      if (amount <= std::min(note_room, notes_kept)) return !writer_.is_retrying() && !awaits_purge();
+      return !is_retrying() && amount + pending_bytes() <= note_room;
     case Growth::leases: return amount <= lease_room;
     case Growth::sessions: return amount <= std::max(lease_room / leases_per_session, sessions_min);
     case Growth::entry: break;
