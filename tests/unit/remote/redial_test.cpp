@@ -127,7 +127,7 @@ TEST_CASE("redial: a connection is restarted only when all its calls are answere
   CHECK(resent == std::vector<std::uint64_t>{1, 2, 3});
 }
 
-TEST_CASE("redial: the client of an idle shard does not dial, whoever leads") {
+TEST_CASE("redial: the client of an idle shard does not dial when the leader changes") {
   ShardClientScene scene;
   for (const char* leader : {"a", "b", "a"}) {
     scene.connections.redirect({leader}, scene.effects.done);
