@@ -137,17 +137,16 @@ TEST_CASE("a consumer prefetches again after messages on their last attempt", "[
   auto queue = opened.node.create_queue("jobs", {.max_receives = 2}).value();
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send("last"));
   REQUIRE(queue.nack(queue.receive({.max_messages = 3}).value()));
-  for (int i = 0; i < 4; ++i) REQUIRE(queue.send("fresh"));
   std::vector<std::uint64_t> held_with_last;
   std::latch first_fresh(1);
   Consumer consumer(queue, {.prefetch = 8}, [&](const Delivery& delivery) {
     if (delivery.body() == "fresh") return first_fresh.wait();
     held_with_last.push_back(queue.statistics().value().in_flight);
   });
-  CHECK(eventually([&] {
-    const auto statistics = queue.statistics().value();
-    return statistics.deleted == 3 && statistics.in_flight == 4;
-  }));
+  CHECK(eventually([&] { return queue.statistics().value().deleted == 3; }));
+  // Only now, because a client has two receives in flight, and either may be answered first.
+  for (int i = 0; i < 4; ++i) CHECK(queue.send("fresh"));
+  CHECK(eventually([&] { return queue.statistics().value().in_flight == 4; }));
   first_fresh.count_down();
   consumer.stop();
   CHECK(held_with_last == std::vector<std::uint64_t>{1, 1, 1});
