@@ -273,11 +273,13 @@ void MessageMover::answered(const engine::MovingRow::Key& key, std::optional<err
     confirm(key, *code);
     return refuse(*returning, *code);
   }
+  const MoveChain chain{key.queue, key.target};
+  if (code) chains_.reset_backoff(chain);
   if (code == errc::ok) return confirm(key, *code);
   if (code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported)
     return confirm(key, errc::queue_deleted);
   // The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
-  chains_.put_off({key.queue, key.target}, context_.now + limits::redrive_pause);
+  chains_.back_off(chain, context_.now);
   --batch_.in_flight;
 }
 

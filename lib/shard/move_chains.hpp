@@ -3,6 +3,7 @@
 //
 // A chain is what goes from one queue to another, in order. One that waits for its target holds up no other.
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <map>
@@ -11,6 +12,7 @@
 #include <utility>
 
 #include "peerq/base/ids.hpp"
+#include "peerq/base/limits.hpp"
 #include "peerq/base/time.hpp"
 
 namespace peerq::node {
@@ -37,15 +39,22 @@ class MoveChains {
 
   /// Moves the chain behind the others, and makes it wait until `at`.
   void put_off(MoveChain chain, SteadyTime at) {
-    remove(chain);
+    unlist(chain);
     put(chain, at);
   }
 
+  /// Puts the chain off after a failed attempt, for twice as long as last time. Does nothing if it waits.
+  void back_off(MoveChain chain, SteadyTime now) {
+    if (const auto turn = turns_.find(chain); turn != turns_.end() && turn->second.at > now) return;
+    Milliseconds& pause = pauses_[chain];
+    pause = std::clamp<Milliseconds>(2 * pause, limits::redrive_pause, pause_max);
+    put_off(chain, now + pause);
+  }
+  void reset_backoff(MoveChain chain) { pauses_.erase(chain); }
+
   void remove(MoveChain chain) {
-    const auto turn = turns_.find(chain);
-    if (turn == turns_.end()) return;
-    order_.erase({turn->second, chain});
-    turns_.erase(turn);
+    unlist(chain);
+    reset_backoff(chain);
   }
 
   SteadyTime next_at() const noexcept {
@@ -59,6 +68,15 @@ class MoveChains {
     friend constexpr auto operator<=>(const Turn&, const Turn&) = default;
   };
 
+  static constexpr Milliseconds pause_max{1'000};
+
+  void unlist(MoveChain chain) {
+    const auto turn = turns_.find(chain);
+    if (turn == turns_.end()) return;
+    order_.erase({turn->second, chain});
+    turns_.erase(turn);
+  }
+
   void put(MoveChain chain, SteadyTime at) {
     const Turn turn{at, ++last_turn_};
     turns_.emplace(chain, turn);
@@ -67,6 +85,8 @@ class MoveChains {
 
   std::map<MoveChain, Turn> turns_;
   std::set<std::pair<Turn, MoveChain>> order_;
+  /// The last pause of each chain whose target does not answer or has no disk space.
+  std::map<MoveChain, Milliseconds> pauses_;
   std::uint64_t last_turn_ = 0;
 };
 

@@ -51,6 +51,20 @@ TEST_CASE("chains have their turn one after the other, and one that is put off h
   CHECK(chains.next(SteadyTime{100}) == other_chain);
 }
 
+TEST_CASE("a chain whose attempts fail backs off to one second, once for each batch") {
+  node::MoveChains chains;
+  SteadyTime now{1};
+  for (const int pause : {100, 200, 400, 800, 1'000, 1'000}) {
+    chains.put_off(first_chain, now);
+    for (int message = 0; message < 3; ++message) chains.back_off(first_chain, now);
+    now = now + Milliseconds(pause);
+    CHECK(chains.next_at() == now);
+  }
+  chains.reset_backoff(first_chain);
+  chains.back_off(first_chain, now);
+  CHECK(chains.next_at() == now + Milliseconds(100));
+}
+
 TEST_CASE("a redrive to a full queue of another shard holds up no other of its shard (S39, S41)") {
   const bool second_is_full = GENERATE(false, true);
   Simulation sim;
