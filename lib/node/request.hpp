@@ -155,6 +155,8 @@ struct Request {
   bool in_order = false;
   /// Its caller is blocked until it ends.
   bool holds_caller = false;
+  /// The node made it for work that it resumes after a restart, so closing does not wait for it.
+  bool is_background = false;
   /// `on_done` is short and never blocks, so it may run on the thread that finished the request.
   bool inline_done = false;
   /// Runs once, when the result is set.

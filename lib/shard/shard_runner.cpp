@@ -101,7 +101,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
 
 void ShardRunner::call(const RequestPointer& request, UniqueFunction<void(const Request&)> then) {
   Strand& strand = services.strand;
-  request->inline_done = true;
+  request->inline_done = request->is_background = true;
   // Whoever completes the request owns it. It must not own itself, because after a failure it may never end.
   request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), ended = std::weak_ptr(request),
                       then = std::move(then)](Request&) mutable {

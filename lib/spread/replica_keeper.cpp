@@ -138,6 +138,7 @@ void ReplicaKeeper::report(const engine::ChangeShards& change) {
   deadline = timers_.now() + keeper_retry_pause;
   const auto request = node::make_command(change);
   request->deadline = deadline;
+  request->is_background = true;
   routes_->submit(request);
 }
 

@@ -455,13 +455,16 @@ void Client::end_waiting_calls(bool includes_sends) {
   for (const auto& [request, may_ask_again] : waiting) end_call(*request, errc::closed, may_ask_again);
 }
 
-/// Returns whether no call was left by `deadline`.
+/// Returns whether only background calls were left by `deadline`.
 bool Client::await_calls(SteadyTime deadline) {
+  const auto is_awaited = [](const PendingCall& call) {
+    return call.is_abandoned || !call.request->is_background;
+  };
   for (;;) {
     const std::uint32_t seen = progress_.load(std::memory_order_acquire);
     {
       const std::lock_guard lock(mutex_);
-      if (dispatcher_.calls().empty() || is_closed()) return true;
+      if (!dispatcher_.calls().any_of(is_awaited) || is_closed()) return true;
     }
     if (clock().steady() >= deadline) return false;
     executor().wait(progress_, seen, deadline);

@@ -123,10 +123,7 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
   std::this_thread::sleep_for(1s);  // time in which it would delete its former replica
   CHECK(std::filesystem::exists(former));
   cluster.abandon(1);
-  // A call to the shard without a leader may be pending, and closing then reports a timeout.
-  const Error closed = cluster.node(0).close().error();
-  CHECK((closed == errc::ok || closed == errc::timeout));
-  cluster.abandon(0);
+  cluster.close(0);
   const SalvageSummary saved = salvage(cluster.directory_of(0), cluster.directory().inside("saved")).value();
   const auto jobs = std::ranges::find(saved.queues, std::string("jobs"), &SalvagedQueue::name);
   REQUIRE(jobs != saved.queues.end());

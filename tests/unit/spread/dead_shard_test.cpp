@@ -114,6 +114,16 @@ TEST_CASE("the successors of a dead shard's peers join, and get its replicas onc
   CHECK(drain_bodies(hit).size() == 11);
 }
 
+TEST_CASE("closing does not wait for the node's own calls to a shard without a majority", "[heavy]") {
+  DeadShard test;
+  test.kill_majority();
+  // The catalog takes the change, and its leader keeps offering it to the shard.
+  CHECK_FALSE(test.admin().edit_queue("hit", [](QueueOptions& options) { options.max_in_flight = 5; }));
+  const auto closed = test.cluster.close(0, 1s);
+  INFO(closed.error().text());
+  CHECK(closed);
+}
+
 TEST_CASE("a replaced peer that returns before the recovery gives its shard a majority again (S84)",
           "[heavy]") {
   DeadShard test;
