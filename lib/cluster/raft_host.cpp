@@ -101,7 +101,10 @@ void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
     if (is_overloaded()) append->records.clear();
     if (raft.term >= replica_.group->term()) contact_.on_append(from, raft.term, now);
   }
-  if (std::holds_alternative<port::RequestVote>(raft.body)) idle.wake();
+  if (const auto* vote = std::get_if<port::RequestVote>(&raft.body)) {
+    idle.wake();
+    if (vote->is_trial && waits_for_preferred(from)) return;
+  }
   // The leader did not know that this peer cannot serve.
   if (std::holds_alternative<port::TakeOver>(raft.body) && !may_campaign()) return;
   raft.peer = from;
@@ -131,6 +134,17 @@ bool RaftHost::may_campaign() {
   shard_.view.update_raft();
   return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
          members.is_leaderless(replica_.id);
+}
+
+/// The first election of a spread shard is left to its preferred leader for a while. Another winner would
+/// soon transfer its leadership, and each peer that forwards to it would have to connect twice.
+bool RaftHost::waits_for_preferred(PeerId candidate) {
+  if (has_had_leader_ || !context_.is_spread()) return false;
+  const engine::ShardPlace* const place = shard_.view.place();
+  const engine::ReplicaPlace* const preferred = place != nullptr ? place->on(place->leader) : nullptr;
+  if (preferred == nullptr || preferred->id.value == candidate.value) return false;
+  shard_.view.update_raft();
+  return !members.is_leaderless(replica_.id);
 }
 
 /// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so
@@ -185,6 +199,7 @@ bool RaftHost::poll() {
       if (group.wake_at() <= context_.now) group.wake(context_.now, update);
     });
     if (group.leading() && is_due) send_heartbeats();
+    has_had_leader_ = has_had_leader_ || group.leader() != PeerId();
   }
   // `Shutdown` chooses the next leader from the status.
   if (context_.life.is_closing()) replica_.raft.has_news = true;

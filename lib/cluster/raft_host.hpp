@@ -61,6 +61,7 @@ class RaftHost {
   void receive_raft(port::PeerMessage&& message, SteadyTime now);
   bool is_overloaded() const;
   bool may_campaign();
+  bool waits_for_preferred(PeerId candidate);
   bool has_nothing_to_do() const;
   void send_heartbeats();
   std::vector<PeerId> take_skipped_learners();
@@ -76,6 +77,8 @@ class RaftHost {
   /// When the learners of a large group get a heartbeat in any case.
   HeartbeatTimer learner_heartbeat_ = heartbeat;
   QuietTrimmer trimmer_{shard_, sender};
+  /// Since this replica started.
+  bool has_had_leader_ = false;
 };
 
 }  // namespace peerq::node

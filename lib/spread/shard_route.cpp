@@ -78,6 +78,14 @@ void ShardRoute::update(const engine::ShardPlace& place) {
   steer();
 }
 
+void ShardRoute::stop_awaiting_leader() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (!std::exchange(awaits_first_leader_, false)) return;
+  }
+  steer();
+}
+
 std::optional<port::Server> ShardRoute::leader() const {
   const std::lock_guard lock(mutex_);
   const engine::ReplicaPlace* const leader =
@@ -164,6 +172,7 @@ void ShardRoute::leader_changed(node::LeaderChange change) {
   const auto replica = replica_;
   leads_here_ = replica != nullptr && change.is_here;
   leader_ = replica != nullptr ? ReplicaId(change.peer.value) : ReplicaId();
+  if (leads_here_ || leader_ != ReplicaId()) awaits_first_leader_ = false;
   lock.unlock();
   if (replica != nullptr && change.is_here) {
     for (RequestPointer& request : client_->withdraw()) replica->submit(std::move(request));
@@ -181,12 +190,14 @@ void ShardRoute::steer() {
   }
 }
 
-/// The leader's if it is known. Otherwise those of all other replicas, the preferred leader's first.
+/// The leader's if it is known, and none while the first is awaited. Otherwise those of all other replicas,
+/// the preferred leader's first.
 std::vector<std::string> ShardRoute::addresses() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> out;
   if (leads_here_) return out;
   const bool knows_leader = place_.find(leader_) != nullptr;
+  if (awaits_first_leader_ && place_.on(self_) != nullptr) return out;
   for (const engine::ReplicaPlace& replica : place_.replicas) {
     const bool is_wanted = replica.peer != self_ && (!knows_leader || replica.id == leader_);
     if (const auto server = is_wanted ? known_->find(replica.peer) : std::nullopt)

@@ -30,6 +30,8 @@ class ShardRoute final : public node::Forwarder {
   void cancel(const node::Cancellation& cancellation);
   /// Tells the client where the replicas are.
   void update(const engine::ShardPlace& place);
+  /// Lets the client try the other replicas, although the local one has found no leader yet.
+  void stop_awaiting_leader();
   /// As `node::Service::leader_of`. Without a local replica it is the preferred leader.
   std::optional<port::Server> leader() const;
   /// As `node::Service::admit_relay`. A refused peer tries the other replicas first, so one that comes back
@@ -81,6 +83,9 @@ class ShardRoute final : public node::Forwarder {
   /// The leader as the local replica knows it; 0 = unknown.
   ReplicaId leader_;
   bool leads_here_ = false;
+  /// A new or restarted shard has no leader yet, and the local replica will name it. Trying each replica
+  /// meanwhile would only cost handshakes, for all shards at once, when the elections need the CPU.
+  bool awaits_first_leader_ = true;
   /// For each peer that this follower has turned away or relayed for: until when it counts as coming back.
   std::map<PeerId, SteadyTime> expected_back_;
 };

@@ -1,9 +1,16 @@
 #include "spread/shard_routes.hpp"
 
 #include <atomic>
+#include <chrono>
 #include <utility>
 
 namespace peerq::spread {
+namespace {
+
+/// A replica that has found no leader in this time may be cut off from it, and the others are asked.
+constexpr auto first_leader_time = std::chrono::seconds(5);
+
+}  // namespace
 
 struct ShardRoutes::Split {
   Split(RequestPointer own, Requests all, Join joining)
@@ -29,6 +36,11 @@ std::shared_ptr<ShardRoute> ShardRoutes::route_to(ShardId shard) {
   auto route = routes_[shard] = std::make_shared<ShardRoute>(dependencies_, shard, timers_);
   lock.unlock();
   route->update(*place);
+  if (dependencies_.known != nullptr) {
+    timers_->after(first_leader_time, [weak = std::weak_ptr(route)] {
+      if (const auto alive = weak.lock()) alive->stop_awaiting_leader();
+    });
+  }
   return route;
 }
 

@@ -54,4 +54,48 @@ TEST_CASE("peers do not redial while their shards have no leader, and still find
   CHECK(cluster.accepted_connections() - settled <= shards * peers);
 }
 
+TEST_CASE("a peer connects once for each new shard that another peer leads") {
+  using namespace std::chrono_literals;
+  constexpr std::size_t shards = 8;
+  testkit::SimCluster cluster({.full_stack = true, .spread = true});
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  cluster.scheduler().run_for(2s);
+  REQUIRE(cluster.node(0).configure_shards({.replicas_per_peer = shards}));
+  const std::uint64_t before = cluster.accepted_connections();
+  REQUIRE(cluster.node(0).create_queue("jobs", {.partitions = shards, .placement = QueuePlacement::spread}));
+  for (const auto pause : {0s, 3s}) {  // a leader that is not the preferred one would be replaced meanwhile
+    cluster.scheduler().run_for(pause);
+    for (std::size_t peer = 0; peer < 3; ++peer)
+      REQUIRE(cluster.node(peer).open_queue("jobs").value().purge());
+  }
+  CHECK(cluster.accepted_connections() - before == 2 * shards);
+}
+
+TEST_CASE("a restarted peer waits for its replica to name the leader, and then asks the others") {
+  using namespace std::chrono_literals;
+  testkit::SimCluster cluster({.full_stack = true, .spread = true});
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  cluster.scheduler().run_for(2s);
+  REQUIRE(cluster.node(0).create_queue("jobs", {.placement = QueuePlacement::spread}));
+  cluster.scheduler().run_for(2s);
+  const std::size_t follower = cluster.node(0).cluster_status().value().shards.at(0).leader % 3;
+  cluster.kill(follower);
+  cluster.scheduler().run_for(2s);
+  cluster.drop_messages([follower](std::size_t, std::size_t to, const port::PeerWord& message) {
+    return to == follower && !spread::is_root_message(message);
+  });
+  REQUIRE(cluster.start(follower));
+  cluster.scheduler().run_for(2s);
+  const Queue queue = cluster.node(follower).open_queue("jobs").value();
+
+  const std::uint64_t before = cluster.accepted_connections();
+  bool is_sent = false;
+  queue.send_async("job", {.timeout = 60s},
+                   [&is_sent](const Result<Sent>& result) { is_sent = result.has_value(); });
+  cluster.scheduler().run_for(1s);
+  CHECK(cluster.accepted_connections() == before);
+  cluster.scheduler().run_for(3s);
+  CHECK(is_sent);
+}
+
 }  // namespace peerq::test
