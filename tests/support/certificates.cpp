@@ -74,11 +74,13 @@ CertificateFiles write_both(const std::string& stem, const X509* certificate, co
 
 }  // namespace
 
-Authority::Authority(const std::string& directory, const std::string& name)
+Authority::Authority(const std::string& directory, const std::string& name, const Authority* parent)
     : directory_(directory),
       file_(directory + "/" + name + ".crt"),
       key_(EVP_EC_gen("P-256"), EVP_PKEY_free),
-      certificate_(make_certificate(key_.get(), nullptr, key_.get(), {name, "", false}, true), X509_free) {
+      certificate_(make_certificate(key_.get(), parent != nullptr ? parent->certificate_.get() : nullptr,
+                                    (parent != nullptr ? parent : this)->key_.get(), {name, "", false}, true),
+                   X509_free) {
   write_file(file_, [&](FILE* file) { return PEM_write_X509(file, certificate_.get()); });
 }
 

@@ -34,7 +34,8 @@ struct CertificateFiles {
 /// An authority and what it has signed, in files of one directory.
 class Authority {
  public:
-  Authority(const std::string& directory, const std::string& name);
+  /// With a `parent` it is an intermediate authority.
+  Authority(const std::string& directory, const std::string& name, const Authority* parent = nullptr);
 
   /// Its own certificate, for those who trust it.
   const std::string& file() const noexcept { return file_; }

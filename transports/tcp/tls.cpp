@@ -125,6 +125,17 @@ Result<void> use_authority(SSL_CTX* context, const std::string& file) {
                "cannot load the system's certificate authorities: " + os::error_text(error_number));
 }
 
+/// If the certificate's file has no chain, OpenSSL would build and verify one from the authorities in every
+/// handshake, and send the root, which the other side must have anyway. After a failure it still does.
+void build_chain_once(SSL_CTX* context) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  if (SSL_CTX_get0_certificate(context) == nullptr || sk_X509_num(chain) > 0) return;
+  if (SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR) > 0)
+    SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+  ERR_clear_error();
+}
+
 /// The names in the certificate that the other side must show, and the one it is asked for.
 bool expect_host(SSL* ssl, const std::string& host) {
   if (in_numbers(host)) return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
@@ -240,6 +251,7 @@ Result<std::shared_ptr<ssl_ctx_st>> Tls::read_files() const {
   }
   if (auto used = use_authority(context.get(), options_.authority_file); !used)
     return std::move(used).error();
+  build_chain_once(context.get());
   return context;
 }
 

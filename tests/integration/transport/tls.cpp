@@ -7,9 +7,11 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <deque>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 #include <vector>
 
@@ -93,6 +95,20 @@ TEST_CASE("both sides of a TLS connection know the other's name and one secret")
   const auto second = dial(*dialling, host.address());
   REQUIRE(second.recorder->opens());
   CHECK(second.connection->peer().channel_binding != here.connection->peer().channel_binding);
+}
+
+TEST_CASE("a server sends an intermediate certificate from its own file or from its authorities") {
+  const TlsScene scene;
+  const Authority intermediate(scene.directory.path(), "intermediate", &scene.authority);
+  const TcpOptions server = scene.with(intermediate.issue("leaf"));
+  const std::string root = scene.directory.inside("root.crt");
+  std::filesystem::copy_file(scene.authority.file(), root);
+  const std::string& file = GENERATE(false, true) ? server.tls.authority_file : server.tls.certificate_file;
+  std::ofstream(file, std::ios::app) << std::ifstream(intermediate.file()).rdbuf();
+  const auto listening = make_tcp_transport(server);
+  const auto dialling = make_tcp_transport(TlsScene::trusting(root));
+  RecordingHost host(*listening, any_port);
+  CHECK(dial(*dialling, host.address()).recorder->opens());
 }
 
 TEST_CASE("a server's certificate is refused for each thing that is wrong with it") {
