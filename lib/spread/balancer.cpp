@@ -79,7 +79,7 @@ void Balancer::begin_round() {
   }
   const auto query = node::make_query({.question = port::Question::cluster});
   query->deadline = routes_->timers().now() + round_timeout;
-  query->inline_done = true;
+  query->inline_done = query->is_background = true;
   // Whoever completes the query owns it. It must not own itself, because after a failure it may never end.
   query->on_done = [self = shared_from_this(), weak = std::weak_ptr(query)](node::Request&) {
     self->routes_->timers().executor().post(port::Lane::core, [self, query = weak.lock()] {

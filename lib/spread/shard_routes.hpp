@@ -85,6 +85,7 @@ std::shared_ptr<Part> make_part(const RequestPointer& whole, QueueId queue, Shar
   part.stale_ok = whole->stale_ok;
   part.in_order = whole->in_order;
   part.holds_caller = whole->holds_caller;
+  part.is_background = whole->is_background;
   part.call_number = whole->call_number;
   part.wait_observer = whole->wait_observer;
   return {owner, &owner->part};

@@ -119,6 +119,7 @@ TEST_CASE("closing does not wait for the node's own calls to a shard without a m
   test.kill_majority();
   // The catalog takes the change, and its leader keeps offering it to the shard.
   CHECK_FALSE(test.admin().edit_queue("hit", [](QueueOptions& options) { options.max_in_flight = 5; }));
+  test.cluster.scheduler().run_for(GENERATE(0ms, 700ms, 1'400ms));  // the balancer asks in rounds
   const auto closed = test.cluster.close(0, 1s);
   INFO(closed.error().text());
   CHECK(closed);
