@@ -1,6 +1,7 @@
 #include "cluster/raft_host.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -14,6 +15,8 @@ constexpr std::size_t records_bytes_max = 1024 * 1024;
 /// From this number of members on, the answers to heartbeats are a notable part of a leader's work.
 constexpr std::size_t large_group_min = 8;
 constexpr unsigned learner_heartbeat_period = 3;
+/// How much later than the others the preferred leader's replica may start, and still win the first election.
+constexpr auto start_skew = std::chrono::seconds(1);
 
 struct ReadRecords {
   std::vector<port::LogRecord> records;
@@ -142,9 +145,8 @@ bool RaftHost::waits_for_preferred(PeerId candidate) {
   if (has_had_leader_ || !context_.is_spread()) return false;
   const engine::ShardPlace* const place = shard_.view.place();
   const engine::ReplicaPlace* const preferred = place != nullptr ? place->on(place->leader) : nullptr;
-  if (preferred == nullptr || preferred->id.value == candidate.value) return false;
-  shard_.view.update_raft();
-  return !members.is_leaderless(replica_.id);
+  if (preferred == nullptr || preferred->is_lost || preferred->id.value == candidate.value) return false;
+  return context_.now < replica_.raft.led_at + 2 * context_.election_timeout + start_skew;
 }
 
 /// A leader has a step with each heartbeat. After a longer pause the others may have elected another one, so

@@ -85,7 +85,7 @@ class MoveChains {
 
   std::map<MoveChain, Turn> turns_;
   std::set<std::pair<Turn, MoveChain>> order_;
-  /// The last pause of each chain whose target does not answer or has no disk space.
+  /// The last pause of each chain whose last offer failed.
   std::map<MoveChain, Milliseconds> pauses_;
   std::uint64_t last_turn_ = 0;
 };

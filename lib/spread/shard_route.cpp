@@ -125,6 +125,7 @@ void ShardRoute::set_replica(std::shared_ptr<node::LocalNode> replica) {
 }
 
 void ShardRoute::resume(Error failure) {
+  if (failure != errc::ok) stop_awaiting_leader();
   {
     const std::lock_guard lock(mutex_);
     is_running_ = replica_ != nullptr;
@@ -190,16 +191,20 @@ void ShardRoute::steer() {
   }
 }
 
-/// The leader's if it is known, and none while the first is awaited. Otherwise those of all other replicas,
-/// the preferred leader's first.
+/// The leader's if it is known. Otherwise the preferred leader's and, unless the first leader is awaited,
+/// those of the other replicas.
 std::vector<std::string> ShardRoute::addresses() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> out;
   if (leads_here_) return out;
   const bool knows_leader = place_.find(leader_) != nullptr;
-  if (awaits_first_leader_ && place_.on(self_) != nullptr) return out;
+  const engine::ReplicaPlace* const own = place_.on(self_);
+  const bool awaits_leader =
+      awaits_first_leader_ && own != nullptr && own->stage == engine::ReplicaStage::member && !own->is_lost;
   for (const engine::ReplicaPlace& replica : place_.replicas) {
-    const bool is_wanted = replica.peer != self_ && (!knows_leader || replica.id == leader_);
+    const bool may_lead =
+        knows_leader ? replica.id == leader_ : !awaits_leader || replica.peer == place_.leader;
+    const bool is_wanted = replica.peer != self_ && may_lead;
     if (const auto server = is_wanted ? known_->find(replica.peer) : std::nullopt)
       out.insert(replica.peer == place_.leader ? out.begin() : out.end(), server->address);
   }

@@ -30,7 +30,7 @@ class ShardRoute final : public node::Forwarder {
   void cancel(const node::Cancellation& cancellation);
   /// Tells the client where the replicas are.
   void update(const engine::ShardPlace& place);
-  /// Lets the client try the other replicas, although the local one has found no leader yet.
+  /// Lets the client try all replicas, although the local one has found no leader yet.
   void stop_awaiting_leader();
   /// As `node::Service::leader_of`. Without a local replica it is the preferred leader.
   std::optional<port::Server> leader() const;

@@ -33,14 +33,15 @@ std::shared_ptr<ShardRoute> ShardRoutes::route_to(ShardId shard) {
   const auto map = catalog()->shards;
   const engine::ShardPlace* const place = map->find(shard);
   if (place == nullptr || is_stopped_) return nullptr;
-  auto route = routes_[shard] = std::make_shared<ShardRoute>(dependencies_, shard, timers_);
-  lock.unlock();
-  route->update(*place);
+  auto route = std::make_shared<ShardRoute>(dependencies_, shard, timers_);
   if (dependencies_.known != nullptr) {
     timers_->after(first_leader_time, [weak = std::weak_ptr(route)] {
       if (const auto alive = weak.lock()) alive->stop_awaiting_leader();
     });
   }
+  routes_[shard] = route;
+  lock.unlock();
+  route->update(*place);
   return route;
 }
 

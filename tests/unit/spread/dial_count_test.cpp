@@ -71,30 +71,31 @@ TEST_CASE("a peer connects once for each new shard that another peer leads") {
   CHECK(cluster.accepted_connections() - before == 2 * shards);
 }
 
-TEST_CASE("a restarted peer waits for its replica to name the leader, and then asks the others") {
+TEST_CASE("a restarted preferred leader waits for its replica, if it has one, and then asks the others") {
   using namespace std::chrono_literals;
+  const bool has_replica = GENERATE(true, false);
+  CAPTURE(has_replica);
   testkit::SimCluster cluster({.full_stack = true, .spread = true});
   for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
   cluster.scheduler().run_for(2s);
   REQUIRE(cluster.node(0).create_queue("jobs", {.placement = QueuePlacement::spread}));
   cluster.scheduler().run_for(2s);
-  const std::size_t follower = cluster.node(0).cluster_status().value().shards.at(0).leader % 3;
-  cluster.kill(follower);
+  const std::size_t peer = cluster.node(0).cluster_status().value().shards.at(0).leader - 1;
+  cluster.kill(peer);
   cluster.scheduler().run_for(2s);
-  cluster.drop_messages([follower](std::size_t, std::size_t to, const port::PeerWord& message) {
-    return to == follower && !spread::is_root_message(message);
+  if (!has_replica) cluster.lose_replica(peer, cluster.replicas(peer).at(0));
+  cluster.drop_messages([peer](std::size_t, std::size_t to, const port::PeerWord& message) {
+    return to == peer && !spread::is_root_message(message);
   });
-  REQUIRE(cluster.start(follower));
-  cluster.scheduler().run_for(2s);
-  const Queue queue = cluster.node(follower).open_queue("jobs").value();
-
-  const std::uint64_t before = cluster.accepted_connections();
-  bool is_sent = false;
-  queue.send_async("job", {.timeout = 60s},
-                   [&is_sent](const Result<Sent>& result) { is_sent = result.has_value(); });
+  REQUIRE(cluster.start(peer));
   cluster.scheduler().run_for(1s);
-  CHECK(cluster.accepted_connections() == before);
-  cluster.scheduler().run_for(3s);
+
+  bool is_sent = false;
+  cluster.node(peer).open_queue("jobs").value().send_async(
+      "job", {.timeout = 60s}, [&is_sent](const Result<Sent>& result) { is_sent = result.has_value(); });
+  cluster.scheduler().run_for(1s);
+  CHECK(is_sent == !has_replica);
+  cluster.scheduler().run_for(4s);
   CHECK(is_sent);
 }
 
