@@ -93,6 +93,26 @@ TEST_CASE("S41 a message that arrives twice is there once, also after it was del
   CHECK(shards.here.counters(orders).dead_lettered == 1);
 }
 
+TEST_CASE("S41 a second copy from a recovered shard is dropped, but only where it is not refused") {
+  TwoShards shards;
+  const QueueId target{3};
+  shards.there.make(target.value, {.max_messages = 1});
+  shards.here.send(orders, "a");
+  shards.here.reject(orders, shards.here.receive_one(orders).lease);
+  const auto message = shards.here.engine().moving(orders, 1).at(0);
+  std::string note;
+  Arrive arrive = TwoShards::arrival(message, note);
+  arrive.queue = target;
+  arrive.from = QueueId{spread_bit};
+  REQUIRE(shards.there.apply(arrive).code == errc::ok);
+  arrive.transfer += std::uint64_t{1} << 32;
+  arrive.redriven = true;
+  CHECK(shards.there.apply(arrive).code == errc::queue_full);
+  arrive.redriven = false;
+  CHECK(shards.there.apply(arrive).code == errc::ok);
+  CHECK(shards.there.counters(target).ready == 1);
+}
+
 TEST_CASE("S41 what goes from one queue to another keeps its order; a gap is refused") {
   TwoShards shards;
   for (const auto* body : {"a", "b", "c"}) {

@@ -40,8 +40,11 @@ class Transfers {
     if (before && command.after != 0 && command.after != before->last) {
       return fail(reply, errc::invalid_argument, "a transfer before this one is missing");
     }
-    if (is_second_copy(command))
-      return write_row<TransferRow>(tables_, before.has_value(), chain, TransferRow{command.transfer});
+    const auto acknowledge = [&] {
+      write_row<TransferRow>(tables_, before.has_value(), chain, TransferRow{command.transfer});
+    };
+    const bool is_recovered = queues_.epoch().receipt_epoch != 0;
+    if (is_recovered && is_second_copy(command)) return acknowledge();
     IncomingMessage incoming{queue->id, command.id, command.priority, std::string(as_text(command.group_id)),
                              {},        {}};
     if (!decode_row(command.note, incoming.note)) return fail(reply, errc::invalid_argument, "a bad note");
@@ -55,6 +58,9 @@ class Transfers {
         return fail(reply, std::move(error));
       }
     }
+    // A recovered sender has skipped 2^32 transfer numbers. Peers of version 0.1 do not check this, so the
+    // refusals come first: all replicas must agree on them.
+    if (!is_recovered && command.transfer >> 32 != 0 && is_second_copy(command)) return acknowledge();
     incoming.row.counted_bytes = command.counted_bytes;
     incoming.row.attempt = command.attempt;
     incoming.row.first_sent = command.first_sent;
@@ -62,7 +68,7 @@ class Transfers {
     const SendItem bytes{.payload = command.payload, .own = command.own};
     if (!complete_if_returning(command)) tables_.insert_payload(command.id, entry_.payload_of(bytes));
     mover_.arrive(incoming);
-    write_row<TransferRow>(tables_, before.has_value(), chain, TransferRow{command.transfer});
+    acknowledge();
   }
 
   /// Applies the other shard's answer: deletes the local copy, or restores the message if it was refused.
@@ -127,11 +133,9 @@ class Transfers {
 
  private:
   /// A recovery can join spread shards of different ages, and the older one then sends a message again under
-  /// a new number. A shard can store an id only once, because the id is the key of the payload. Either
-  /// shard may be the recovered one; the sender's transfer numbers have then skipped at least 2^32.
+  /// a new number. A shard can store an id only once, because the id is the key of the payload.
   bool is_second_copy(const Arrive& command) const {
-    const bool follows_recovery = queues_.epoch().receipt_epoch != 0 || command.transfer >> 32 != 0;
-    if (!(is_spread(command.queue) || is_spread(command.from)) || !follows_recovery) return false;
+    if (!is_spread(command.queue) && !is_spread(command.from)) return false;
     const MessageKey key{command.id.incarnation, command.id.sequence};
     if (const auto row = tables_.template find<MessageRow>(key); row && row->id(key) == command.id)
       return true;
