@@ -9,12 +9,13 @@ list(TRANSFORM version_parts REPLACE "[^0-9]" "")
 list(JOIN version_parts "." header_version)
 project(peerq VERSION ${header_version} DESCRIPTION "Embeddable durable message queue" LANGUAGES C CXX)
 
-list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
+# First, because an enclosing project may have find modules of the same names.
+list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(CMakeDependentOption)
 include(GNUInstallDirs)
 include(PeerqDevelopment)
 
-option(PEERQ_WITH_CLUSTER "Support clusters (needs libraft)" ON)
+option(PEERQ_WITH_CLUSTER "Support clusters (uses libraft)" ON)
 option(PEERQ_WITH_TCP "Support tcp:// and tls:// (needs Boost and OpenSSL)" ON)
 option(PEERQ_WITH_TESTKIT "Build peerq::testkit" ON)
 set(can_build_http OFF)
@@ -59,8 +60,8 @@ option(PEERQ_PLANTS "Compile the planted bugs in (for testing the tests; never i
 option(PEERQ_INSTALL "Add the install rules" ${PROJECT_IS_TOP_LEVEL})
 option(PEERQ_PACKAGES "Configure CPack to make Debian packages (needs the shared library)" OFF)
 if(PEERQ_BUILD_TESTS AND BUILD_SHARED_LIBS)
-  message(FATAL_ERROR 
-    "The tests use what the shared library hides: BUILD_SHARED_LIBS needs PEERQ_BUILD_TESTS=OFF.")
+  message(FATAL_ERROR
+    "The tests use what the shared library hides: BUILD_SHARED_LIBS needs -DPEERQ_BUILD_TESTS=OFF.")
 endif()
 foreach(part PEERQ_BUILD_TESTS PEERQ_BUILD_EXAMPLES PEERQ_BUILD_BENCHMARKS)
   if(${part} AND left_out)
@@ -69,30 +70,11 @@ foreach(part PEERQ_BUILD_TESTS PEERQ_BUILD_EXAMPLES PEERQ_BUILD_BENCHMARKS)
   endif()
 endforeach()
 if(PEERQ_BUILD_BENCHMARKS AND NOT PEERQ_WITH_HTTP)
-  message(FATAL_ERROR "PEERQ_BUILD_BENCHMARKS needs -DPEERQ_WITH_HTTP=ON.")
+  message(FATAL_ERROR "PEERQ_BUILD_BENCHMARKS needs peerq::http: configure with -DPEERQ_WITH_HTTP=ON, "
+    "or with -DPEERQ_BUILD_BENCHMARKS=OFF.")
 endif()
 
-find_package(Threads REQUIRED)
-find_package(fmt 9 REQUIRED CONFIG)
-if(NOT TARGET CapnProto::capnp) # its package file cannot be read twice
-  include(PeerqCapnProtoQuirk)
-  find_package(CapnProto 0.9 REQUIRED CONFIG)
-endif()
-# What must stand before Cap'n Proto's own headers (lib/wire/compat).
-set(PEERQ_CAPNP_COMPAT "")
-if(CapnProto_VERSION VERSION_LESS 1.0.1)
-  set(PEERQ_CAPNP_COMPAT "${PROJECT_SOURCE_DIR}/lib/wire/compat")
-endif()
-find_package(LMDB 0.9.24 REQUIRED)
-find_package(Sodium REQUIRED)
-find_package(XxHash REQUIRED)
-find_package(date 3 REQUIRED CONFIG) # with its part date-tz: zones
-if(PEERQ_WITH_CLUSTER)
-  find_package(Raft 0.22.1 EXACT REQUIRED)
-endif()
-if(PEERQ_WITH_TCP)
-  find_package(Boost 1.83 REQUIRED CONFIG)
-endif()
+include(PeerqDependencies)
 
 add_subdirectory(lib)
 add_subdirectory(transports)

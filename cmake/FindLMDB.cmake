@@ -1,28 +1,19 @@
 # Finds a supported LMDB; gives LMDB::LMDB. Installed with peerq, whose static library needs it.
+# LMDB_UNSUPPORTED says why a library that is there was refused.
+include("${CMAKE_CURRENT_LIST_DIR}/PeerqVersions.cmake")
 find_path(LMDB_INCLUDE_DIR lmdb.h)
 find_library(LMDB_LIBRARY lmdb)
-if(LMDB_INCLUDE_DIR)
-  set(LMDB_VERSION "")
-  foreach(part MAJOR MINOR PATCH)
-    file(STRINGS "${LMDB_INCLUDE_DIR}/lmdb.h" line REGEX "#define MDB_VERSION_${part}[ \t]+[0-9]+")
-    string(REGEX MATCH "[0-9]+" number "${line}")
-    list(APPEND LMDB_VERSION "${number}")
-  endforeach()
-  list(JOIN LMDB_VERSION "." LMDB_VERSION)
-endif()
-# peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
-# page format. The same check at run time: lib/storage/lmdb/lmdb_version.cpp.
-set(LMDB_SUPPORTED TRUE)
-set(_lmdb_reason
-  "peerq needs LMDB 0.9.24 or a later 0.9 release. 0.9.70 and 0.9.90 are development branches.")
-if(LMDB_INCLUDE_DIR AND (LMDB_VERSION VERSION_LESS 0.9.24 OR LMDB_VERSION VERSION_GREATER_EQUAL 0.9.70))
-  set(LMDB_SUPPORTED FALSE)
-  string(PREPEND _lmdb_reason "LMDB ${LMDB_VERSION} in ${LMDB_INCLUDE_DIR} is not supported: ")
+set(LMDB_UNSUPPORTED "")
+set(LMDB_SUPPORTED FALSE)
+if(EXISTS "${LMDB_INCLUDE_DIR}/lmdb.h") # a cached path can outlive its package
+  peerq_check_lmdb("${LMDB_INCLUDE_DIR}/lmdb.h" LMDB_VERSION LMDB_UNSUPPORTED)
+  if(NOT LMDB_UNSUPPORTED)
+    set(LMDB_SUPPORTED TRUE)
+  endif()
 endif()
 include(FindPackageHandleStandardArgs)
 find_package_handle_standard_args(LMDB REQUIRED_VARS LMDB_LIBRARY LMDB_INCLUDE_DIR LMDB_SUPPORTED
-  VERSION_VAR LMDB_VERSION REASON_FAILURE_MESSAGE "${_lmdb_reason}")
-unset(_lmdb_reason)
+  VERSION_VAR LMDB_VERSION REASON_FAILURE_MESSAGE "${LMDB_UNSUPPORTED}")
 if(LMDB_FOUND AND NOT TARGET LMDB::LMDB)
   add_library(LMDB::LMDB UNKNOWN IMPORTED)
   set_target_properties(LMDB::LMDB PROPERTIES

@@ -33,8 +33,16 @@ install(FILES
   "${PROJECT_SOURCE_DIR}/cmake/FindRaft.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/FindSodium.cmake"
   "${PROJECT_SOURCE_DIR}/cmake/PeerqCapnProtoQuirk.cmake"
+  "${PROJECT_SOURCE_DIR}/cmake/PeerqVersions.cmake"
   DESTINATION "${config_dir}" COMPONENT development)
 install(FILES "${PROJECT_SOURCE_DIR}/LICENSE" DESTINATION "${CMAKE_INSTALL_DOCDIR}")
+foreach(id LMDB RAFT)
+  if(PEERQ_${id}_IS_BUNDLED)
+    string(TOLOWER ${id} name)
+    install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}/${name}" DESTINATION "${CMAKE_INSTALL_DOCDIR}/licenses"
+      COMPONENT library)
+  endif()
+endforeach()
 
 # One .pc file per target: peerq (core and transports), peerq-core, each transport, peerq-testkit, peerq-http.
 function(peerq_pkg_config name description libs requires)
@@ -70,8 +78,11 @@ if(BUILD_SHARED_LIBS)
   set(requires "")
   set(libs "-lpeerq")
 else()
-  set(requires "Requires: fmt, capnp, lmdb, libsodium")
-  if(PEERQ_WITH_CLUSTER)
+  set(requires "Requires: fmt, capnp, libsodium")
+  if(NOT PEERQ_LMDB_IS_BUNDLED)
+    string(APPEND requires ", lmdb")
+  endif()
+  if(PEERQ_WITH_CLUSTER AND NOT PEERQ_RAFT_IS_BUNDLED)
     string(APPEND requires ", raft")
   endif()
   set(libs "-lpeerq -ldate-tz") # date has no .pc file

@@ -1,7 +1,7 @@
 if(PEERQ_WITH_CLUSTER)
   peerq_folder(peerq_core)
   target_sources(peerq_core PRIVATE raft_engine.c)
-  target_link_libraries(peerq_core PRIVATE Raft::Raft)
+  peerq_use_library(peerq_core Raft)
 else()
   target_sources(peerq_core PRIVATE configuration.cpp single_replicator.cpp disabled/raft_factory.cpp)
 endif()

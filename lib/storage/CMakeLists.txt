@@ -1,5 +1,5 @@
 peerq_folder(peerq_core ALONE machines/memory_queue_machine.cpp machines/queue_machine.cpp)
-target_link_libraries(peerq_core PRIVATE LMDB::LMDB)
+peerq_use_library(peerq_core LMDB)
 
 # The whole engine is in this unit, so g++ runs out of its inlining budget before it reaches even the key
 # comparisons.

@@ -15,7 +15,7 @@ constexpr int lmdb_patch_development = 70;
 }  // namespace
 
 /// peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
-/// page format. The same check at configure time: cmake/FindLMDB.cmake.
+/// page format. The same check at configure time: cmake/PeerqVersions.cmake.
 Result<void> check_lmdb_version() {
   int major = 0;
   int minor = 0;

@@ -1,0 +1,39 @@
+# The supported versions of LMDB and libraft. Installed with the find modules.
+# Each check reads a header, and sets <version> and <problem>, which is empty if the version is supported.
+
+function(peerq_header_version header prefix last_part result)
+  set(numbers "")
+  foreach(part MAJOR MINOR ${last_part})
+    file(STRINGS "${header}" line REGEX "#define ${prefix}_VERSION_${part}[ \t]+[0-9]+")
+    string(REGEX MATCH "[0-9]+" number "${line}")
+    list(APPEND numbers "${number}")
+  endforeach()
+  list(JOIN numbers "." numbers)
+  if(NOT numbers MATCHES "^[0-9]+\\.[0-9]+\\.[0-9]+$")
+    set(numbers "of an unknown version")
+  endif()
+  set(${result} "${numbers}" PARENT_SCOPE)
+endfunction()
+
+# peerq reads LMDB's files itself. The development branches have another lock file, and 1.0 also has another
+# page format. The same check at run time: lib/storage/lmdb/lmdb_version.cpp.
+function(peerq_check_lmdb header version problem)
+  peerq_header_version("${header}" MDB PATCH found)
+  set(${version} "${found}" PARENT_SCOPE)
+  set(${problem} "" PARENT_SCOPE)
+  if(found VERSION_LESS 0.9.24 OR found VERSION_GREATER_EQUAL 0.9.70)
+    set(${problem} "LMDB ${found} (${header}) is not supported: peerq needs 0.9.24 or a later 0.9 release, \
+and not the development branches 0.9.70 and 0.9.90" PARENT_SCOPE)
+  endif()
+endfunction()
+
+# Older versions lose acknowledged writes or free memory twice, and newer code has other rules for who frees
+# memory.
+function(peerq_check_raft header version problem)
+  peerq_header_version("${header}" RAFT RELEASE found)
+  set(${version} "${found}" PARENT_SCOPE)
+  set(${problem} "" PARENT_SCOPE)
+  if(NOT found VERSION_EQUAL 0.22.1)
+    set(${problem} "libraft ${found} (${header}) is not supported: peerq needs release 0.22.1" PARENT_SCOPE)
+  endif()
+endfunction()
