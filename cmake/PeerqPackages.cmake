@@ -91,6 +91,8 @@ if(PEERQ_BUILD_TOOLS)
     "${debian}/conffiles" "${debian}/postinst" "${debian}/prerm" "${debian}/postrm")
   install(FILES "${debian}/peerq.service" DESTINATION lib/systemd/system COMPONENT tool EXCLUDE_FROM_ALL)
   install(FILES "${debian}/peerq.conf" DESTINATION /etc/peerq COMPONENT tool EXCLUDE_FROM_ALL)
+endif()
+if(TARGET peerq_pages)
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
     COMMAND gzip -9nf \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_MANDIR}/man1/peerq.1\")"
     COMPONENT tool EXCLUDE_FROM_ALL)

@@ -1,0 +1,19 @@
+# A toolchain file for arm64 Linux, with the cross compiler of Debian's package g++-aarch64-linux-gnu.
+#   -DCMAKE_SYSROOT=DIR                     the arm64 libraries; without it, those installed as NAME:arm64
+#   -DCMAKE_CROSSCOMPILING_EMULATOR=...     optional, such as "qemu-aarch64;-L;DIR"
+set(CMAKE_SYSTEM_NAME Linux)
+set(CMAKE_SYSTEM_PROCESSOR aarch64)
+set(CMAKE_C_COMPILER aarch64-linux-gnu-gcc)
+set(CMAKE_CXX_COMPILER aarch64-linux-gnu-g++)
+
+set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
+if(CMAKE_SYSROOT)
+  set(CMAKE_FIND_ROOT_PATH_MODE_INCLUDE ONLY)
+  set(CMAKE_FIND_ROOT_PATH_MODE_LIBRARY ONLY)
+  set(CMAKE_FIND_ROOT_PATH_MODE_PACKAGE ONLY)
+endif()
+
+# Debian's Cap'n Proto package finds its libraries with pkg-config.
+set(ENV{PKG_CONFIG_SYSROOT_DIR} "${CMAKE_SYSROOT}")
+set(ENV{PKG_CONFIG_LIBDIR}
+  "${CMAKE_SYSROOT}/usr/lib/aarch64-linux-gnu/pkgconfig:${CMAKE_SYSROOT}/usr/share/pkgconfig")
