@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/beast/core/string.hpp>
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/version.hpp>
 #include <optional>
 #include <utility>
 
@@ -120,6 +121,9 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     return on_body_impl(part, error);
   }
 
+#if BOOST_VERSION >= 109000  // Earlier versions pass trailers to `on_field_impl`.
+  void on_trailer_field_impl(beast::http::field, Text, Text, beast::error_code&) override {}
+#endif
   void on_response_impl(int, Text, int, beast::error_code&) override {}
   void on_chunk_header_impl(std::uint64_t, Text, beast::error_code&) override {}
   void on_finish_impl(beast::error_code&) override {}
