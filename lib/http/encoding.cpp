@@ -30,13 +30,6 @@ constexpr auto base64_values = [] {
 
 unsigned byte_of(char c) noexcept { return static_cast<unsigned char>(c); }
 
-int hex_digit_value(char c) noexcept {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 std::string_view without_padding(std::string_view text) noexcept {
   for (int i = 0; i < 2 && text.ends_with('='); ++i) text.remove_suffix(1);
   return text;
@@ -86,7 +79,7 @@ MacContext make_hmac_sha256_context() {
 }
 
 /// Returns the length of the well-formed UTF-8 sequence at the start of `text`, or 0 if there is none.
-std::size_t utf8_sequence_length(std::string_view text) noexcept {
+inline std::size_t utf8_sequence_length(std::string_view text) noexcept {
   if (text.empty()) return 0;
   const unsigned lead = byte_of(text[0]);
   if (lead < 0x80) return 1;
@@ -235,12 +228,12 @@ std::size_t xml_character_length(std::string_view text) noexcept {
 }
 
 std::size_t utf8_prefix_length(std::string_view text) noexcept {
-  std::size_t valid = 0;
+  const std::size_t size = text.size();
   for (;;) {
-    valid += plain_words_length(text.substr(valid));
-    const std::size_t length = utf8_sequence_length(text.substr(valid));
-    if (length == 0) return valid;
-    valid += length;
+    const std::size_t length = utf8_sequence_length(text);
+    if (length == 0) return size - text.size();
+    text.remove_prefix(length);
+    if (length == 1) text.remove_prefix(plain_words_length(text));
   }
 }
 

@@ -18,6 +18,14 @@ bool is_base64(std::string_view text) noexcept;
 /// Uses lower-case digits.
 std::string to_hex(std::string_view bytes);
 
+/// Returns -1 if this is not a hexadecimal digit.
+inline int hex_digit_value(char c) noexcept {
+  if (c >= '0' && c <= '9') return c - '0';
+  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
+  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
+  return -1;
+}
+
 /// Decodes `%XX`, and `+` as a space. Returns nothing if a `%` lacks its two digits.
 std::optional<std::string> percent_decode(std::string_view text);
 /// Encodes every byte except letters, digits and `-._~`.

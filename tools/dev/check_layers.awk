@@ -79,7 +79,7 @@ function only_in(name, where) {
 
 function http_may_include(name) {
   if (name ~ /^boost\/(asio|beast)/) return FILENAME ~ /^lib\/http\/server\//
-  return name ~ /^(boost|openssl|nlohmann)\//
+  return name ~ /^(openssl|nlohmann)\// || name ~ /^boost\/(url|version)/
 }
 
 function foreign_include(name) {

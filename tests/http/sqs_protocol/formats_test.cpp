@@ -174,6 +174,50 @@ TEST_CASE("JSON strings keep their characters in a request and in a response", "
   CHECK(response.body == output.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
+TEST_CASE("a JSON string may have an escape or a multi-byte character at any offset", "[sqs]") {
+  Fixture fixture;
+  for (const char* special :
+       {"\"", "\\", "\b\f", "\x1f", " ", "\xdf\xbf", "\xe0\xa0\x80", "\xf4\x8f\xbf\xbf"}) {
+    for (std::size_t offset = 0; offset <= 33; ++offset) {
+      const std::string text = std::string(offset, 'a') + special + std::string(33 - offset, 'b');
+      const nlohmann::json document{{"QueueName", text}};
+      REQUIRE(fixture.json("GetQueueUrl", document.dump(-1, ' ', true)) == "ok");
+      CHECK(fixture.call->input == document);
+      fixture.outcome.output = document;
+      REQUIRE(fixture.json("GetQueueUrl", document.dump()) == "ok");
+      CHECK(fixture.response.body == document.dump());
+    }
+  }
+}
+
+TEST_CASE("a JSON syntax error is reported with its position", "[sqs]") {
+  Fixture fixture;
+  for (const auto& [rest, position] : http::Headers{{R"("\x"})", "16"},
+                                                    {R"("\u12g4"})", "16"},
+                                                    {R"("\udc00"})", "16"},
+                                                    {R"("\ud800\u0041"})", "21"},
+                                                    {R"("\u12)", "16"},
+                                                    {R"("\)", "16"},
+                                                    {"\"a", "16"},
+                                                    {"\"a\nb\"}", "16"},
+                                                    {"\"a\xc0\x80\"}", "16"},
+                                                    {"\"a\"}\xff", "18"},
+                                                    {"\"a\",}", "18"},
+                                                    {"nul}", "14"}}) {
+    INFO(rest);
+    CHECK(fixture.json("ListQueues", R"({"NextToken":)" + rest) == "MalformedInput");
+    CHECK(body_has(fixture, "at byte " + position + "."));
+  }
+  const auto code_of = [&](const std::string& number) {
+    return fixture.json("ListQueues", R"({"MaxResults":)" + number + "}");
+  };
+  for (const char* number : {"01", "-", "+1", "1.", ".5", "1e", "1e+"})
+    CHECK(code_of(number) == "MalformedInput");
+  for (const char* number : {"1.0", "1e0", "1E-2", "-2147483649", "true"})
+    CHECK(code_of(number) == "InvalidParameterValue");
+  for (const char* number : {"0", "-0", " -2147483648\t"}) CHECK(code_of(number) == "ok");
+}
+
 TEST_CASE("the SQS protocols' limits hold at the bound and one past it", "[sqs]") {
   Fixture fixture;
   for (const std::size_t excess : {0U, 1U}) {

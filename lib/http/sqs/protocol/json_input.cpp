@@ -1,6 +1,5 @@
 #include "http/sqs/protocol/json_input.hpp"
 
-#include <boost/json/basic_parser_impl.hpp>
 #include <cstdint>
 #include <utility>
 #include <vector>
@@ -25,9 +24,8 @@ class JsonInputBuilder {
   bool null() { return (!open_.empty() && !in_container()) ? count_value() : mismatch(); }
   /// No shape has a Boolean, a fraction, or an integer of more than 32 bits.
   bool other_scalar() { return mismatch(); }
-  bool integer(std::int64_t value) {
-    return expects(ValueType::integer) && std::in_range<std::int32_t>(value) ? add(value) != nullptr
-                                                                             : mismatch();
+  bool integer(std::int32_t value) {
+    return expects(ValueType::integer) ? add(value) != nullptr : mismatch();
   }
   bool string(std::string value) {
     const bool fits = expects(ValueType::string) || (expects(ValueType::blob) && is_base64(value));
@@ -119,80 +117,179 @@ class JsonInputBuilder {
   Refusal refusal_;
 };
 
-/// Passes the events of Boost.JSON's parser on to the builder. That parser scans strings several times as
-/// fast as the one of nlohmann/json, and message bodies are most of a request.
-class JsonParserEvents {
+/// Returns the value of the four hexadecimal digits at the start of `text`, or -1.
+int code_unit(std::string_view text) noexcept {
+  if (text.size() < 4) return -1;
+  int unit = 0;
+  for (std::size_t i = 0; i < 4; ++i) {
+    const int digit = hex_digit_value(text[i]);
+    if (digit < 0) return -1;
+    unit = unit * 16 + digit;
+  }
+  return unit;
+}
+
+void append_utf8(std::uint32_t code, std::string& text) {
+  const unsigned continuations = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x1'0000 ? 2 : 3;
+  const std::uint32_t lead = continuations == 0 ? 0 : 0xff80U >> continuations;
+  text += static_cast<char>(lead | code >> 6 * continuations);
+  for (unsigned i = continuations; i-- > 0;) text += static_cast<char>(0x80 | (code >> 6 * i & 0x3f));
+}
+
+/// Reads JSON (RFC 8259) from valid UTF-8 and reports it to the builder, which also limits the recursion. The
+/// parser of nlohmann/json is several times slower, because it reads strings one byte at a time.
+/// Functions return false at a syntax error, or when the builder refuses a value.
+class JsonParser {
  public:
-  using Text = boost::json::string_view;
-  using Failure = boost::json::error_code;
+  JsonParser(std::string_view text, JsonInputBuilder& builder) noexcept : rest_(text), builder_(builder) {}
 
-  // The server limits the size of a request, and the builder the number of its values.
-  static constexpr std::size_t max_object_size = SIZE_MAX;
-  static constexpr std::size_t max_array_size = SIZE_MAX;
-  static constexpr std::size_t max_key_size = SIZE_MAX;
-  static constexpr std::size_t max_string_size = SIZE_MAX;
-
-  explicit JsonParserEvents(JsonInputBuilder& builder) noexcept : builder_(builder) {}
-
-  bool on_object_begin(Failure& failure) { return check(builder_.start_object(), failure); }
-  bool on_object_end(std::size_t, Failure& failure) { return check(builder_.end_object(), failure); }
-  bool on_array_begin(Failure& failure) { return check(builder_.start_array(), failure); }
-  bool on_array_end(std::size_t, Failure& failure) { return check(builder_.end_array(), failure); }
-  bool on_key_part(Text part, std::size_t, Failure&) { return append(part); }
-  bool on_key(Text last, std::size_t, Failure& failure) { return check(builder_.key(take(last)), failure); }
-  bool on_string_part(Text part, std::size_t, Failure&) { return append(part); }
-  bool on_string(Text last, std::size_t, Failure& failure) {
-    return check(builder_.string(take(last)), failure);
+  bool document() {
+    (void)take("\xef\xbb\xbf");  // a byte order mark
+    return value() && rest_.empty();
   }
-  bool on_int64(std::int64_t value, Text, Failure& failure) {
-    return check(builder_.integer(value), failure);
-  }
-  bool on_uint64(std::uint64_t, Text, Failure& failure) { return check(builder_.other_scalar(), failure); }
-  bool on_double(double, Text, Failure& failure) { return check(builder_.other_scalar(), failure); }
-  bool on_bool(bool, Failure& failure) { return check(builder_.other_scalar(), failure); }
-  bool on_null(Failure& failure) { return check(builder_.null(), failure); }
 
-  static bool on_document_begin(Failure&) { return true; }
-  static bool on_document_end(Failure&) { return true; }
-  static bool on_number_part(Text, Failure&) { return true; }
-  static bool on_comment_part(Text, Failure&) { return true; }
-  static bool on_comment(Text, Failure&) { return true; }
+  std::size_t unread_bytes() const noexcept { return rest_.size(); }
 
  private:
-  /// The parser needs an error code to stop. The reason is in the builder.
-  static bool check(bool is_accepted, Failure& failure) {
-    if (!is_accepted) failure = boost::json::error::syntax;
-    return is_accepted;
-  }
-
-  bool append(Text part) {
-    text_.append(part.data(), part.size());
+  bool take(std::string_view expected) noexcept {
+    if (!rest_.starts_with(expected)) return false;
+    rest_.remove_prefix(expected.size());
     return true;
   }
 
-  std::string take(Text last) {
-    append(last);
-    return std::exchange(text_, {});
+  bool take(char expected) noexcept {
+    if (!rest_.starts_with(expected)) return false;
+    rest_.remove_prefix(1);
+    return true;
   }
 
+  bool take_digits() noexcept {
+    const std::size_t before = rest_.size();
+    while (!rest_.empty() && rest_[0] >= '0' && rest_[0] <= '9') rest_.remove_prefix(1);
+    return rest_.size() < before;
+  }
+
+  void skip_space() noexcept {
+    while (take(' ') || take('\n') || take('\r') || take('\t')) continue;
+  }
+
+  /// A value with the white space around it.
+  bool value() {
+    skip_space();
+    if (!bare_value()) return false;
+    skip_space();
+    return true;
+  }
+
+  bool bare_value() {
+    if (std::string text; take('"')) return rest_of_string(text) && builder_.string(std::move(text));
+    if (take('{')) return builder_.start_object() && rest_of_object() && builder_.end_object();
+    if (take('[')) return builder_.start_array() && rest_of_array() && builder_.end_array();
+    if (take("null")) return builder_.null();
+    if (take("true") || take("false")) return builder_.other_scalar();
+    return number();
+  }
+
+  bool rest_of_object() {
+    skip_space();
+    if (take('}')) return true;
+    do {
+      skip_space();
+      std::string name;
+      if (!take('"') || !rest_of_string(name) || !builder_.key(std::move(name))) return false;
+      skip_space();
+      if (!take(':') || !value()) return false;
+    } while (take(','));
+    return take('}');
+  }
+
+  bool rest_of_array() {
+    skip_space();
+    if (take(']')) return true;
+    do {
+      if (!value()) return false;
+    } while (take(','));
+    return take(']');
+  }
+
+  bool number() {
+    const std::string_view start = rest_;
+    (void)take('-');
+    if (!take('0') && !take_digits()) return false;
+    if (take('.') && !take_digits()) return false;
+    if (take('e') || take('E')) {
+      if (!take('+')) (void)take('-');
+      if (!take_digits()) return false;
+    }
+    const auto integer = parse_decimal<std::int32_t>(start.substr(0, start.size() - rest_.size()));
+    return integer ? builder_.integer(*integer) : builder_.other_scalar();
+  }
+
+  bool rest_of_string(std::string& text) {
+    for (;;) {
+      if (take('"')) return true;
+      if (take('\\')) {
+        if (!rest_of_escape(text)) return false;
+        continue;
+      }
+      const std::size_t length = unescaped_json_length(rest_);
+      if (length == 0) return false;
+      text.append(rest_.data(), length);
+      rest_.remove_prefix(length);
+    }
+  }
+
+  bool rest_of_escape(std::string& text) {
+    if (rest_.empty()) return false;
+    switch (rest_[0]) {
+      case '"':
+      case '\\':
+      case '/': text += rest_[0]; break;
+      case 'b': text += '\b'; break;
+      case 'f': text += '\f'; break;
+      case 'n': text += '\n'; break;
+      case 'r': text += '\r'; break;
+      case 't': text += '\t'; break;
+      case 'u': return rest_of_code_point(text);
+      default: return false;
+    }
+    rest_.remove_prefix(1);
+    return true;
+  }
+
+  /// Reads `uXXXX`, and after a high surrogate also the escape of the low one.
+  bool rest_of_code_point(std::string& text) {
+    const int unit = code_unit(rest_.substr(1));
+    if (unit < 0 || (unit & 0xfc00) == 0xdc00) return false;
+    rest_.remove_prefix(5);
+    int code = unit;
+    if ((unit & 0xfc00) == 0xd800) {
+      const int low = rest_.starts_with("\\u") ? code_unit(rest_.substr(2)) : -1;
+      if (low < 0xdc00 || low > 0xdfff) return false;
+      rest_.remove_prefix(6);
+      code = 0x1'0000 + ((unit & 0x3ff) << 10 | (low & 0x3ff));
+    }
+    append_utf8(static_cast<std::uint32_t>(code), text);
+    return true;
+  }
+
+  std::string_view rest_;
   JsonInputBuilder& builder_;
-  std::string text_;
 };
 
 }  // namespace
 
 Refusal read_json_input(const Structure& shape, std::string_view body, nlohmann::json& input) {
-  constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
   if (body.empty()) body = "{}";
+  const std::string_view utf8 = body.substr(0, utf8_prefix_length(body));
   JsonInputBuilder builder(shape, input);
-  boost::json::basic_parser<JsonParserEvents> parser(boost::json::parse_options(), builder);
-  boost::json::error_code failure;
-  std::size_t parsed = body.starts_with(byte_order_mark) ? byte_order_mark.size() : 0;
-  parsed += parser.write_some(false, body.data() + parsed, body.size() - parsed, failure);
+  JsonParser parser(utf8, builder);
+  const bool is_json = parser.document() && utf8.size() == body.size();
   if (Refusal refusal = builder.take_refusal()) return refusal;
-  if (!failure && parsed == body.size()) return {};
+  if (is_json) return {};
+  const std::size_t position = utf8.size() - parser.unread_bytes() + 1;
   return refuse(ErrorCode::serialization,
-                {"The request body is not valid JSON in UTF-8 at byte ", std::to_string(parsed + 1), "."});
+                {"The request body is not valid JSON in UTF-8 at byte ", std::to_string(position), "."});
 }
 
 }  // namespace peerq::http::sqs::protocol

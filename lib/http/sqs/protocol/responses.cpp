@@ -1,7 +1,5 @@
 #include "http/sqs/protocol/responses.hpp"
 
-#include <array>
-#include <boost/json/serializer.hpp>
 #include <utility>
 
 #include "http/encoding.hpp"
@@ -104,7 +102,7 @@ class XmlWriter {
   std::string xml_;
 };
 
-/// Like `dump`, but leaves strings to Boost.JSON, which escapes them several times as fast.
+/// Like `dump`, which is several times slower because it copies strings one byte at a time.
 class JsonWriter {
  public:
   void write(const nlohmann::json& value) {
@@ -135,11 +133,35 @@ class JsonWriter {
 
  private:
   void write_string(std::string_view utf8) {
-    std::array<char, 4'096> buffer;
-    for (strings_.reset(utf8); !strings_.done();) text_ += strings_.read(buffer.data(), buffer.size());
+    text_ += '"';
+    // A quote or backslash is copied with the text that follows it.
+    for (std::size_t length = 0;;) {
+      length += unescaped_json_length({utf8.data() + length, utf8.size() - length});
+      text_.append(utf8.data(), length);
+      utf8.remove_prefix(length);
+      if (utf8.empty()) break;
+      text_ += '\\';
+      length = utf8[0] == '"' || utf8[0] == '\\' ? 1 : 0;
+      if (length == 0) {
+        write_control_character(utf8[0]);
+        utf8.remove_prefix(1);
+      }
+    }
+    text_ += '"';
   }
 
-  boost::json::serializer strings_;
+  /// Writes what follows the backslash.
+  void write_control_character(char c) {
+    switch (c) {
+      case '\b': text_ += 'b'; break;
+      case '\f': text_ += 'f'; break;
+      case '\n': text_ += 'n'; break;
+      case '\r': text_ += 'r'; break;
+      case '\t': text_ += 't'; break;
+      default: text_.append("u00").append(to_hex({&c, 1}));
+    }
+  }
+
   std::string text_;
 };
 
