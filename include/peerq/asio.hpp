@@ -12,6 +12,7 @@
 // once, each on its own strand. They use the executor bound with `boost::asio::bind_executor`, else
 // `ConsumerOptions::executor`, else one thread that the consumer starts. A bound executor must outlive the
 // consumer, which holds work on it until it stops. Stopping a handler's token also cancels what it awaits.
+#include "peerq/base/header_begin.ipp"
 
 #include <memory>
 #include <string>
@@ -242,3 +243,5 @@ std::shared_ptr<HostExecutor> make_asio_executor(Quick quick, Blocking blocking)
 }
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The implementation of peerq/asio.hpp: asynchronous calls as Asio operations, coroutines as handlers.
+#include "peerq/base/header_begin.ipp"
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -293,3 +294,5 @@ class AsioExecutor final : public HostExecutor {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

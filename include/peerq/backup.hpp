@@ -1,5 +1,6 @@
 #pragma once
 // Backing up, restoring and inspecting data directories. See also `Node::backup` and docs/operations.md.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -162,3 +163,5 @@ struct Inspection {
 PEERQ_API Result<Inspection> inspect(const std::string& directory, const InspectOptions& options = {});
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

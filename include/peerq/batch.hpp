@@ -1,5 +1,6 @@
 #pragma once
 // Reduces the results of a batch call to one.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <string>
@@ -38,3 +39,5 @@ Result<std::vector<T>> all_succeeded(Result<std::vector<Result<T>>> batch) {
 }
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

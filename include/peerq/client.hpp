@@ -1,5 +1,6 @@
 #pragma once
 // A client of a server that runs in this process, in another process or on another machine.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <memory>
@@ -86,3 +87,5 @@ class PEERQ_API Client : public QueueService {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Clusters: several nodes that replicate the same queues.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -115,3 +116,5 @@ PEERQ_API Result<RecoverySummary> recover_from_lost_majority(const std::string& 
                                                              const RecoveryOptions& options = {});
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The status of a cluster and its peers.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -170,3 +171,5 @@ struct AddPeerOptions {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

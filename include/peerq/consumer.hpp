@@ -1,6 +1,7 @@
 #pragma once
 // A consumer receives messages, runs a handler on each, extends their leases meanwhile, and settles them
 // according to the handler's outcome.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <functional>
@@ -124,3 +125,5 @@ class PEERQ_API Consumer {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // A received message and its lease.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -207,3 +208,5 @@ class PEERQ_API Delivery {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

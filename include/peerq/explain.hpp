@@ -1,5 +1,6 @@
 #pragma once
 // The reasons why a message cannot be delivered now.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -52,3 +53,5 @@ struct Explanation {
 PEERQ_API std::string to_string(const Explanation& explanation);
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // fmt formatters for errors and message ids; they accept the format specifications of a string. A program
 // that includes this header links fmt itself. No other header includes it.
+#include "peerq/base/header_begin.ipp"
 
 #include <fmt/format.h>
 
@@ -33,3 +34,5 @@ struct fmt::formatter<peerq::MessageId> : fmt::formatter<fmt::string_view> {
     return fmt::formatter<fmt::string_view>::format(peerq::to_string(id), context);
   }
 };
+
+#include "peerq/base/header_end.ipp"

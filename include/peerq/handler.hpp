@@ -1,5 +1,6 @@
 #pragma once
 // The values that a consumer's handler can return, and their effect on the message.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string>
@@ -60,3 +61,5 @@ inline Outcome reject(std::string reason = {}) {
 }
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Adapts every form of handler to the one interface that a consumer runs. Not part of the API.
+#include "peerq/base/header_begin.ipp"
 
 #include <concepts>
 #include <coroutine>
@@ -255,3 +256,5 @@ concept HandlerOf =
     Runner<Form, F>::is_supported;  // Lazy return types never run. For Asio's, include peerq/asio.hpp.
 
 }  // namespace peerq::detail
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // An HTTP server for a node: the Amazon SQS API, Prometheus metrics, health checks and a dashboard.
 // Link `peerq::http`.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstddef>
@@ -71,3 +72,5 @@ class PEERQ_API HttpServer {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Messages to send, their options and their ids.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -71,3 +72,5 @@ PEERQ_API std::string to_string(const MessageId& id);
 PEERQ_API Result<MessageId> parse_message_id(std::string_view text);
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Figures for monitoring a node; see `Node::metrics` and `Node::readiness`.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <chrono>
@@ -153,3 +154,5 @@ struct Readiness {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

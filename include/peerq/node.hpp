@@ -1,5 +1,6 @@
 #pragma once
 // A node: the durable queues of one data directory, embedded in this process.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -93,3 +94,5 @@ class PEERQ_API Node : public QueueService {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // For servers that an application builds on its node, as `peerq::http` is: checks credentials, and gives
 // handles that act with a user's rights.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -77,3 +78,5 @@ class PEERQ_API NodeAccess {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

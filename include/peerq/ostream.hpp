@@ -1,6 +1,7 @@
 #pragma once
 // Stream output for errors and message ids. No other header includes this one, so it cannot conflict with a
 // program's own operators.
+#include "peerq/base/header_begin.ipp"
 
 #include <ostream>
 
@@ -19,3 +20,5 @@ inline std::ostream& operator<<(std::ostream& out, errc code) { return out << na
 inline std::ostream& operator<<(std::ostream& out, const MessageId& id) { return out << to_string(id); }
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

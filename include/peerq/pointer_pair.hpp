@@ -8,6 +8,7 @@
 //
 // If the compiler has led you here, pass a `std::vector<Message>` for several messages, or
 // `std::string_view(first, last)` for a range.
+#include "peerq/base/header_begin.ipp"
 
 #include <type_traits>
 
@@ -32,3 +33,5 @@ struct PointerPair {
 };
 
 }  // namespace peerq::detail
+
+#include "peerq/base/header_end.ipp"

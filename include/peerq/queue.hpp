@@ -1,5 +1,6 @@
 #pragma once
 // A queue handle: send, receive under a visibility timeout, settle, inspect and manage.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -246,3 +247,4 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
 };
 
 }  // namespace peerq
+#include "peerq/base/header_end.ipp"

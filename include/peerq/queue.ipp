@@ -1,5 +1,6 @@
 #pragma once
 // The deleted overloads of `Queue`; pointer_pair.hpp explains them. Not part of the API.
+#include "peerq/base/header_begin.ipp"
 
 #include <span>
 #include <string_view>
@@ -53,3 +54,5 @@ struct PEERQ_API QueueCalls {
 
 }  // namespace refused
 }  // namespace peerq::detail
+
+#include "peerq/base/header_end.ipp"

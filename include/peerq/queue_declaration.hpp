@@ -1,5 +1,6 @@
 #pragma once
 // The options that a program names for `QueueService::declare_queue`, and warnings about options.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <concepts>
@@ -107,3 +108,5 @@ struct QueueDeclaration {
 PEERQ_API std::string options_warning(std::string_view queue, const QueueOptions& options);
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

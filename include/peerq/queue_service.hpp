@@ -1,5 +1,6 @@
 #pragma once
 // The interface that `Node` and `Client` share: queues, transactions, sessions, users and peers.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -245,3 +246,5 @@ class PEERQ_API QueueService {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

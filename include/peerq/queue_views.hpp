@@ -1,5 +1,6 @@
 #pragma once
 // Options and results for inspecting a queue: messages, groups and statistics.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -165,3 +166,5 @@ struct GroupPage {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

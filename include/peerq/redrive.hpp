@@ -1,5 +1,6 @@
 #pragma once
 // Redrive: moving messages out of a dead-letter queue (S39, S72-S74).
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -49,3 +50,5 @@ struct RedriveStatus {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

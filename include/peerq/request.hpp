@@ -1,5 +1,6 @@
 #pragma once
 // Request and reply: waiting for the outcome of a message (S77).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -54,3 +55,5 @@ struct RequestOutcome {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The choice of thread for the completion handler of an asynchronous call.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 
@@ -12,3 +13,5 @@ enum class RunOn : std::uint8_t {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

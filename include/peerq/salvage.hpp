@@ -1,5 +1,6 @@
 #pragma once
 // Saving what is intact in a corrupt data directory. See docs/operations.md.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -52,3 +53,5 @@ PEERQ_API Result<SalvageSummary> salvage(const std::string& from, const std::str
                                          const SalvageOptions& options = {});
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

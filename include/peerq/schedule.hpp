@@ -1,5 +1,6 @@
 #pragma once
 // Recurring schedules of a queue (S79).
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -41,3 +42,5 @@ struct ScheduleSummary {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // A server makes a node's queues available to other threads, processes and machines.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <memory>
@@ -74,3 +75,5 @@ class PEERQ_API Server {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

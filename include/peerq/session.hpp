@@ -1,5 +1,6 @@
 #pragma once
 // Sessions: each request is applied once, however often it is repeated (S18).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -87,3 +88,5 @@ PEERQ_API std::string to_string(SessionId id);
 PEERQ_API Result<SessionId> parse_session_id(std::string_view text);
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Transactions: deletes and sends that are applied together or not at all (S76).
+#include "peerq/base/header_begin.ipp"
 
 #include <optional>
 #include <string>
@@ -63,3 +64,5 @@ struct TransactOptions {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

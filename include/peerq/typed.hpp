@@ -1,5 +1,6 @@
 #pragma once
 // A queue of values of one type, which a codec converts to and from bytes. Header only; uses the public API.
+#include "peerq/base/header_begin.ipp"
 
 #include <concepts>
 #include <functional>
@@ -112,3 +113,5 @@ class TypedQueue {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

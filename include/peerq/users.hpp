@@ -1,5 +1,6 @@
 #pragma once
 // Users who connect to a node as clients: their credentials and rights.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <map>
@@ -74,3 +75,5 @@ PEERQ_API Result<std::string> create_login_key(const std::string& path);
 PEERQ_API Result<std::string> public_key_of(const std::string& path);
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

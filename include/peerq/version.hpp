@@ -1,5 +1,6 @@
 #pragma once
 // The version of peerq. CMake reads the project version from the three numbers below.
+#include "peerq/base/header_begin.ipp"
 
 #include <string_view>
 
@@ -24,3 +25,5 @@ namespace peerq {
 PEERQ_API std::string_view version() noexcept;
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -57,9 +57,17 @@ add_library(peerq_other_sources OBJECT EXCLUDE_FROM_ALL ${other_sources})
 peerq_target(peerq_other_sources)
 target_link_libraries(peerq_other_sources PRIVATE peerq_test_support)
 
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT PEERQ_SANITIZE
-    AND EXISTS "${PROJECT_SOURCE_DIR}/include/peerq/queue.hpp")
-  add_test(NAME "${PEERQ_TEST_PREFIX}headers: the include cost of peerq/queue.hpp is bounded"
+if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT PEERQ_SANITIZE)
+  set(prefix "${PEERQ_TEST_PREFIX}headers")
+  add_test(NAME "${prefix}: the include cost of peerq/queue.hpp is bounded"
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/include_cost.sh" "${CMAKE_CXX_COMPILER}"
       "${PROJECT_SOURCE_DIR}/include")
+  add_test(NAME "${prefix}: all compile under the macros of common frameworks, and keep them"
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/host_macros.sh" "${PROJECT_SOURCE_DIR}/include"
+      "${CMAKE_CXX_COMPILER}" "$<TARGET_PROPERTY:Boost::headers,INTERFACE_INCLUDE_DIRECTORIES>"
+      "$<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>"
+    COMMAND_EXPAND_LISTS)
+  add_test(NAME "${prefix}: an unsupported platform gets one error from the compiler and from CMake"
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/unsupported.sh" "${PROJECT_SOURCE_DIR}" "${CMAKE_CXX_COMPILER}"
+      "${CMAKE_COMMAND}")
 endif()

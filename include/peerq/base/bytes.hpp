@@ -1,5 +1,6 @@
 #pragma once
 // Non-owning (`Bytes`) and reference-counted (`SharedBytes`) byte ranges.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -43,7 +44,11 @@ class SharedBytes {
 
   /// Returns a new buffer of `size` bytes and a writable view of it. Fill the buffer before sharing it.
   static std::pair<SharedBytes, std::span<std::byte>> allocate(std::size_t size) {
+#ifdef __cpp_lib_smart_ptr_for_overwrite
     auto words = std::make_shared_for_overwrite<std::uint64_t[]>((size + 7) / 8);
+#else  // libstdc++ 11
+    std::shared_ptr<std::uint64_t[]> words(new std::uint64_t[(size + 7) / 8]);
+#endif
     auto* data = reinterpret_cast<std::byte*>(words.get());
     return {SharedBytes(std::move(words), Bytes(data, size)), std::span<std::byte>(data, size)};
   }
@@ -70,3 +75,5 @@ class SharedBytes {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

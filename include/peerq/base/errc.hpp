@@ -1,5 +1,6 @@
 #pragma once
 // The library's error codes, their descriptions, and whether a failed operation took effect (S57).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string>
@@ -146,3 +147,5 @@ struct Error {
 
 template <>
 struct std::is_error_code_enum<peerq::errc> : std::true_type {};
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // A distinct type for each kind of id, so that one cannot be passed for another.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <compare>
@@ -98,11 +99,18 @@ struct std::hash<peerq::StrongId<Tag, Representation>> {
   }
 };
 
+// g++ 11 ignores the constraint of a specialization that is declared outside its namespace.
+namespace std {
+
 /// A partial specialization, so that a program's own `std::hash<peerq::MessageId>` takes precedence.
 template <std::same_as<peerq::MessageId> Id>
-struct std::hash<Id> {
+struct hash<Id> {
   std::size_t operator()(const Id& id) const noexcept {
     // The multiplier (2^64 / golden ratio) keeps the dense sequences of different queues apart.
     return std::hash<std::uint64_t>()(id.incarnation.value * 0x9e37'79b9'7f4a'7c15U + id.sequence.value);
   }
 };
+
+}  // namespace std
+
+#include "peerq/base/header_end.ipp"

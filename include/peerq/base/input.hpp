@@ -7,6 +7,7 @@
 //
 // Every error is `invalid_argument`. Its detail quotes the text and gives an example; the caller adds the
 // name of the option.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <limits>
@@ -67,3 +68,5 @@ PEERQ_API std::string folded(std::string_view text);
 PEERQ_API Error unreadable(std::string_view text, std::string_view problem);
 
 }  // namespace peerq::detail::input
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Every limit of the library. docs/reference.md lists those that affect users.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <chrono>
@@ -218,3 +219,5 @@ inline constexpr std::size_t memory_budget_default = 64 * 1024 * 1024;
 inline constexpr std::size_t memory_budget_min = 4 * 1024 * 1024;
 
 }  // namespace peerq::limits
+
+#include "peerq/base/header_end.ipp"

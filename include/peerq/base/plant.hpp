@@ -1,6 +1,7 @@
 #pragma once
 // Planted bugs: deliberate faults that check whether the tests find them. They are compiled in only with the
 // CMake option PEERQ_PLANTS; otherwise `PEERQ_PLANTED(name)` is the constant false.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdlib>
 #include <string_view>
@@ -92,3 +93,5 @@ inline bool planted(std::string_view name) noexcept {
 #else
 #define PEERQ_PLANTED(plant) (false)
 #endif
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The options of a queue, as the user sets them and the catalog stores them.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <chrono>
@@ -166,3 +167,5 @@ struct QueueOptions {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // A value or an error, with a subset of the interface of std::expected.
+#include "peerq/base/header_begin.ipp"
 
 #include <concepts>
 #include <cstddef>
@@ -184,9 +185,16 @@ class [[nodiscard]] Result<void> {
 
 }  // namespace peerq
 
+// g++ 11 ignores the constraint of a specialization that is declared outside its namespace.
+namespace std {
+
 template <std::same_as<peerq::Error> E>
-struct std::hash<E> {
+struct hash<E> {
   std::size_t operator()(const E& error) const noexcept {
     return std::hash<std::string>()(error.detail) * 31 + static_cast<std::size_t>(error.code);
   }
 };
+
+}  // namespace std
+
+#include "peerq/base/header_end.ipp"

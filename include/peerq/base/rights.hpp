@@ -1,6 +1,7 @@
 #pragma once
 // A user's rights on a queue, and the public key with which a user logs in. See "Users and rights" in
 // docs/semantics.md.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstddef>
@@ -73,3 +74,5 @@ inline std::string to_string(Rights rights) {
 using PublicKey = std::array<std::byte, 32>;
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The settings for the shards of spread queues. They apply to a whole cluster.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 
@@ -19,3 +20,5 @@ struct ShardOptions {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

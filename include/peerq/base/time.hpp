@@ -1,5 +1,6 @@
 #pragma once
 // The two timestamps of a log entry (S1-S4), and the process's monotonic time.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <compare>
@@ -60,3 +61,5 @@ struct SteadyTime {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

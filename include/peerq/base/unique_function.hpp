@@ -1,5 +1,6 @@
 #pragma once
 // A move-only callable: the subset of C++23's std::move_only_function that the library needs.
+#include "peerq/base/header_begin.ipp"
 
 #include <memory>
 #include <type_traits>
@@ -51,3 +52,5 @@ class UniqueFunction<R(Arguments...)> {
 using Task = UniqueFunction<void()>;
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

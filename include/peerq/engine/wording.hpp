@@ -4,6 +4,7 @@
 // The details of `QueueEngine` replies must not be built from these: a session stores them, so their bytes
 // are replicated state and cannot change between versions. The node rewords them
 // (lib/node/replies.cpp).
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <chrono>
@@ -82,3 +83,5 @@ inline Error no_such_user(std::string_view name) {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The calls with which a backup reads a store from the leader of its shard (docs/internals/sharding.md).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <vector>
@@ -42,3 +43,5 @@ struct BackupAnswer {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

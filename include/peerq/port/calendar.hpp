@@ -2,6 +2,7 @@
 // Calculations that need the time zone database: when delivery windows open and close, and when schedules
 // run. The proposer resolves these to wall-clock times and writes them to the log, so the engine needs no
 // time zones (S78, S79). The only implementation uses the system's database (lib/calendar).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <span>
@@ -75,3 +76,5 @@ class Calendar {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The source of time. The implementations are the system clock (lib/runtime) and the test kit's virtual
 // clock.
+#include "peerq/base/header_begin.ipp"
 
 #include "peerq/base/time.hpp"
 
@@ -17,3 +18,5 @@ class Clock {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

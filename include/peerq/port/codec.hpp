@@ -1,6 +1,7 @@
 #pragma once
 // Encodes and decodes messages and log entries. The only implementation uses Cap'n Proto (lib/wire). The
 // formats are in docs/internals/wire_formats.md.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -70,3 +71,5 @@ class Codec {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // Extends `Replicator` with what a cluster needs: elections, snapshots and membership changes. The
 // implementation is RaftReplicator (lib/replication); see docs/internals/replication.md.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <vector>
@@ -86,3 +87,5 @@ class Consensus : public Replicator {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

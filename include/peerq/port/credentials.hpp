@@ -1,6 +1,7 @@
 #pragma once
 // Authentication by password or by key. The only implementation uses libsodium (lib/security).
 // **Source** docs/internals/protocol.md, login.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstddef>
@@ -139,3 +140,5 @@ class Authenticator {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

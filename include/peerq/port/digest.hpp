@@ -1,6 +1,7 @@
 #pragma once
 // The hash of a message body, for content-based deduplication (S17). The only implementation uses libsodium's
 // BLAKE2b-256 (lib/security).
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstddef>
@@ -19,3 +20,5 @@ class Digest {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The source of randomness. The implementations are the system's generator (lib/security) and the test kit's
 // seeded generator.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -22,3 +23,5 @@ class Entropy {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

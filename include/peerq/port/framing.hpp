@@ -8,6 +8,7 @@
 //
 // The splitter returns frames as slices of its read buffers, and copies only a frame that is incomplete at
 // the end of a buffer. The buffers grow when more data arrives per read.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <array>
@@ -141,3 +142,5 @@ class FrameSplitter {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

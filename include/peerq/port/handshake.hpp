@@ -1,5 +1,6 @@
 #pragma once
 // The first messages of a connection: Hello, Greeting, Login, then Welcome or Refusal. See protocol.hpp.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstddef>
@@ -83,3 +84,5 @@ struct Refusal {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Lets a node run on the application's threads instead of the library's.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 
@@ -26,3 +27,5 @@ struct HostExecutor {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -4,6 +4,7 @@
 //
 // The port is a blocking group commit; the node's log writer makes it asynchronous
 // (docs/internals/rationale.md).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -111,3 +112,5 @@ class Log {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

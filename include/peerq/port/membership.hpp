@@ -1,5 +1,6 @@
 #pragma once
 // Cluster membership and the status of each member.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -111,3 +112,5 @@ struct ClusterView {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // Log lines, events and counters that the library reports to the application. The library never writes to
 // stdout or stderr, except for a failed assertion.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string_view>
@@ -87,3 +88,5 @@ class Observer {
 };
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The Raft messages between the replicas of one shard (Ongaro's dissertation, figure 3.1 and section 9.6).
 // Replicators create and handle them; transports carry them.
+#include "peerq/base/header_begin.ipp"
 
 #include <variant>
 #include <vector>
@@ -57,3 +58,5 @@ struct PeerMessage {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

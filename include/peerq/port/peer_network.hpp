@@ -4,6 +4,7 @@
 //
 // Delivery is not guaranteed, so a sender repeats the messages that matter. Those that arrive over one
 // connection arrive in order. If there are several connections to a peer, the newest is used.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -125,3 +126,5 @@ class PeerNetwork {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

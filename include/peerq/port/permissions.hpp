@@ -2,6 +2,7 @@
 // An immutable view of the users and their rights at one entry of the catalog. The node creates a new one
 // whenever a user or a right changes, and any thread may read it.
 // **Source** docs/semantics.md, users and rights.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <memory>
@@ -209,3 +210,5 @@ class Permissions {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

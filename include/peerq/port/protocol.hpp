@@ -3,6 +3,7 @@
 // The codec is in lib/wire; see docs/internals/protocol.md and docs/internals/wire_formats.md.
 //
 // Input is untrusted: the decoder checks views against frame and limits, and the server checks the meaning.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -197,3 +198,5 @@ class ProtocolCodec {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

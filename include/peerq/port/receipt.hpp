@@ -3,6 +3,7 @@
 // queue or principal. There are two implementations (lib/security). The server's has the key for libsodium's
 // short-input MAC. The client's has no key: it formats and parses the same text with the seals that the
 // server sent.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -40,3 +41,5 @@ class ReceiptSealer {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

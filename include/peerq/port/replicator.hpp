@@ -2,6 +2,7 @@
 // Commits the entries of one shard. Each event produces an update for the caller to carry out; a replicator
 // has no I/O, clock or threads. The implementations (lib/replication) are SingleReplicator, for a shard on
 // one peer, and RaftReplicator, which is also a `Consensus`.
+#include "peerq/base/header_begin.ipp"
 
 #include <vector>
 
@@ -68,3 +69,5 @@ class Replicator {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The status of the spread shards.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <vector>
@@ -53,3 +54,5 @@ struct ShardsView {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

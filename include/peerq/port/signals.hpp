@@ -1,5 +1,6 @@
 #pragma once
 // Keeps the process's signals away from the threads that the library and its transports start.
+#include "peerq/base/header_begin.ipp"
 
 #include <csignal>
 #include <initializer_list>
@@ -37,3 +38,5 @@ class SignalsBlocked : public SignalMask {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

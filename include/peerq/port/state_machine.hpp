@@ -1,6 +1,7 @@
 #pragma once
 // A shard's state machine: the engine and its tables behind an interface, so that the node does not depend on
 // storage. Implementations (lib/storage): over DeltaTables and LMDB, and over MemoryTables.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -167,3 +168,5 @@ class CatalogMachine : public StateMachine {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // An open data directory: the log, and the shards' state as of their last checkpoints.
 // Implementations: the directory (lib/storage) and the test kit's simulated disk.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstdint>
@@ -190,3 +191,5 @@ class Store {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

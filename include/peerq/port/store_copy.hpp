@@ -1,5 +1,6 @@
 #pragma once
 // Copies a store while it is in use. The implementation is the data directory's (lib/storage).
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstddef>
@@ -81,3 +82,5 @@ class StoreCopier {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

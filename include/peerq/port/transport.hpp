@@ -6,6 +6,7 @@
 // One object represents a connection from the dial until it ends. Its handler receives the reason for the end
 // once, as the last call. A transport knows nothing about sessions, requests, queues or retries. A caller
 // that needs to know whether a frame arrived must ask the remote side.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <chrono>
@@ -213,3 +214,5 @@ class Transport {
 };
 
 }  // namespace peerq::port
+
+#include "peerq/base/header_end.ipp"

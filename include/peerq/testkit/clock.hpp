@@ -1,5 +1,6 @@
 #pragma once
 // Virtual time, which advances only when the scheduler or a test advances it.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <chrono>
@@ -58,3 +59,5 @@ struct MachineTime {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

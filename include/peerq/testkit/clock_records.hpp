@@ -1,5 +1,6 @@
 #pragma once
 // The clock records of a simulated machine.
+#include "peerq/base/header_begin.ipp"
 
 #include <map>
 #include <optional>
@@ -34,3 +35,5 @@ class SimClockRecords final : public port::ClockRecords {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

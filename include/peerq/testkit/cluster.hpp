@@ -1,6 +1,7 @@
 #pragma once
 // A simulated cluster on a network that can lose and delay messages and be partitioned. It runs the
 // production classes from the public API down to Raft, on one thread, in virtual time, from one seed.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -203,3 +204,5 @@ class SimCluster {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

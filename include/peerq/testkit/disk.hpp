@@ -1,6 +1,7 @@
 #pragma once
 // The data directory of a simulated process: an in-memory log and tables under the production state machines.
 // It outlives the process. Unsynced writes may be lost or torn when the power is cut.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -89,3 +90,5 @@ class SimDisk {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Pseudo-random bytes from a seed, for reproducible runs. Not suitable for keys.
+#include "peerq/base/header_begin.ipp"
 
 #include <random>
 
@@ -21,3 +22,5 @@ class SeededEntropy final : public port::Entropy {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The Executor port of one simulated process.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <atomic>
@@ -91,3 +92,5 @@ class SimExecutor final : public port::Executor {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // A complete node on a simulated machine. It runs the production classes from the public API down to the
 // tables, on one thread, in virtual time, from one seed.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -26,3 +27,5 @@ struct SimNodeOptions {
 Result<Node> open_node(Simulation& simulation, const SimNodeOptions& options = {});
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

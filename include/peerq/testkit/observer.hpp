@@ -1,5 +1,6 @@
 #pragma once
 // An observer for tests.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <map>
@@ -53,3 +54,5 @@ class RecordingObserver final : public Observer {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

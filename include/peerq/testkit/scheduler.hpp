@@ -1,5 +1,6 @@
 #pragma once
 // Runs a whole simulation on the calling thread, in virtual time, in an order determined by a seed.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <cstdint>
@@ -124,3 +125,5 @@ class SimScheduler {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // A simulated machine, on which one seed determines everything.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -75,3 +76,5 @@ class Simulation {
 };
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

@@ -2,6 +2,7 @@
 // The conformance suite for transports (peerq/port/transport.hpp), as a list of cases that need no test
 // framework. The built-in transports pass it, and you can run it on your own. See docs/transports.md, and
 // examples/own_transport.cpp for a complete example.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <functional>
@@ -75,3 +76,5 @@ struct TransportCase {
 PEERQ_API std::span<const TransportCase> transport_cases() noexcept;
 
 }  // namespace peerq::testkit
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // All built-in transports. Requires linking peerq::peerq.
+#include "peerq/base/header_begin.ipp"
 
 #include <memory>
 #include <vector>
@@ -17,3 +18,5 @@ inline std::vector<std::shared_ptr<port::Transport>> all_transports(const TcpOpt
 }
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The transport within one process, `inproc://name`. It passes buffers without copying them.
+#include "peerq/base/header_begin.ipp"
 
 #include <memory>
 
@@ -19,3 +20,5 @@ struct InprocOptions {
 PEERQ_API std::shared_ptr<port::Transport> make_inproc_transport(const InprocOptions& options = {});
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The transport between processes on one machine, `shm:///path/to/socket`. Frames travel through shared
 // memory; the socket only sets up the connection.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -25,3 +26,5 @@ struct ShmOptions {
 PEERQ_API std::shared_ptr<port::Transport> make_shm_transport(const ShmOptions& options = {});
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -3,6 +3,7 @@
 //
 // IPv6 addresses go in brackets, as in `tcp://[::1]:7400`. A listener needs a numeric address or `localhost`;
 // port 0 picks a free port.
+#include "peerq/base/header_begin.ipp"
 
 #include <chrono>
 #include <functional>
@@ -63,3 +64,5 @@ struct TcpOptions {
 PEERQ_API std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions& options = {});
 
 }  // namespace peerq
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The catalog's row of counters, which queues and users share.
+#include "peerq/base/header_begin.ipp"
 
 #include "peerq/engine/rows/tables.hpp"
 
@@ -31,3 +32,5 @@ class CatalogCounters {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

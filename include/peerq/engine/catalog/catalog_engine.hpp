@@ -13,6 +13,7 @@
 //
 // The methods are defined in catalog_engine_{apply,dead_letter,spread}.ipp. Users and their rights are a
 // separate part, `CatalogUsers`.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <optional>
@@ -141,3 +142,5 @@ class CatalogEngine {
 #include "peerq/engine/catalog/catalog_engine_apply.ipp"
 #include "peerq/engine/catalog/catalog_engine_dead_letter.ipp"
 #include "peerq/engine/catalog/catalog_engine_spread.ipp"
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // CatalogEngine: command dispatch, queues (S5-S7, S9-S11, S83) and the desired cluster membership.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -319,3 +320,5 @@ std::vector<MemberInfo> CatalogEngine<T>::members() const {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

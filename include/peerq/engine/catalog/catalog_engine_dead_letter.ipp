@@ -1,5 +1,6 @@
 #pragma once
 // CatalogEngine: which queue may dead-letter into which (S11).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <utility>
@@ -141,3 +142,5 @@ void CatalogEngine<T>::unlink_sources(QueueId target, Reply& reply) {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // CatalogEngine: the shards of spread queues (S84).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -103,3 +104,5 @@ void CatalogEngine<T>::unconfirm_spread_queues(const ChangeShards& command, Repl
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

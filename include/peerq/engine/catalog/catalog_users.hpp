@@ -1,5 +1,6 @@
 #pragma once
 // The part of the catalog that holds users and their rights. A command that returns an error changes nothing.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -193,3 +194,5 @@ class CatalogUsers {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -3,6 +3,7 @@
 // and the catalog to apply it.
 //
 // Invariants: addresses and ids are distinct, and a peer that was removed cannot rejoin on its own (S51).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <string>
@@ -183,3 +184,5 @@ inline Error apply_change(const ChangeMembers& command, std::vector<MemberInfo>&
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

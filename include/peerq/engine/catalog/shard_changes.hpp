@@ -1,5 +1,6 @@
 #pragma once
 // The changes of the shard map: shards for a new queue, and the steps that move replicas.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -238,3 +239,5 @@ inline Error apply_change(const ChangeShards& change, ShardMap& map) {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The commands that a log entry carries. They are views that own nothing: each is valid as long as the
 // entry's bytes and the decoder that produced it. The codec port converts between bytes and commands.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -538,3 +539,5 @@ struct EntryView {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

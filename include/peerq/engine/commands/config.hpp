@@ -1,5 +1,6 @@
 #pragma once
 // A queue's configuration: its options, and what the catalog resolved from them.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string>
@@ -48,3 +49,5 @@ constexpr ShardId shard_of(Durability durability) noexcept {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // A redrive that moves nothing. It replaces the last redrive in those parts of a spread queue that have no
 // share of a new one, so that all parts report on the same redrive.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 
@@ -19,3 +20,5 @@ inline bool is_empty_redrive(const StartRedrive& command) noexcept {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

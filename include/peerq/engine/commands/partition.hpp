@@ -1,5 +1,6 @@
 #pragma once
 // Assigns a message to a partition of its queue (S80).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -32,3 +33,5 @@ constexpr std::optional<std::uint32_t> partition_of(const SendItem& item, std::u
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Read-only queries on a shard's state, and their results.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -202,3 +203,5 @@ struct MessagePage {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The replies to commands and the effects of an entry: plain records that the engine fills and the node
 // reads.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <memory>
@@ -165,3 +166,5 @@ inline void fail(Reply& reply, Error error) { fail(reply, error.code, std::move(
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The stored form of a reply, which a session returns for a retried request (S18). Delivered messages are
 // stored as leases and read again while those are live.
+#include "peerq/base/header_begin.ipp"
 
 #include <string>
 
@@ -73,3 +74,5 @@ struct StoredReply {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The ids of spread queues. A spread queue has one *part* on each of its shards, and each part is an ordinary
 // queue of the engine. The id alone tells that a queue is spread, and which part of which queue is meant.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 
@@ -42,3 +43,5 @@ constexpr QueueId take_queue_id(QueueId& next, bool spread) noexcept {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

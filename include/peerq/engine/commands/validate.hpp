@@ -2,6 +2,7 @@
 // Validates queue names and options, and compares two sets of options. The node checks a request before it
 // proposes an entry, and the catalog checks again when it applies it.
 // **Source** docs/reference.md, QueueOptions; S5, S6, S9.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <array>
@@ -346,3 +347,5 @@ inline QueueOptions at_home(const QueueOptions& there, QueueOptions wanted, bool
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

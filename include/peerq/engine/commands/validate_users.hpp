@@ -1,5 +1,6 @@
 #pragma once
 // Validates user names, password hashes, access keys and the patterns of grants.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <charconv>
@@ -96,3 +97,5 @@ inline Error validate(const AddAccessKey& add) {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Queries that read messages without leasing them (S28).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -247,3 +248,5 @@ class Browser {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Queries for operators: queue statistics, groups, and why a message is not being delivered.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -239,3 +240,5 @@ class Inspector {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

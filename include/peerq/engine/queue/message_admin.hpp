@@ -1,5 +1,6 @@
 #pragma once
 // Kick (S67) and cancel (S66).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -129,3 +130,5 @@ class MessageAdmin {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

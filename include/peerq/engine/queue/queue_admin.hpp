@@ -1,5 +1,6 @@
 #pragma once
 // Creates, updates, purges and deletes queues (S7-S10, S75).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -164,3 +165,5 @@ class QueueAdmin {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

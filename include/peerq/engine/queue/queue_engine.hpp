@@ -12,6 +12,7 @@
 //
 // The engine has two layers of parts. Those in state/ keep the rows consistent; those in this folder handle
 // commands, due timers and queries. A part calls only parts that are constructed before it.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -389,3 +390,5 @@ std::vector<std::pair<QueueId, std::uint64_t>> QueueEngine<T>::queues() const {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The receive commands (S19-S30, S43, S69).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <bit>
@@ -518,3 +519,5 @@ class Receiver {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

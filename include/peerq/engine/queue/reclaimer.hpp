@@ -1,5 +1,6 @@
 #pragma once
 // Erases the rows of purged messages and deleted queues in the background (S8, S75).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -186,3 +187,5 @@ class Reclaimer {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

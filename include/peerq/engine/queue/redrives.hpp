@@ -1,5 +1,6 @@
 #pragma once
 // Redrive: moves the ready messages of a dead-letter queue back, a slice per entry (S39, S72-S74).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -261,3 +262,5 @@ class Redrives {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The delay after a nack that gives none (S36). It uses only integers and takes its jitter from a hash, so
 // every replica computes the same time.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 
@@ -38,3 +39,5 @@ constexpr std::int64_t retry_delay_ms(const RetryPolicy& policy, std::uint32_t r
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Recurring schedules (S79).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -337,3 +338,5 @@ class Schedules {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The send command (S12-S17).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -208,3 +209,5 @@ class Sender {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Client sessions on a shard of queues (S18, S70).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -194,3 +195,5 @@ class SessionRequests {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

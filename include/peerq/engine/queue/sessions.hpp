@@ -1,6 +1,7 @@
 #pragma once
 // The session tables of a shard (S18). They let each request of a session be applied once, however often it
 // is retried. Like the engine, the class works on tables that it does not own.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <limits>
@@ -206,3 +207,5 @@ class Sessions {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

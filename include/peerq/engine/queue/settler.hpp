@@ -1,5 +1,6 @@
 #pragma once
 // Delete, extend, nack, release and reject (S31-S37).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -187,3 +188,5 @@ class Settler {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

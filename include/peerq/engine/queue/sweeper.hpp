@@ -1,5 +1,6 @@
 #pragma once
 // Handles what is due at an entry's timestamps (S3).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <optional>
@@ -211,3 +212,5 @@ class Sweeper {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

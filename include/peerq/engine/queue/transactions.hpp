@@ -1,5 +1,6 @@
 #pragma once
 // Deletes and sends that take effect together or not at all (S76).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <map>
@@ -172,3 +173,5 @@ class Transactions {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

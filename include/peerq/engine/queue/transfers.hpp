@@ -1,5 +1,6 @@
 #pragma once
 // Messages in transfer between shards (S41). rows/moving_rows.hpp explains how duplicates are detected.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -208,3 +209,5 @@ class Transfers {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The deduplication ids of a queue (S17); with scope `group`, each includes its group. A row outlives its
 // message until the window ends. After that it is invisible to every operation and is reclaimed in slices.
+#include "peerq/base/header_begin.ipp"
 
 #include <compare>
 #include <string>
@@ -75,3 +76,5 @@ struct MessageDeduplicationRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

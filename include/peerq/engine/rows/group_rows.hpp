@@ -6,6 +6,7 @@
 // *open* if it can deliver: it has a ready message and is not blocked by a FIFO lease, a retry delay, a cap,
 // its rate, a pause or parking. Each priority level has a round-robin *ring* of the open groups with messages
 // at that level, stored as `RankRow`s ordered by turn. A group that was served moves to the back.
+#include "peerq/base/header_begin.ipp"
 
 #include <compare>
 #include <cstdint>
@@ -249,3 +250,5 @@ struct GroupTimerRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -3,6 +3,7 @@
 // archives here write and read them. Keys are big-endian, so that their bytes sort like the keys; values are
 // little-endian.
 // **Source** docs/internals/storage.md, state tables.
+#include "peerq/base/header_begin.ipp"
 
 #include <bit>
 #include <concepts>
@@ -211,3 +212,5 @@ template <class Row>
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // A cached search position, so that `first` does not step over the same erased rows again. It exists only in
 // memory and never changes a result; after a restart it begins at the smallest key.
+#include "peerq/base/header_begin.ipp"
 
 #include <optional>
 #include <utility>
@@ -53,3 +54,5 @@ class LowerBound {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The desired cluster membership, stored in the catalog. The actual membership is in the Raft configurations.
+#include "peerq/base/header_begin.ipp"
 
 #include <string>
 
@@ -38,3 +39,5 @@ struct MemberRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -7,6 +7,7 @@
 // The transfers from one queue to another form a numbered *chain*. Each `MovingRow` names the previous
 // number, and the target remembers the last number that arrived, so it detects both duplicates and gaps.
 // After a restart that lost numbers (S58, S82), a new chain starts above every number ever used.
+#include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <compare>
@@ -159,3 +160,5 @@ inline bool has_work_left(const RedriveRow& row) noexcept {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

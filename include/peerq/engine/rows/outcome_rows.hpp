@@ -1,5 +1,6 @@
 #pragma once
 // The outcomes of messages whose sender waits for a result (S77).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string>
@@ -69,3 +70,5 @@ struct OutcomeDueRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

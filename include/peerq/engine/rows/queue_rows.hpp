@@ -1,5 +1,6 @@
 #pragma once
 // The rows of queues, of the shard and of the catalog. The rows of messages are in rows.hpp.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string>
@@ -518,3 +519,5 @@ struct CatalogCountersRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

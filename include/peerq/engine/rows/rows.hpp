@@ -17,6 +17,7 @@
 // - a NoteRow once it has failed with a reason, or was parked or dead-lettered;
 // - a ForeignRow if its id is not its key.
 // A FarDueRow stands in for a WallDueRow that is far in the future.
+#include "peerq/base/header_begin.ipp"
 
 #include <compare>
 #include <cstdint>
@@ -504,3 +505,5 @@ struct AttemptIdRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

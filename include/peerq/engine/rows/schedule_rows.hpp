@@ -1,5 +1,6 @@
 #pragma once
 // Recurring schedules (S79).
+#include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
 #include <string>
@@ -149,3 +150,5 @@ struct ScheduleCountRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The open sessions of a shard, and the replies to their latest requests (S18).
+#include "peerq/base/header_begin.ipp"
 
 #include <compare>
 #include <string>
@@ -121,3 +122,5 @@ struct SessionCountRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

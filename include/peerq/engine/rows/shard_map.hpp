@@ -1,6 +1,7 @@
 #pragma once
 // The spread shards and the peers that are to store them, as the catalog records it. The actual replicas of a
 // shard are in its Raft configuration, which its leader brings into line with this.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -133,3 +134,5 @@ struct ShardMap {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

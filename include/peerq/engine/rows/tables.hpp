@@ -9,6 +9,7 @@
 // - A failed read (a corrupt row, EIO) throws `TablesFailure`. The entry is then abandoned, everything in
 //   memory is discarded, and the shard stops (S55). Nothing else is thrown.
 // - There is no rollback, so commands check first and change afterwards.
+#include "peerq/base/header_begin.ipp"
 
 #include <concepts>
 #include <optional>
@@ -89,3 +90,5 @@ void write_row(T& tables, bool stored, const typename Row::Key& key, const Row& 
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The catalog's users, with their credentials and rights.
+#include "peerq/base/header_begin.ipp"
 
 #include <compare>
 #include <string>
@@ -107,3 +108,5 @@ struct UserRightRow {
 
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Queue limits and the overflow policy `drop_oldest` (S15).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -196,3 +197,5 @@ class Capacity {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

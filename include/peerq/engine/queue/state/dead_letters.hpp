@@ -1,5 +1,6 @@
 #pragma once
 // Dead-lettering, parking and expiry (S37, S38, S40, S45, S63).
+#include "peerq/base/header_begin.ipp"
 
 #include <utility>
 #include <vector>
@@ -150,3 +151,5 @@ class DeadLetters {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

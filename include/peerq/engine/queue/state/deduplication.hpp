@@ -1,5 +1,6 @@
 #pragma once
 // Deduplication of sends (S17).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -137,3 +138,5 @@ class Deduplication {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The state of the log entry that is being applied, shared by all parts of the queue engine.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <functional>
@@ -90,3 +91,5 @@ struct EntryContext {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

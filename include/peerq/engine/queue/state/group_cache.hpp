@@ -2,6 +2,7 @@
 // A cache of the recently used groups of one queue. Between entries it matches the tables, so any group may
 // be dropped. During an entry, touched groups keep their address. The cache only saves lookups and never
 // changes a result.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -214,3 +215,5 @@ class GroupCache {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

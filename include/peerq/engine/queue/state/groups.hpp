@@ -1,5 +1,6 @@
 #pragma once
 // Message groups (S29, S42-S47). rows/group_rows.hpp describes the rows and the round-robin rings.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <bit>
@@ -483,3 +484,5 @@ class Groups {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // Stateless helpers for error replies and row access, used by all parts of the queue engine.
+#include "peerq/base/header_begin.ipp"
 
 #include <cstddef>
 #include <cstdint>
@@ -78,3 +79,5 @@ void write_note(T& tables, const MessageKey& key, MessageRow& row, const NoteRow
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // What happens to a message when time passes or its lease ends (S3, S37, S40, S44).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -142,3 +143,5 @@ class Lifecycle {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

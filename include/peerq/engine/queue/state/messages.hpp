@@ -1,5 +1,6 @@
 #pragma once
 // The rows and counters that go with each message state; rows/rows.hpp lists them.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstddef>
@@ -321,3 +322,5 @@ class Messages {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The two halves of a move between queues, shared by dead-lettering, redrives and transfers between shards.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -151,3 +152,5 @@ class Mover {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

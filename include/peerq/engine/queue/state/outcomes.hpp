@@ -1,5 +1,6 @@
 #pragma once
 // The outcomes of messages whose sender waits for a result (S77).
+#include "peerq/base/header_begin.ipp"
 
 #include <string_view>
 #include <utility>
@@ -90,3 +91,5 @@ class Outcomes {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

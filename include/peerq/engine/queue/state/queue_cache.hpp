@@ -1,5 +1,6 @@
 #pragma once
 // Loads queues from the tables on demand and writes their counters back at the end of each entry.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <bit>
@@ -269,3 +270,5 @@ class QueueCache {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

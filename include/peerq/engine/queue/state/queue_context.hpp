@@ -1,6 +1,7 @@
 #pragma once
 // The in-memory form of a queue: its configuration, counters, lanes and search positions. All of it is read
 // or derived from the tables, so it can be dropped between entries.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <array>
@@ -171,3 +172,5 @@ struct QueueContext {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,6 +1,7 @@
 #pragma once
 // The lower layer of the queue engine: the parts that keep the rows of a shard consistent. The upper layer
 // includes all of it through this header.
+#include "peerq/base/header_begin.ipp"
 
 // IWYU pragma: begin_exports
 #include "peerq/engine/queue/state/capacity.hpp"
@@ -52,3 +53,5 @@ struct ShardState {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

@@ -1,5 +1,6 @@
 #pragma once
 // The timer tables: lease deadlines, rate timers, and wall-clock timers, both exact and in far buckets.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -204,3 +205,5 @@ class Timers {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

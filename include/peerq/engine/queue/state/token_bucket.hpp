@@ -1,5 +1,6 @@
 #pragma once
 // Token buckets for rate limits (S30), in integer arithmetic and lease time. A rate of 0 means no limit.
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -71,3 +72,5 @@ inline std::int64_t token_wait_ms(const RateLimit& rate, TokenBucket bucket, Lea
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

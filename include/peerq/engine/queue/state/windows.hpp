@@ -1,5 +1,6 @@
 #pragma once
 // Delivery windows (S78).
+#include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
 #include <cstdint>
@@ -98,3 +99,5 @@ class Windows {
 }  // namespace detail
 }  // namespace v1
 }  // namespace peerq::engine
+
+#include "peerq/base/header_end.ipp"

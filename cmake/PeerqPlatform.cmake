@@ -1,0 +1,26 @@
+# Stops with one error on a platform that peerq does not support, before any dependency is looked for. The
+# conditions and their messages are in peerq/base/platform.hpp.
+
+function(peerq_check_platform)
+  set(platforms "See docs/platforms.md.")
+  # CMake lists no features for a compiler that it does not know; the header then decides.
+  if(CMAKE_CXX_COMPILE_FEATURES AND NOT cxx_std_20 IN_LIST CMAKE_CXX_COMPILE_FEATURES)
+    message(FATAL_ERROR "peerq needs C++20, which ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} "
+      "does not have. ${platforms}")
+  endif()
+  set(header "${PROJECT_SOURCE_DIR}/include/peerq/base/platform.hpp")
+  set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY)
+  try_compile(supported SOURCE_FROM_CONTENT platform.cpp "#include \"${header}\"\n"
+    NO_CACHE CXX_STANDARD 20 OUTPUT_VARIABLE output)
+  # After a failure for any other reason, the build shows the compiler's own message.
+  file(STRINGS "${header}" reasons REGEX "^#include <peerq ")
+  list(TRANSFORM reasons REPLACE "^#include <(.*)>$" "\\1")
+  foreach(reason IN LISTS reasons)
+    string(FIND "${output}" "${reason}" position)
+    if(NOT supported AND position GREATER -1)
+      message(FATAL_ERROR "${reason}. ${platforms}")
+    endif()
+  endforeach()
+endfunction()
+
+peerq_check_platform()
