@@ -6,6 +6,11 @@ if(PEERQ_SANITIZE)
   set(peerq_test_thirds 3)
 endif()
 
+# Catch2 lists the test cases by running the program, which a cross build leaves to ctest.
+if(CMAKE_CROSSCOMPILING)
+  set(CMAKE_CATCH_DISCOVER_TESTS_DISCOVERY_MODE PRE_TEST)
+endif()
+
 # peerq_test_support: what every test program links: helpers of tests/support, the libraries, and the
 # private headers. A test may include "support/<x>.hpp", "wire/<x>.hpp" (of lib/), "transports/<m>/<x>.hpp"
 # and everything public.
