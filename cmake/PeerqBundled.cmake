@@ -6,8 +6,13 @@ include(PeerqVersions)
 option(PEERQ_BUNDLE_LMDB "Compile LMDB into peerq even if the system's LMDB fits" OFF)
 option(PEERQ_BUNDLE_RAFT "Compile libraft into peerq even if the system's libraft fits" OFF)
 option(PEERQ_DOWNLOAD "Allow downloading the sources of LMDB and libraft" ON)
-set(PEERQ_LMDB_SOURCE "" CACHE STRING "A folder, archive or URL that replaces the download of LMDB")
-set(PEERQ_RAFT_SOURCE "" CACHE STRING "A folder, archive or URL that replaces the download of libraft")
+foreach(variable PEERQ_LMDB_SOURCE PEERQ_RAFT_SOURCE)
+  set(description "A folder, archive or URL that replaces the download")
+  set(${variable} "" CACHE STRING "${description}")
+  if(NOT ${variable} AND DEFINED ENV{${variable}})
+    set(${variable} "$ENV{${variable}}" CACHE STRING "${description}" FORCE)
+  endif()
+endforeach()
 
 # The hashes are those of Debian's upstream archives. tests/platforms/debian_sources.sh names the same
 # releases.
@@ -206,6 +211,7 @@ function(peerq_bundled_library package root header)
   endif()
 endfunction()
 
+# This and peerq_bundle_raft set PEERQ_<ID>_FOLDER to the unpacked sources.
 function(peerq_bundle_lmdb)
   peerq_fetch(LMDB)
   set(PEERQ_LMDB_FOLDER "${folder}" PARENT_SCOPE)

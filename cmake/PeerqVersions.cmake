@@ -37,3 +37,18 @@ function(peerq_check_raft header version problem)
     set(${problem} "libraft ${found} (${header}) is not supported: peerq needs release 0.22.1" PARENT_SCOPE)
   endif()
 endfunction()
+
+# A library can be visible and still unusable, for example to a compiler with a system root of its own. Sets
+# <problem> if a program cannot use the function. Only peerq's own build checks this.
+function(peerq_check_usable include_dir header library function problem)
+  if(NOT CMAKE_C_COMPILER_LOADED OR NOT EXISTS "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/PeerqBundled.cmake")
+    return()
+  endif()
+  try_compile(is_usable SOURCE_FROM_CONTENT usable.c
+    "#include <${header}>\nvoid* volatile used = (void*)${function};\nint main(void) { return !used; }\n"
+    NO_CACHE CMAKE_FLAGS "-DINCLUDE_DIRECTORIES=${include_dir}" COMPILE_DEFINITIONS -w
+    LINK_LIBRARIES "${library}" -pthread)
+  if(NOT is_usable)
+    set(${problem} "${CMAKE_C_COMPILER} cannot use ${include_dir}/${header} and ${library}" PARENT_SCOPE)
+  endif()
+endfunction()

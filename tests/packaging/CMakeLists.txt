@@ -1,6 +1,17 @@
 # peerq as its users get it: installed, static and shared, by find_package and pkg-config; and inside another
 # project's build, by add_subdirectory and FetchContent. README's first program is taken from README's text.
 
+# Projects that build peerq again start with this cache: they bundle what this build bundles, from the same
+# sources, and never download.
+set(cache "set(PEERQ_DOWNLOAD OFF CACHE BOOL \"\")\n")
+foreach(id LMDB RAFT)
+  if(PEERQ_${id}_IS_BUNDLED)
+    string(APPEND cache "set(PEERQ_BUNDLE_${id} ON CACHE BOOL \"\")\n"
+      "set(PEERQ_${id}_SOURCE \"${PEERQ_${id}_FOLDER}\" CACHE STRING \"\")\n")
+  endif()
+endforeach()
+file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/packaging/cache.cmake" CONTENT "${cache}")
+
 # In thirds of a core (tools/dev/tests.sh): what builds the library counts twice.
 set(script "${CMAKE_CURRENT_SOURCE_DIR}/packaging.sh")
 function(peerq_packaging_test name step)
@@ -48,3 +59,19 @@ peerq_packaging_test("a program without exceptions builds and runs" no_exception
 peerq_packaging_test("the first program of the README builds and runs" readme
   FIXTURES_REQUIRED installed_static)
 add_subdirectory(readme)
+
+# These only configure, with stand-ins for the sources of LMDB and libraft.
+function(peerq_dependencies_test name step)
+  add_test(NAME "packaging: ${name}"
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/dependencies.sh" "${PROJECT_SOURCE_DIR}" "${PROJECT_BINARY_DIR}"
+      ${step})
+  set_tests_properties("packaging: ${name}" PROPERTIES
+    LABELS packaging TIMEOUT 300 PROCESSORS 2 ENVIRONMENT "CXX=${CMAKE_CXX_COMPILER}" ${ARGN})
+endfunction()
+
+peerq_dependencies_test("LMDB and libraft are bundled if the system's do not fit, or on request" choice)
+peerq_dependencies_test("each failure to get the bundled sources names the option that avoids it" sources)
+peerq_dependencies_test("each missing dependency names the option that avoids it" missing)
+peerq_dependencies_test("package files that refuse an earlier major version are accepted" major_versions)
+peerq_dependencies_test("the installed package names the option for a missing dependency" installed
+  FIXTURES_REQUIRED installed_static)

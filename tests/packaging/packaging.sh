@@ -10,7 +10,7 @@ scratch=$work/$step
 mkdir -p "$scratch"
 
 # Options of a project that builds peerq itself.
-quickly="-DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
+quickly="-C $work/cache.cmake -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE=-O0"
 if command -v ccache >/dev/null; then export CMAKE_CXX_COMPILER_LAUNCHER=ccache; fi
 
 # Installs elsewhere first and moves the tree: nothing in it may know where it was installed.
@@ -175,7 +175,8 @@ debian() {
   rm -rf "$scratch"
   cpack --config "$work/install_shared/build/CPackConfig.cmake" -B "$scratch"
   dpkg-deb --field "$scratch"/libpeerq[0-9]*.deb Depends | tee "$scratch/depends"
-  for name in tzdata libsodium libraft libssl; do grep -q $name "$scratch/depends"; done
+  for name in tzdata libsodium libssl; do grep -q $name "$scratch/depends"; done
+  grep -q PEERQ_BUNDLE_RAFT "$work/cache.cmake" || grep -q libraft "$scratch/depends"
   dpkg-deb --field "$scratch"/libpeerq-dev_*.deb Depends | grep 'libpeerq[0-9.]* (= .*libboost'
   for package in "$scratch"/*.deb; do dpkg-deb --extract "$package" "$scratch/unpacked"; done
   test -s "$scratch/unpacked/usr/share/doc/libpeerq-dev/copyright"
