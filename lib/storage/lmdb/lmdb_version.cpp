@@ -24,7 +24,8 @@ Result<void> check_lmdb_version() {
   if (major == 0 && minor == 9 && patch >= lmdb_patch_min && patch < lmdb_patch_development) return {};
   return Error(errc::version_mismatch,
                fmt::format("LMDB {}.{}.{} is not supported: peerq needs LMDB 0.9.{} or a later 0.9 release; "
-                           "0.9.70 and 0.9.90 are development branches",
+                           "0.9.70 and 0.9.90 are development branches. Load a supported LMDB, or build "
+                           "peerq with -DPEERQ_BUNDLE_LMDB=ON",
                            major, minor, patch, lmdb_patch_min));
 }
 
