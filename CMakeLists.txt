@@ -11,6 +11,7 @@ project(peerq VERSION ${header_version} DESCRIPTION "Embeddable durable message 
 
 # First, because an enclosing project may have find modules of the same names.
 list(PREPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
+include(PeerqPlatform)
 include(CMakeDependentOption)
 include(GNUInstallDirs)
 include(PeerqDevelopment)
