@@ -1,6 +1,9 @@
 # Libraries for LD_PRELOAD, one per source: build/<preset>/bin/libpreload_<name>.so. They are not
 # instrumented: a sanitizer's own library has to come first in a process.
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*.c" "${CMAKE_CURRENT_SOURCE_DIR}/*.cpp")
+if(PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED) # their symbols cannot be replaced
+  list(FILTER sources EXCLUDE REGEX "/other_versions\\.c$")
+endif()
 foreach(source IN LISTS sources)
   cmake_path(GET source STEM name)
   add_library(preload_${name} MODULE "${source}")

@@ -1,5 +1,4 @@
 # The command line tool: `peerq`, installed with its manual page and completion, which the program makes.
-find_package(nlohmann_json 3 REQUIRED CONFIG)
 set_target_properties(${program} PROPERTIES OUTPUT_NAME peerq)
 target_include_directories(${program} PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(${program} PRIVATE nlohmann_json::nlohmann_json)
