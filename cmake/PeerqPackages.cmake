@@ -51,8 +51,11 @@ function(peerq_package component name)
 endfunction()
 
 # dpkg-shlibdeps goes by symbols, and would accept versions that Node::open refuses.
-set(library_needs tzdata "liblmdb0 (>= 0.9.24)")
-if(PEERQ_WITH_CLUSTER)
+set(library_needs tzdata)
+if(NOT PEERQ_LMDB_IS_BUNDLED)
+  list(APPEND library_needs "liblmdb0 (>= 0.9.24)")
+endif()
+if(PEERQ_WITH_CLUSTER AND NOT PEERQ_RAFT_IS_BUNDLED)
   list(APPEND library_needs "libraft0 (>= 0.22.1)")
 endif()
 set(library_embeds libxxhash-dev libhowardhinnant-date-dev libcapnp-dev)
@@ -96,6 +99,10 @@ if(TARGET peerq_pages)
   install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
     COMMAND gzip -9nf \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_MANDIR}/man1/peerq.1\")"
     COMPONENT tool EXCLUDE_FROM_ALL)
+endif()
+
+if(PEERQ_BUILD_TOOLS AND PEERQ_WITH_HTTP AND PEERQ_WITH_CLUSTER)
+  include("${PROJECT_SOURCE_DIR}/tools/package/static_tool.cmake")
 endif()
 
 include(CPack)
