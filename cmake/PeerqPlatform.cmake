@@ -1,6 +1,7 @@
-# Stops with one error on a platform that peerq does not support, before any dependency is looked for. The
-# conditions and their messages are in peerq/base/platform.hpp.
+# Adapts to the platform, before any dependency is looked for.
 
+# Stops with one error if peerq does not support it. The conditions and their messages are in
+# peerq/base/platform.hpp.
 function(peerq_check_platform)
   set(platforms "See docs/platforms.md.")
   # CMake lists no features for a compiler that it does not know; the header then decides.
@@ -24,3 +25,12 @@ function(peerq_check_platform)
 endfunction()
 
 peerq_check_platform()
+
+# A compiler from a conda environment has its own C library and cannot use the headers in /usr/include.
+# CMake would still prefer those, and pair them with the environment's libraries.
+cmake_path(GET CMAKE_CXX_COMPILER PARENT_PATH peerq_compiler_prefix)
+cmake_path(GET peerq_compiler_prefix PARENT_PATH peerq_compiler_prefix)
+if(IS_DIRECTORY "${peerq_compiler_prefix}/conda-meta")
+  list(APPEND CMAKE_PREFIX_PATH "${peerq_compiler_prefix}")
+  list(APPEND CMAKE_SYSTEM_IGNORE_PREFIX_PATH / /usr)
+endif()

@@ -37,7 +37,7 @@ compiler_refuses() {
 cmake_refuses() {
   rm -rf "$work/tree"
   one_error 'CMake Error' "$1" "$cmake" -G Ninja -S "$source_dir" -B "$work/tree" \
-    -DCMAKE_CXX_COMPILER="$compiler" -DCMAKE_CXX_FLAGS="$2"
+    -DCMAKE_CXX_COMPILER="$compiler" -DCMAKE_CXX_FLAGS="$2" -DPEERQ_DOWNLOAD=OFF
 }
 
 refused() {

@@ -1,0 +1,38 @@
+# Everything that builds and tests peerq, from conda-forge, on any Linux and without root (docs/platforms.md):
+#   micromamba create -f environment.yml && micromamba run -n peerq ./run test
+# conda-forge has no libraft, so CMake builds it.
+name: peerq
+channels:
+  - conda-forge
+  - nodefaults
+dependencies:
+  # The library, the tool and the demo
+  - gcc
+  - gxx
+  - cmake>=3.25
+  - ninja
+  - ccache
+  - binutils
+  - pkg-config
+  - capnproto
+  - cli11
+  - fmt>=9
+  - howardhinnant_date
+  - libboost-devel>=1.83
+  - libsodium
+  - lmdb>=0.9.24,<0.9.70
+  - nlohmann_json
+  - openssl>=3
+  - prometheus-cpp
+  - tzdata
+  - xxhash
+  # The tests
+  - catch2>=3
+  - git
+  - groff
+  - python>=3.9
+  - rapidcheck
+  # The examples email and media
+  - aiosmtpd
+  - libcurl
+  - libpng
