@@ -19,7 +19,8 @@ using namespace std::chrono_literals;
 
 /// Runs server.py as a child process, which exits when this process does.
 struct MailServer {
-  std::unique_ptr<std::FILE, int (*)(std::FILE*)> output{::popen("exec '" EMAIL_SERVER "'", "r"), ::pclose};
+  std::unique_ptr<std::FILE, int (*)(std::FILE*)> output{
+      ::popen("exec '" EMAIL_PYTHON "' '" EMAIL_SERVER "'", "r"), ::pclose};
   int port = 0, process = 0;
 
   MailServer() {

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An SMTP server on a free loopback port. Prints its port and process id, then a line
 "RECIPIENT MESSAGE-ID" for each accepted mail. Exits when its standard output is closed."""
 
