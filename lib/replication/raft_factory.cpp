@@ -10,7 +10,8 @@ Result<void> check_raft() {
   if (raft_engine_is_supported()) return {};
   return Error(errc::version_mismatch,
                "the loaded libraft manages memory differently from release 0.22.1, the only one that peerq "
-               "supports; install that release (the development branch also calls itself 0.22.1)");
+               "supports; install that release (the development branch also calls itself 0.22.1), or "
+               "build peerq with -DPEERQ_BUNDLE_RAFT=ON");
 }
 
 OpenedRaft open_raft(port::Log& log, const RaftOptions& options, SteadyTime now,
