@@ -1,10 +1,12 @@
 """Debian's AWS CLI, over https with a private certificate authority."""
 
 import json
+import shutil
 
 import harness
 
 SERVICE_ERROR = 254
+AWS = shutil.which("/usr/bin/aws") or "aws"  # Debian's, or Ubuntu's snap
 
 
 class AwsCli(harness.ServerTest):
@@ -12,7 +14,7 @@ class AwsCli(harness.ServerTest):
 
     def run_aws(self, *arguments, status=0, key=None, trusted=True):
         authority = ["--ca-bundle", self.server.ca_file] if trusted else []
-        command = ["/usr/bin/aws", "--endpoint-url", self.server.endpoint, *authority, "sqs", *arguments]
+        command = [AWS, "--endpoint-url", self.server.endpoint, *authority, "sqs", *arguments]
         return harness.run(command, status, env=self.server.environment(key) | {"AWS_MAX_ATTEMPTS": "1"})
 
     def aws(self, *arguments):

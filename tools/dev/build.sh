@@ -81,5 +81,7 @@ build() {
   echo "run: building $preset${1:+ ($*)}" >&2
   configure "$preset"
   tree=$(tree_of "$preset")
+  built_trees="${built_trees:-}
+$tree"
   logged "$tree.build.log" flock "$tree.lock" cmake --build "$tree" -j "$jobs" -t "${@:-all}"
 }

@@ -1,35 +1,89 @@
-# Debian packages, by group; sourced by run. `need GROUP...` installs what is missing and is quick when
-# nothing is.
+# What ./run needs from the system, by group (packages.txt); sourced by run. `need GROUP...` installs what is
+# missing on Debian and its derivatives, and lists it elsewhere. It is quick when nothing is missing.
 
-debian_version=$(. /etc/os-release 2>/dev/null && echo "${ID:-}-${VERSION_ID:-}")
+etc=/etc
+system_prefixes="/usr/local /usr"
 
-packages_of() {
-  case $1-$debian_version in
-    build-debian-12) echo "g++ cmake ninja-build ccache pkg-config" \
-      "$(backported libboost1.83-dev) $(backported libboost-url1.83-dev)" \
-      "$(backported libboost-json1.83-dev) $(backported libraft-dev)" ;;
-    build-*) echo "g++ cmake ninja-build ccache pkg-config libboost-dev libboost-url-dev" \
-      "libboost-json-dev libraft-dev" ;;
-    test-debian-12) echo "git python3 librapidcheck-dev groff-base $(backported libcatch2-dev)" ;;
-    test-*) echo "git python3 librapidcheck-dev groff-base libcatch2-dev" ;;
-    file_systems-*) echo "btrfs-progs xfsprogs mount" ;;
-    clients-*) echo "python3-boto3 awscli python3-celery python3-pycurl python3-selenium chromium" \
-      "chromium-driver $(command -v node >/dev/null && command -v npm >/dev/null || echo nodejs npm)" ;;
-    network-*) echo "iproute2 nftables" ;;
-    package-*) echo "dpkg-dev file" ;;
-    bench-*) echo "libbenchmark-dev libsqlite3-dev libhiredis-dev librabbitmq-dev libnats-dev" ;;
-    examples-*) echo "libcurl4-openssl-dev libpng-dev python3-aiosmtpd" ;;
-    check-debian-12) echo "clang-format-16 clang-tidy-16 flake8 mypy" ;;
-    check-*) echo "clang-format clang-tidy flake8 mypy" ;;
-    clang-debian-12) echo "clang-16 libclang-rt-16-dev llvm-16" ;;
-    clang-*) echo "clang libclang-rt-dev llvm" ;;
+# An active conda environment replaces the system's libraries only if it has the compiler, as that of
+# environment.yml does. Many users always have conda's base environment active, which has none.
+conda_prefix=
+if [ -n "${CONDA_PREFIX:-}" ] && [ -x "$CONDA_PREFIX/bin/c++" ]; then conda_prefix=$CONDA_PREFIX; fi
+
+# Prints whose package names apply: bookworm (Debian 12), noble (Ubuntu 24.04), ubuntu, debian, or nothing.
+distribution() (
+  ID= && ID_LIKE= && UBUNTU_CODENAME=
+  [ ! -f "$etc/os-release" ] || . "$etc/os-release"
+  command -v dpkg-query >/dev/null || exit 0
+  case " $ID $ID_LIKE :$UBUNTU_CODENAME:$(cat "$etc/debian_version" 2>/dev/null)" in
+    *:noble:*) echo noble ;;
+    *" ubuntu "*) echo ubuntu ;;
+    *" debian "*:12 | *" debian "*:12.*) echo bookworm ;;
+    *" debian "*) echo debian ;;
   esac
-  [ "$1" != build ] ||
-    echo "liblmdb-dev capnproto libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev" \
-      "libcli11-dev nlohmann-json3-dev prometheus-cpp-dev libhowardhinnant-date-dev tzdata openssl mold"
+)
+
+# The lines of packages.txt for these groups, without the group.
+requirements_of() {
+  awk -v groups=" $* " 'index(groups, " " $1 " ") { $1 = ""; if (!seen[$0]++) print }' \
+    "$root/tools/dev/packages.txt"
 }
 
-backported() { echo "$1/bookworm-backports"; }
+# package_in DISTRIBUTION PACKAGE: its name there, or nothing if apt is not to install it.
+package_in() {
+  case $1:$2 in
+    bookworm:libboost*-dev) echo "${2%-dev}1.83-dev/bookworm-backports" ;;
+    bookworm:libraft-dev | bookworm:libcatch2-dev) echo "$2/bookworm-backports" ;;
+    bookworm:libclang-rt-dev | noble:libclang-rt-dev) echo libclang-rt-16-dev ;;
+    bookworm:clang* | bookworm:llvm | noble:clang* | noble:llvm) echo "$2-16" ;;
+    noble:libcatch2-dev) echo catch2 ;;
+    noble:libraft-dev) ;; # 0.22.0 has a double free, so CMake builds 0.22.1
+    noble:awscli | noble:chromium* | ubuntu:chromium*) ;; # only snaps
+    *:nodejs | *:npm) is_present node && is_present npm || echo "$2" ;;
+    *) echo "$2" ;;
+  esac
+}
+
+# is_present PROBE
+is_present() {
+  case $1 in
+    -) ;;
+    c++) command -v "${CXX:-c++}" >/dev/null || is_present g++ || is_present clang++ ;;
+    \<*) has_header "$(echo "$1" | tr -d '<>')" ;;
+    *.py) has_module "${1%.py}" ;;
+    *) (PATH=$PATH:/usr/sbin:/sbin && { command -v "$1" || command -v "$1-16"; }) >/dev/null ;;
+  esac
+}
+
+has_module() {
+  for prefix in ${conda_prefix:-$system_prefixes}; do
+    ! "$prefix/bin/python3" -c "import $1" 2>/dev/null || return 0
+  done
+  python3 -c "import $1" 2>/dev/null
+}
+
+# Looks where CMake and the compiler will look.
+has_header() {
+  for prefix in $(echo "${CMAKE_PREFIX_PATH:-}" | tr : ' ') ${conda_prefix:-$system_prefixes}; do
+    [ ! -f "$prefix/include/$1" ] || return 0
+  done
+  echo "#include <$1>" | ${CXX:-c++} -std=c++20 -E -x c++ - >/dev/null 2>&1
+}
+
+# Prints "install PACKAGE" for what apt provides, installed or not, and "absent NAME" for what else is
+# missing. An empty DISTRIBUTION has no apt.
+# survey DISTRIBUTION GROUP...
+survey() {
+  names=$1
+  shift
+  requirements_of "$@" | while read -r package probe name; do
+    package=$([ -z "$names" ] || package_in "$names" "$package")
+    if [ -n "$package" ]; then
+      echo "install $package"
+    elif ! is_present "$probe"; then
+      echo "absent $name: ${probe%.py}"
+    fi
+  done
+}
 
 # The packages of the list that are not installed.
 missing_of() {
@@ -43,7 +97,7 @@ missing_of() {
 # Every enabled source of apt that has the suite $1, as "URI|signed-by|trusted", from both forms of source
 # files.
 apt_sources_with() {
-  for file in /etc/apt/sources.list /etc/apt/sources.list.d/*; do
+  for file in "$etc/apt/sources.list" "$etc"/apt/sources.list.d/*; do
     case $file in
       *.sources) [ ! -f "$file" ] || awk -v suite="$1" -f "$root/tools/dev/apt_deb822.awk" "$file" ;;
       *.list) [ ! -f "$file" ] || awk -v suite="$1" -f "$root/tools/dev/apt_one_line.awk" "$file" ;;
@@ -68,35 +122,77 @@ enable_backports() {
     echo "Components: main"
     [ -z "$signed_by" ] || echo "Signed-By: $signed_by" | tr '\001' '\n'
     [ -z "$trusted" ] || echo "Trusted: $trusted"
-  } >/etc/apt/sources.list.d/peerq-backports.sources
+  } | as_root sh -c 'umask 022 && cat >"$0"' "$etc/apt/sources.list.d/peerq-backports.sources"
 }
 
+# Whether as_root works. On a terminal, sudo may ask for the password.
+can_be_root() {
+  [ "$(id -u)" -eq 0 ] || { command -v sudo >/dev/null && sudo true; }
+}
+
+as_root() { if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo "$@"; fi; }
+
+# apt_quietly [as_root] ARGUMENTS...
 apt_quietly() {
-  DEBIAN_FRONTEND=noninteractive apt-get -y -q -o Acquire::Retries=3 -o DPkg::Lock::Timeout=600 \
-    -o Dpkg::Use-Pty=0 "$@" >>"$builds/apt.log" 2>&1 </dev/null && return 0
+  privilege=
+  [ "$1" != as_root ] || { privilege=$1 && shift; }
+  $privilege env DEBIAN_FRONTEND=noninteractive apt-get -y -q -o Acquire::Retries=3 \
+    -o DPkg::Lock::Timeout=600 -o Dpkg::Use-Pty=0 "$@" >>"$builds/apt.log" 2>&1 </dev/null && return 0
   tail -n 30 "$builds/apt.log" >&2
   echo "run: apt-get failed; the whole text is in $builds/apt.log" >&2
   exit 1
 }
 
-need() {
-  command -v dpkg-query >/dev/null || return 0 # not Debian: CMake says what is missing
-  missing=$(missing_of $(for group in "$@"; do packages_of "$group"; done))
-  [ -n "$missing" ] || return 0
-  missing=$(echo $missing)
-  if [ "$(id -u)" -ne 0 ]; then
-    echo "run: packages are missing; as root: apt-get install --no-install-recommends $missing" >&2
-    case $missing in *bookworm-backports*) echo "run: (with the suite bookworm-backports enabled)" >&2 ;; esac
+install_packages() {
+  if ! can_be_root; then
+    echo "run: packages are missing; as root: apt-get install --no-install-recommends $*" >&2
+    case $* in *bookworm-backports*) echo "run: (with the suite bookworm-backports enabled)" >&2 ;; esac
+    echo "run: without root, environment.yml provides what builds and tests peerq (docs/platforms.md)" >&2
     exit 1
   fi
-  echo "run: installing $missing" >&2
+  echo "run: installing $*" >&2
   mkdir -p "$builds"
   (
     flock 9 # `apt-get update` fails instead of waiting for another run's lock
-    case $missing in *bookworm-backports*) enable_backports ;; esac
-    apt_quietly update
-    apt_quietly install --no-install-recommends $missing
+    case $* in *bookworm-backports*) enable_backports ;; esac
+    apt_quietly as_root update
+    apt_quietly as_root install --no-install-recommends "$@"
   ) 9>"$builds/apt.lock" || exit 1
+}
+
+report_absent() {
+  echo "run: these are missing:"
+  echo "$1" | sed 's/^/  /'
+  if [ -n "$conda_prefix" ]; then
+    echo "run: add them to the environment $conda_prefix, or leave it"
+  else
+    echo "run: install them, with their headers; CMAKE_PREFIX_PATH can name other places"
+  fi
+  echo "run: environment.yml provides what ./run demo, example and test need (docs/platforms.md)"
+}
+
+need() {
+  from_conda= && from_system=
+  for group in "$@"; do
+    case ${conda_prefix:+conda}:$group in
+      conda:build | conda:test | conda:examples | conda:bench) from_conda="$from_conda $group" ;;
+      conda:clang | conda:package | conda:arm64 | conda:gcc11 | conda:released)
+        echo "run: this command needs the system's compilers; leave the environment $conda_prefix" >&2
+        exit 1
+        ;;
+      *) from_system="$from_system $group" ;;
+    esac
+    [ "$group" != file_systems ] || uses_loop_devices=1 # for with_mounts
+  done
+  found=$(survey "" $from_conda && survey "$(distribution)" $from_system)
+  absent=$(echo "$found" | sed -n 's/^absent //p')
+  if [ -n "$absent" ]; then
+    report_absent "$absent" >&2
+    exit 1
+  fi
+  missing=$(echo "$found" | sed -n 's/^install //p')
+  [ -z "$missing" ] || missing=$(missing_of $missing)
+  [ -z "$missing" ] || install_packages $missing
 }
 
 # The packages that the benchmark's servers run from: their own, all of Erlang that RabbitMQ needs, and the
@@ -112,7 +208,7 @@ server_packages() {
 # Unpacks the servers of the peers suite into $builds/servers, once. They are not installed, because their
 # packages would add users, start and enable services, and upgrade or restart the ones that already run.
 unpack_servers() {
-  command -v dpkg-query >/dev/null || return 0 # not Debian: the benchmark says how to name the programs
+  command -v apt-get >/dev/null || return 0 # not Debian: the benchmark says how to name the programs
   mkdir -p "$builds"
   (
     flock 9
@@ -140,7 +236,7 @@ unpack_servers() {
 # Unpacks prometheus and promtool for tests/clients into $builds/prometheus, once. Their package is not
 # installed, because it would add a user and start a service.
 unpack_prometheus() {
-  command -v dpkg-query >/dev/null || return 0 # not Debian: the test looks on the path
+  command -v apt-get >/dev/null || return 0 # not Debian: the test looks on the path
   mkdir -p "$builds"
   (
     flock 9

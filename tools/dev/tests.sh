@@ -14,7 +14,35 @@ join_trees() {
 # run_ctest DIRECTORY ARGUMENTS...: a test's PROCESSORS count thirds of a core. Most tests wait much of
 # the time and count 2, so three of them run on two cores.
 run_ctest() {
-  ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((3 * jobs)) || return 1
+  tested=$1
+  with_mounts ctest --test-dir "$@" --output-on-failure --no-tests=error -j $((3 * jobs)) || return 1
+}
+
+# Runs a command as the same user, but allowed to mount and to make networks, which only it can see.
+in_user_namespace() {
+  capabilities=-all,+sys_admin,+net_admin
+  unshare --user --map-current-user --keep-caps --mount \
+    setpriv --inh-caps=$capabilities --ambient-caps=$capabilities "$@"
+}
+
+# Runs the tests, some of which mount small disks. A user namespace is enough for that, except for loop
+# devices and on systems that forbid it, such as Ubuntu 24.04.
+with_mounts() {
+  if [ "$(id -u)" -eq 0 ]; then
+    "$@"
+  elif [ -z "${uses_loop_devices:-}" ] && in_user_namespace true 2>/dev/null; then
+    in_user_namespace "$@"
+  elif can_be_root; then
+    echo "run: running the tests through sudo, because some of them mount file systems" >&2
+    for variable in $(env | sed -nE 's/^((PEERQ_|CMAKE_|CONDA_)[A-Z_]*|TMPDIR)=.*/\1/p'); do
+      set -- "$variable=$(printenv "$variable")" "$@" # sudo clears the environment
+    done
+    sudo "$root/tools/dev/give_back.sh" "$(id -u):$(id -g)" "$tested${built_trees:-}" \
+      env PATH="$PATH:/usr/sbin:/sbin" "$@"
+  else
+    echo "run: the tests that mount file systems will fail: they need root or sudo here" >&2
+    "$@"
+  fi
 }
 
 # The filter as a regular expression if it selects anything as one, else as plain text.
