@@ -1,10 +1,8 @@
 #include "address.hpp"
 
 #include <fmt/format.h>
-#include <strings.h>
 
-#include <boost/url/parse.hpp>
-#include <boost/url/url_view.hpp>
+#include "os/url.hpp"
 
 namespace peerq::tcp {
 
@@ -18,19 +16,17 @@ Error no_address(const std::string& text, const char* why) {
 }  // namespace
 
 Result<Address> parse_address(const std::string& text) {
-  const auto parsed = boost::urls::parse_uri(text);
-  if (!parsed) return no_address(text, "this is not a valid address");
-  const boost::urls::url_view& url = *parsed;
-  if (url.scheme() != "tcp" && url.scheme() != "tls") return no_address(text, "the scheme is not tcp or tls");
-  if (url.host_address().empty()) return no_address(text, "the host is missing");
-  if (url.port().empty()) return no_address(text, "the port is missing");
-  if (url.port_number() == 0 && url.port().find_first_not_of('0') != std::string_view::npos)
-    return no_address(text, "the port is above 65535");
-  if (url.has_userinfo() || !url.encoded_path().empty() || url.has_query() || url.has_fragment())
+  const auto url = os::Url::parse(text);
+  if (!url) return no_address(text, "this is not a valid address");
+  if (url->scheme != "tcp" && url->scheme != "tls") return no_address(text, "the scheme is not tcp or tls");
+  if (url->host.empty()) return no_address(text, "the host is missing");
+  if (url->port.empty()) return no_address(text, "the port is missing");
+  const auto port = url->port_number();
+  if (!port) return no_address(text, "the port is above 65535");
+  if (url->has_user_query_or_fragment || !url->path.empty())
     return no_address(text, "nothing but a host and a port is allowed");
-  const std::string host = url.host_address();
-  const bool is_localhost = ::strcasecmp(host.c_str(), "localhost") == 0;
-  return Address{url.scheme() == "tls", is_localhost ? "localhost" : host, url.port_number(), text};
+  const bool is_localhost = os::equal_ignoring_case(url->host, "localhost");
+  return Address{url->scheme == "tls", is_localhost ? "localhost" : url->host, *port, text};
 }
 
 std::optional<boost::asio::ip::address> in_numbers(const std::string& host) {

@@ -2,23 +2,17 @@
 
 #include <fmt/format.h>
 
-#include <boost/url/grammar/ci_string.hpp>
-#include <boost/url/parse.hpp>
-#include <boost/url/url_view.hpp>
+#include "os/url.hpp"
 
 namespace peerq::http::server {
 
 namespace {
 
-namespace urls = boost::urls;
+using os::equal_ignoring_case;
 
-bool is_web_url(const urls::url_view& url) {
-  return (url.scheme_id() == urls::scheme::http || url.scheme_id() == urls::scheme::https) &&
-         !url.encoded_host().empty() && !url.has_userinfo() && !url.has_query() && !url.has_fragment();
-}
-
-bool is_same_name(std::string_view one, std::string_view other) {
-  return urls::grammar::ci_is_equal(one, other);
+bool is_web_url(const os::Url& url) {
+  return (equal_ignoring_case(url.scheme, "http") || equal_ignoring_case(url.scheme, "https")) &&
+         !url.host.empty() && !url.has_user_query_or_fragment;
 }
 
 }  // namespace
@@ -33,21 +27,22 @@ Result<ListenAddress> parse_listen_address(const std::string& text) {
   const auto invalid = [&text](const char* reason) {
     return Error(errc::invalid_argument, fmt::format("cannot listen on \"{}\": {}", text, reason));
   };
-  const auto url = urls::parse_uri(text);
-  if (!url || !is_web_url(*url) || url->encoded_path().size() > 1 || url->port().empty())
+  const auto url = os::Url::parse(text);
+  if (!url || !is_web_url(*url) || url->path.size() > 1 || url->port.empty())
     return invalid("write http://host:port or https://host:port, IPv6 as [::1]");
-  if (url->port_number() == 0 && url->port() != "0") return invalid("the port must be between 0 and 65535");
-  const std::string host = url->host_address();
+  const auto port = url->port_number();
+  if (!port) return invalid("the port must be between 0 and 65535");
+  const std::string host = equal_ignoring_case(url->host, "localhost") ? "127.0.0.1" : url->host;
   boost::system::error_code error;
-  const auto ip = boost::asio::ip::make_address(is_same_name(host, "localhost") ? "127.0.0.1" : host, error);
+  const auto ip = boost::asio::ip::make_address(host, error);
   if (error) return invalid("the host must be an IP address or localhost; 0.0.0.0 means all interfaces");
-  return ListenAddress{url->scheme_id() == urls::scheme::https, {ip, url->port_number()}};
+  return ListenAddress{equal_ignoring_case(url->scheme, "https"), {ip, *port}};
 }
 
 Result<std::string> public_host_of(const std::string& public_url) {
   if (public_url.empty()) return std::string();
-  const auto url = urls::parse_uri(public_url);
-  if (url && is_web_url(*url)) return url->host();
+  const auto url = os::Url::parse(public_url);
+  if (url && is_web_url(*url)) return url->host;
   return Error(errc::invalid_argument,
                fmt::format("public_url must be like https://queues.example.com, not \"{}\"", public_url));
 }
@@ -58,7 +53,8 @@ bool is_trusted_host(std::string_view host_header, std::string_view public_host)
   const std::size_t last_dot = host.rfind('.');
   if (last_dot == std::string_view::npos) return true;
   return host.find_first_not_of("0123456789.") == std::string_view::npos ||
-         is_same_name(host.substr(last_dot + 1), "localhost") || is_same_name(host, public_host);
+         equal_ignoring_case(host.substr(last_dot + 1), "localhost") ||
+         equal_ignoring_case(host, public_host);
 }
 
 }  // namespace peerq::http::server
