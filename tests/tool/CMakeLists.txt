@@ -19,6 +19,10 @@ foreach(script IN LISTS scripts)
       ENVIRONMENT "PEERQ_PRELOAD_FAIL=$<TARGET_FILE:preload_fail>")
   endforeach()
 endforeach()
+if(PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED)
+  message(STATUS "The tests of unsupported LMDB and libraft versions are left out: a library is compiled in")
+  return()
+endif()
 foreach(library lmdb raft)
   add_test(NAME "tool: unsupported versions of ${library}"
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/versions.sh" $<TARGET_FILE:peerq_peerq>
