@@ -1,5 +1,6 @@
 # What only the developers of peerq need: warnings, sanitizers, ccache, places of the outputs.
 # Nothing here acts when peerq is a part of another project, unless its option is set.
+include(PeerqSymbols)
 
 option(PEERQ_WARNINGS "Compile peerq's own sources with many warnings" ${PROJECT_IS_TOP_LEVEL})
 set(PEERQ_UNITY all CACHE STRING "Which sources are compiled in groups (a unity build): all, tests or none")
@@ -99,6 +100,7 @@ function(peerq_target target)
     CXX_VISIBILITY_PRESET hidden
     VISIBILITY_INLINES_HIDDEN ON
     POSITION_INDEPENDENT_CODE ON)
+  peerq_limit_exports(${target})
   if(PEERQ_WARNINGS)
     target_compile_options(${target} PRIVATE
       -Wall -Wextra -Wpedantic -Wshadow

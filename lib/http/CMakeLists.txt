@@ -1,15 +1,12 @@
 # peerq::http is a library of its own, and no part of peerq::peerq.
-find_package(Boost 1.83 REQUIRED CONFIG COMPONENTS url)
-find_package(OpenSSL 3 REQUIRED)
-find_package(nlohmann_json 3 REQUIRED CONFIG)
-find_package(PrometheusCore REQUIRED)
 
 peerq_library(peerq_http peerq_http)
 add_library(peerq::http ALIAS peerq_http)
 set_target_properties(peerq_http PROPERTIES EXPORT_NAME http)
 peerq_folder(peerq_http)
+peerq_private_boost(peerq_http)
 target_link_libraries(peerq_http PUBLIC peerq_core
-  PRIVATE fmt::fmt Boost::headers Boost::url OpenSSL::SSL PrometheusCore::PrometheusCore
+  PRIVATE fmt::fmt OpenSSL::SSL PrometheusCore::PrometheusCore
     $<BUILD_INTERFACE:nlohmann_json::nlohmann_json>)
 if(BUILD_SHARED_LIBS)
   target_link_options(peerq_http PRIVATE LINKER:--no-undefined)

@@ -1,6 +1,19 @@
 # Tests of the project's own scripts.
-foreach(part layers text lint apt soak planted bench servers headline tests)
+foreach(part layers text lint apt soak planted bench servers headline tests symbols)
   add_test(NAME "${PEERQ_TEST_PREFIX}house: ${part}"
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/house.sh" "${PROJECT_SOURCE_DIR}" ${part})
   set_tests_properties("${PEERQ_TEST_PREFIX}house: ${part}" PROPERTIES LABELS house TIMEOUT 60)
 endforeach()
+
+set(libraries peerq_core peerq_testkit ${PEERQ_TRANSPORTS})
+if(PEERQ_WITH_HTTP)
+  list(APPEND libraries peerq_http)
+endif()
+list(TRANSFORM libraries REPLACE ".+" "$<TARGET_FILE:\\0>")
+set(name "${PEERQ_TEST_PREFIX}house: the static libraries have no symbol of a dependency")
+add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/symbols.sh" ${libraries})
+set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 60)
+
+set(name "${PEERQ_TEST_PREFIX}house: ./run installs or lists what other systems lack")
+add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/systems.sh" "${PROJECT_SOURCE_DIR}")
+set_tests_properties("${name}" PROPERTIES LABELS house TIMEOUT 300)

@@ -91,6 +91,8 @@ test_layers() {
   layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "node/node.hpp"\n'
   layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "checksum/checksum.hpp"\n'
   layers_of 'does not belong' 1 lib/http/sqs/bad.cpp '#include <boost/asio/post.hpp>\n'
+  layers_of 'does not belong' 1 lib/http/sqs/bad.cpp '#include <nlohmann/json.hpp>\n'
+  layers_of 'does not belong' 1 transports/shm/bad.cpp '#include <boost/asio/post.hpp>\n'
   layers_of 'does not belong' 1 lib/api/bad.cpp '#include <prometheus/counter.h>\n'
   layers_of 'no layer' 1 lib/elsewhere/bad.cpp 'int x;\n'
 }
@@ -107,6 +109,29 @@ text_of() {
   put tests/a.cpp 'TEST_CASE("S1 one") {}\nTEST_CASE(\n    "two "\n    "(S12)") {}\n'
   put "$3" "$4"
   expect "$2" "$1" text
+}
+
+# symbols_of VERDICT LIBRARY CODE: checks a library that has one function of peerq and this code.
+symbols_of() {
+  put library.cpp "namespace peerq { void open() {} }\n$3\n"
+  "${CXX:-c++}" -fPIC -c library.cpp
+  rm -f "$2"
+  case $2 in *.a) ar rc "$2" library.o ;; *) "${CXX:-c++}" -shared -o "$2" library.o ;; esac
+  status=0
+  "$source_dir/tests/house/symbols.sh" "./$2" >output || status=$?
+  case $1-$status in passes-0 | fails-1) ;; *) fail "status $status for $2 with: $3" ;; esac
+}
+
+test_symbols() {
+  for library in library.a library.so; do
+    symbols_of passes $library 'namespace peerq_boost { void run() {} }'
+    symbols_of fails $library 'namespace boost { void run() {} }'
+    symbols_of fails $library 'namespace boost { void parse(); } namespace peerq { auto p = boost::parse; }'
+    symbols_of fails $library 'namespace asio_query_fn { int instance; }'
+    symbols_of fails $library 'extern "C" void mdb_env_open() {}'
+  done
+  symbols_of passes library.a 'namespace fmt { void grow() {} }'
+  symbols_of fails library.so 'namespace fmt { void grow() {} }'
 }
 
 test_text() {

@@ -78,8 +78,9 @@ function only_in(name, where) {
 }
 
 function http_may_include(name) {
-  if (name ~ /^boost\/(asio|beast)/) return FILENAME ~ /^lib\/http\/server\//
-  return name ~ /^(openssl|nlohmann)\// || name ~ /^boost\/(url|version)/
+  if (name ~ /^boost\//) return FILENAME ~ /^lib\/http\/server\//
+  if (name ~ /^nlohmann\//) return FILENAME == "lib/http/json.hpp"
+  return name ~ /^openssl\//
 }
 
 function foreign_include(name) {
@@ -94,7 +95,7 @@ function foreign_include(name) {
   if (name ~ /^lmdb\.h$/) only_in(name, "^lib/storage/")
   else if (name ~ /^raft(\.h$|\/)/) only_in(name, "^lib/replication/")
   else if (name ~ /^(capnp|kj)\// || name ~ /\.capnp\.h$/) only_in(name, "^lib/wire/")
-  else if (name ~ /^boost\//) only_in(name, "^(lib/runtime/|transports/|include/peerq/asio\\.[hi]pp$)")
+  else if (name ~ /^boost\//) only_in(name, "^(transports/tcp/|include/peerq/asio\\.[hi]pp$)")
   else if (name ~ /^(openssl\/|sodium)/) only_in(name, "^(lib/security/|transports/tcp/[^/]*tls[^/]*$)")
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
   else if (name ~ /^xxhash/) only_in(name, "^lib/checksum/")

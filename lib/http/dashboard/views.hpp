@@ -3,8 +3,8 @@
 // numbers have 53 bits. Times are milliseconds since 1970, and durations are milliseconds.
 
 #include <cstddef>
-#include <nlohmann/json.hpp>
 
+#include "http/json.hpp"
 #include "peerq/queue_service.hpp"
 
 namespace peerq::http::dashboard {

@@ -2,13 +2,13 @@
 // The interface between the SQS protocols and the actions.
 
 #include <chrono>
-#include <nlohmann/json.hpp>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
 
 #include "http/handler.hpp"
+#include "http/json.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/node_access.hpp"
 

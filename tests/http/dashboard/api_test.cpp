@@ -2,9 +2,9 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <map>
-#include <nlohmann/json.hpp>
 
 #include "http/dashboard/sessions.hpp"
+#include "http/json.hpp"
 #include "http/login_throttle.hpp"
 #include "http/support/served_node.hpp"
 

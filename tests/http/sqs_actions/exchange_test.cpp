@@ -1,11 +1,11 @@
 // C++ programs and SQS clients that use the same queues.
 
 #include <catch2/catch_test_macros.hpp>
-#include <nlohmann/json.hpp>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "http/json.hpp"
 #include "http/sqs/actions/actions.hpp"
 #include "http/sqs/actions/errors.hpp"
 #include "http/support/served_node.hpp"
