@@ -8,7 +8,7 @@
 // Over a network, use tls://host:port addresses, and add a certificate, its key, the authority and a listen
 // address to ClusterOptions (docs/cluster.md).
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <atomic>
 #include <chrono>

@@ -1,7 +1,7 @@
 // Spreads a queue over a cluster of three peers, adds a fourth, and shows the shards once it has a replica.
 // The peers share one process here; see cluster.cpp for separate ones.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <chrono>
 #include <cstdint>

@@ -1,6 +1,7 @@
 #include "peerq/base/input.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
