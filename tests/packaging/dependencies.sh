@@ -186,8 +186,9 @@ installed() {
     cmake -G Ninja -S project -B build -U 'CMAKE_DISABLE_FIND_*' \
       "-DCMAKE_PREFIX_PATH=$build_dir/packaging/prefix_static" "$@"
   }
-  refused user $(without Boost)
-  says "-DBoost_ROOT=PATH, or build peerq with -DPEERQ_WITH_TCP=OFF"
+  accepted user $(without Boost)
+  refused user $(without Sodium)
+  says "-DSodium_ROOT=PATH\."
   for package in LMDB Raft; do
     option=PEERQ_BUNDLE_$(echo $package | tr a-z A-Z)
     if grep -q "$option" "$build_dir/packaging/cache.cmake"; then

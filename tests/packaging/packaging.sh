@@ -200,15 +200,7 @@ case $step in
   find_package_*) find_package "${step#find_package_}" ;;
   http_*) http_program "${step#http_}" ;;
   pkg_config_*) pkg_config "${step#pkg_config_}" ;;
-  exported_names)
-    library=$(find "$work/prefix_shared" -name 'libpeerq.so')
-    foreign=$(nm -DC --defined-only "$library" | awk '$2 ~ /^[TDBR]$/' | grep -v peerq || true)
-    if [ -n "$foreign" ]; then
-      echo "exported, but no name of peerq:"
-      echo "$foreign"
-      exit 1
-    fi
-    ;;
+  exported_names) "$source_dir/tests/house/symbols.sh" $(find "$work/prefix_shared" -name 'libpeerq*.so') ;;
   add_subdirectory)
     rm -rf "$scratch/build"
     cmake -G Ninja -S "$here/in_tree" -B "$scratch/build" $quickly "-DPEERQ_SOURCE=$source_dir"
