@@ -1,6 +1,7 @@
 // peerq help and peerq version, and the layout of all help texts.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>

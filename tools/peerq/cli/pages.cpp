@@ -1,6 +1,7 @@
 // The manual page and the completion for bash, both generated from the commands and their options.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <iostream>
 #include <set>

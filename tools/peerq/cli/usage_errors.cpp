@@ -1,6 +1,7 @@
 // Explains a command line that cannot be parsed.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>

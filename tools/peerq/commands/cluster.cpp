@@ -1,6 +1,7 @@
 // peerq cluster: changes to the members, the leader and the shard settings of a cluster.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

@@ -1,6 +1,7 @@
 #include "tools/peerq/commands/cluster_status.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <chrono>
 #include <map>

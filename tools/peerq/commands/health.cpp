@@ -1,6 +1,7 @@
 // peerq health: whether each server can take requests, for monitoring and for scripts that wait for one.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "tools/peerq/commands/cluster_status.hpp"
 #include "tools/peerq/tool.hpp"

@@ -1,6 +1,7 @@
 #include "tools/peerq/commands/parameters.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

@@ -2,6 +2,7 @@
 // by id.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

@@ -1,6 +1,7 @@
 #include "tools/peerq/commands/shard_status.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

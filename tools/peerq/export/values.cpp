@@ -1,6 +1,7 @@
 #include "tools/peerq/export/values.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>

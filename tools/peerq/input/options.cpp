@@ -1,6 +1,7 @@
 #include "tools/peerq/input/options.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <cmath>
 #include <limits>
