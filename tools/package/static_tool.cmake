@@ -28,8 +28,7 @@ foreach(package LMDB Raft)
 endforeach()
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(linked REQUIRED QUIET capnp libsodium libssl)
-target_link_libraries(peerq_static PRIVATE
-  $<$<TARGET_EXISTS:Boost::url>:boost_url> ${linked_STATIC_LIBRARIES})
+target_link_libraries(peerq_static PRIVATE ${linked_STATIC_LIBRARIES})
 # The map tells package.sh whose licences to include.
 target_link_options(peerq_static PRIVATE
   -static-pie -s LINKER:--gc-sections "LINKER:-Map=${PROJECT_BINARY_DIR}/peerq_static.map")
