@@ -2,6 +2,7 @@
 // is measured here, it acknowledges a message without syncing it.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <nats/nats.h>
 
 #include <array>

@@ -1,6 +1,7 @@
 // The peers suite: peerq beside the disk, SQLite, Redis, RabbitMQ and NATS, on the same workloads.
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <csignal>
 #include <functional>
