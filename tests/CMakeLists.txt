@@ -46,6 +46,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" 
     AND NOT PEERQ_PLANTS)
   add_subdirectory(house)
   add_subdirectory(packaging)
+  add_subdirectory(platforms)
   if(PEERQ_BUILD_TOOLS)
     add_subdirectory(tool)
     add_subdirectory(docs)

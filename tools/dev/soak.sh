@@ -23,6 +23,7 @@ soak_options() {
 
 # The programs that soak_upgrade starts: those of this tree, and those of the released commits.
 build_all_versions() {
+  need released
   build release peerq_peerq compatibility
   export PEERQ_RELEASED="$builds/released"
   mkdir -p "$PEERQ_RELEASED"
@@ -97,10 +98,11 @@ soak_planted() {
 }
 
 # What ./run test --all leaves out: every API and cluster test on every transport, more ways to build inside
-# another project, the heavy tests with the thread sanitizer, and all tests with all checks of the others.
+# another project, other platforms, the heavy tests with the thread sanitizer, and all tests with all checks
+# of the others.
 soak_matrix() {
   began=$(date +%s)
-  need clang package file_systems
+  need clang package file_systems gcc11 arm64 image image_test
   tests=0 && failed=0
   for matrix_preset in release tsan asan_full; do
     build $matrix_preset
