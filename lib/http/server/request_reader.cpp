@@ -32,11 +32,14 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
       input.remove_prefix(used);
       if (in_headers) header_bytes += used;
       const bool needs_more = error == beast::http::error::need_more;
-      awaits_chunk_header_ = needs_more && !in_headers;
+      awaits_chunk_header_ = needs_more && !in_headers && !has_last_chunk_;
       // Beast applies its limit to each call, and not at all to chunk extensions and trailers.
       if (header_bytes > limits_.header_bytes ||
           (needs_more && input.size() + (in_headers ? header_bytes : 0) > limits_.header_bytes))
         explain(beast::http::error::header_limit);
+      // Newer versions of Beast have a lower limit of their own for a chunk's header that has not ended.
+      if (error == beast::http::error::bad_chunk_extension && input.find("\r\n", 1) == std::string_view::npos)
+        refuse(431, "the extensions of a chunk are too long");
       if (error && !needs_more) explain(error);
       if (refused) return Status::refused;
       if (needs_more) break;
@@ -117,6 +120,11 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     return part.size();
   }
 
+  /// Newer versions of Beast report the last chunk before its trailers have arrived.
+  void on_chunk_header_impl(std::uint64_t size, Text, beast::error_code&) override {
+    has_last_chunk_ = size == 0;
+  }
+
   std::size_t on_chunk_body_impl(std::uint64_t, Text part, beast::error_code& error) override {
     return on_body_impl(part, error);
   }
@@ -125,7 +133,6 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
   void on_trailer_field_impl(beast::http::field, Text, Text, beast::error_code&) override {}
 #endif
   void on_response_impl(int, Text, int, beast::error_code&) override {}
-  void on_chunk_header_impl(std::uint64_t, Text, beast::error_code&) override {}
   void on_finish_impl(beast::error_code&) override {}
 
   const SizeLimits& limits_;
@@ -133,6 +140,7 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
   bool is_http_10_ = false;
   bool expects_continue_ = false;
   bool awaits_chunk_header_ = false;
+  bool has_last_chunk_ = false;
 };
 
 RequestReader::RequestReader(const SizeLimits& limits) noexcept : limits_(limits) {}
