@@ -12,7 +12,7 @@ function(peerq_storage_tests)
   target_link_libraries(peerq_storage_tests PRIVATE peerq_test_support Catch2::Catch2WithMain)
   peerq_link_libraries_first(peerq_storage_tests)
   # Little time is spent in the code of these.
-  foreach(target peerq_storage_tests peerq_test_support peerq_peerq peerq_http peerq_tcp)
+  foreach(target peerq_storage_tests peerq_peerq peerq_http peerq_tcp)
     target_compile_options(${target} PRIVATE -O0)
   endforeach()
 endfunction()
