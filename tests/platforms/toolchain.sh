@@ -1,0 +1,30 @@
+# What conda.sh, gcc11.sh and libcxx.sh share; sourced with their arguments SOURCE_DIR and WORK_DIR.
+set -eu
+[ $# -ge 2 ] || { echo "usage: ${0##*/} SOURCE_DIR WORK_DIR" >&2; exit 2; }
+mkdir -p "$2"
+source_dir=$(cd "$1" && pwd)
+work=$(cd "$2" && pwd)
+export CMAKE_BUILD_PARALLEL_LEVEL="${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}"
+export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$source_dir"
+
+# conda_environment ARGUMENTS...: makes $work/env, or installs what it lacks, and prints the versions.
+conda_environment() {
+  command -v micromamba >/dev/null || { echo "${0##*/}: needs micromamba on the path" >&2; exit 1; }
+  action=create
+  [ ! -d "$work/env/conda-meta" ] || action=install
+  micromamba $action --yes --quiet --prefix "$work/env" --override-channels --channel conda-forge "$@"
+  micromamba list --prefix "$work/env" |
+    awk '$1 ~ /^(gxx|clangxx|libcxx|cmake|libboost-headers|fmt|capnproto|lmdb)$/ { print $1, $2 }'
+}
+
+in_environment() { micromamba run --prefix "$work/env" "$@"; }
+
+# build_and_run_programs CMAKE_ARGUMENTS...: builds the libraries, the tool, the examples and the demo without
+# optimization, runs the examples and the demo, and opens the data that the releases wrote.
+build_and_run_programs() {
+  cmake -S "$source_dir" -B "$work/build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 \
+    -DPEERQ_WITH_HTTP=ON -DPEERQ_BUILD_BENCHMARKS=OFF -DPEERQ_BUILD_ALL_EXAMPLES=ON -DPEERQ_DOWNLOAD=OFF "$@"
+  cmake --build "$work/build" -t examples/all tools/all tools/demo/all compatibility
+  ctest --test-dir "$work/build" --output-on-failure --no-tests=error \
+    -R '^example: |^compatibility: .* whole$'
+}
