@@ -13,7 +13,7 @@ mkdir tools utilities
 cp "$source_dir/run" .
 cp -r "$source_dir/tools/dev" tools/
 echo "etc=$work/system/etc system_prefixes=$work/system/usr" >>tools/dev/packages.sh
-for name in awk cat cut dirname env flock grep head mkdir nproc printenv sed sh tail tr xargs; do
+for name in awk cat cut dirname env flock grep head mkdir nproc printenv sed sh tail tr wc xargs; do
   ln -s "$(command -v $name)" utilities/
 done
 
@@ -178,6 +178,15 @@ conda=CONDA_PREFIX=$work/system/conda
 run 0 "$conda" ./run test
 has calls "^cmake --build $work/build/conda/release "
 lacks calls '^(sudo|apt-get)'
+
+title="its time zones are rebuilt once"
+berlin=$work/system/conda/share/zoneinfo/Europe/Berlin
+program "$berlin"
+program system/conda/x86_64/sysroot/usr/sbin/zic "printf %02298d 0 >$berlin"
+run 0 "$conda" ./run test
+has calls '^zic -b fat -d .*/conda/share/zoneinfo '
+run 0 "$conda" ./run test
+lacks calls '^zic'
 
 title="a library of the system does not complete the environment"
 provide system/usr build
