@@ -12,12 +12,9 @@ sysroot=$work/sysroot
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$source_dir"
 
-# qemu keeps a record for each mapped page, so the usual terabytes of LMDB's maps would exhaust the memory.
-# Under a limit of the address space, peerq maps less.
-qemu() (
-  ulimit -v $((64 * 1024 * 1024))
-  exec qemu-aarch64 -L "$sysroot" "$@"
-)
+# qemu keeps a record of every page that was ever mapped, so LMDB's large maps would exhaust the memory. With
+# -R, the program has a small address space, whose pages are used again.
+qemu() { qemu-aarch64 -R 16G -L "$sysroot" "$@"; }
 
 libraries() {
   echo libc6-dev liblmdb-dev libcapnp-dev libfmt-dev libxxhash-dev libsodium-dev libssl-dev libcli11-dev \
@@ -62,7 +59,8 @@ step_build() {
 
 step_tests() {
   cd "$work/arm64"
-  qemu bin/peerq_unit '~[heavy]'
+  # That test measures how the C library's heap shrinks, and under qemu `brk` cannot grow as it usually does.
+  qemu bin/peerq_unit '~[heavy]~a shrink trims the heap only if asked to*'
   qemu bin/peerq_conformance '~[heavy]'
   qemu bin/peerq_storage_tests '~[heavy]'
 }
