@@ -36,3 +36,4 @@ dependencies:
   - aiosmtpd
   - libcurl
   - libpng
+  - zlib
