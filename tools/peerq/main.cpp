@@ -33,10 +33,23 @@ void restore_arguments(CLI::App& app) {
     if (text.ends_with('\0')) text.pop_back();
     return std::string();
   };
-  for (CLI::Option* option : app.get_options()) {
+  for (CLI::Option* option : options_of(app)) {
     if (option->get_expected_max() != 0) option->transform(CLI::Validator(strip, ""));
   }
   for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) restore_arguments(*command);
+}
+
+/// Newer releases of CLI11 check what is required before they store any option. But --json applies to those
+/// errors too, and backup's --output changes what is required.
+template <class App>
+void store_options_first(App& app) {
+  for (auto* option : options_of(app)) {
+    if constexpr (requires { option->get_callback_priority(); }) {
+      using Priority = decltype(option->get_callback_priority());
+      if (option != app.get_help_ptr()) option->callback_priority(Priority::PreRequirementsCheckPreHelp);
+    }
+  }
+  for (App* command : app.get_subcommands([](App*) { return true; })) store_options_first(*command);
 }
 
 /// Parsing also runs the command.
@@ -95,6 +108,7 @@ Exit run(int argc, char** argv) {
   app.footer(std::string(footer));  // after the commands, which would inherit it
   take_all_numbers(app);
   restore_arguments(app);
+  store_options_first(app);
   app.parse_complete_callback([&] {
     resolve_global_options(app, common);
     if (parse_only->count() != 0) throw CLI::Success();

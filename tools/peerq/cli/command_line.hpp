@@ -9,6 +9,14 @@
 
 namespace peerq::tool {
 
+/// The command's own options. Newer releases of CLI11 also list those of the commands above it.
+template <class App>
+auto options_of(App& command) {
+  auto options = command.get_options();
+  if (command.get_parent() == nullptr) return options;
+  for (const auto* inherited : command.get_parent()->get_options()) std::erase(options, inherited);
+  return options;
+}
 /// The direct subcommands, whether they were given or not.
 std::vector<const CLI::App*> commands_of(const CLI::App& parent);
 /// `parent` and all commands below it, each before its subcommands.
@@ -19,6 +27,8 @@ const CLI::App& chosen_command(const CLI::App& app);
 std::string path_of(const CLI::App& command);
 /// "peerq send [OPTIONS] queue [body...]".
 std::string usage_of(const CLI::App& command);
+/// What the help shows after an option's names, such as " N=4" or " TEXT ... REQUIRED".
+std::string describe_value(const CLI::Option& option);
 /// "see peerq help queue create".
 std::string see_help(const CLI::App& command);
 

@@ -47,7 +47,7 @@ ConfigSetting parse_config_setting(const std::string& line) {
 class ConfigReader {
  public:
   explicit ConfigReader(CLI::App& command) {
-    for (CLI::Option* option : command.get_options()) {
+    for (CLI::Option* option : options_of(command)) {
       for (const std::string& name : option->get_lnames()) options_[name] = option;
     }
     options_.erase("help");

@@ -85,7 +85,8 @@ class FlagNames {
 
  private:
   static bool has(const CLI::App& command, const std::string& flag) {
-    return command.get_option_no_throw(flag) != nullptr;
+    return std::ranges::any_of(options_of(command),
+                               [&](const auto* option) { return option->check_name(flag); });
   }
   bool serves() const { return path_of(command_) == "peerq serve"; }
 

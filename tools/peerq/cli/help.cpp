@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <iostream>
+#include <set>
 #include <sstream>
 
 #include "peerq/version.hpp"
@@ -32,34 +33,79 @@ std::string wrap_words(const std::string& text, std::size_t width) {
   return out;
 }
 
-class HelpFormat final : public CLI::Formatter {
- public:
-  HelpFormat() {
-    label("Positionals", "Arguments");
-    label("SUBCOMMAND", "COMMAND");
-  }
+bool is_repeatable(const CLI::Option& option) {
+  return option.get_expected_max() >= CLI::detail::expected_max_vector_size;
+}
 
-  std::string make_description(const CLI::App* command) const override {
-    return wrap_words(command->get_description(), width_) + "\n\n";
+std::string list_related(std::string_view label, const std::set<CLI::Option*>& options) {
+  std::set<std::string> names;
+  for (const CLI::Option* option : options) names.insert(option->get_name());
+  return names.empty() ? "" : fmt::format(" {}: {}", label, fmt::join(names, " "));
+}
+
+std::string usage_line(const CLI::App& command, std::string line) {
+  line += " [OPTIONS]";
+  for (const CLI::Option* option : options_of(command)) {
+    if (!option->get_positional()) continue;
+    const std::string word = option->get_name(true) + (is_repeatable(*option) ? "..." : "");
+    line += option->get_required() ? " " + word : " [" + word + "]";
   }
-  std::string make_option_desc(const CLI::Option* option) const override {
-    return wrap_words(option->get_description(), width_ - column_width_);
-  }
-  /// A list of commands shows only the first sentence of each description.
-  std::string make_subcommand(const CLI::App* command) const override {
-    constexpr std::size_t indent = 17;
-    const std::string text = command->get_description();
-    const std::string summary = text.substr(0, std::min(text.find(". "), text.find(".\n")));
-    std::ostringstream out;
-    CLI::detail::format_help(out, command->get_name(), wrap_words(summary, width_ - indent), indent);
-    return out.str();
-  }
-  std::string make_footer(const CLI::App* command) const override {
-    if (command->get_parent() == nullptr) return command->get_footer() + "\n";
-    return command->get_footer() + "\n\nSee peerq help for the global options.\n";
+  if (commands_of(command).empty()) return line;
+  return line + (command.get_require_subcommand_min() == 0 ? " [COMMAND]" : " COMMAND");
+}
+
+/// The whole layout is made here, because CLI11's own differs between its releases.
+class HelpFormat final : public CLI::FormatterBase {
+ public:
+  std::string make_help(const CLI::App* command, std::string path, CLI::AppFormatMode) const override {
+    return fmt::format("{}\n\nUsage: {}\n{}{}\n{}\n{}", wrap_words(command->get_description(), width_),
+                       usage_line(*command, std::move(path)), list_options(*command), list_commands(*command),
+                       command->get_footer(),
+                       command->get_parent() == nullptr ? "" : "\nSee peerq help for the global options.\n");
   }
 
  private:
+  /// A name, and beside it a text that begins in column `indent`.
+  std::string row(const std::string& name, const std::string& text, std::size_t indent) const {
+    const std::string next_line = "\n" + std::string(indent, ' ');
+    std::string out = fmt::format("  {:{}}", name, indent - 2);
+    if (name.size() + 2 >= indent && !text.empty()) out += next_line;
+    for (const char c : wrap_words(text, width_ - indent)) out += c == '\n' ? next_line : std::string(1, c);
+    return out + "\n";
+  }
+
+  std::string list_options(const CLI::App& command) const {
+    std::string arguments;
+    std::vector<std::pair<std::string, std::string>> sections;  // title and rows, in order of appearance
+    for (const CLI::Option* option : options_of(command)) {
+      const std::string title = option->get_group() == "OPTIONS" ? "Options" : option->get_group();
+      if (title.empty()) continue;
+      const bool is_argument = option->get_positional();
+      const std::string text = row(option->get_name(is_argument, !is_argument) + describe_value(*option),
+                                   option->get_description(), 30);
+      if (is_argument) {
+        arguments += text;
+        continue;
+      }
+      auto section = std::ranges::find(sections, title, [](const auto& entry) { return entry.first; });
+      if (section == sections.end()) section = sections.emplace(section, title, "");
+      section->second += text;
+    }
+    std::string out = arguments.empty() ? "" : "\nArguments:\n" + arguments;
+    for (const auto& [title, rows] : sections) out += fmt::format("\n{}:\n{}", title, rows);
+    return out;
+  }
+
+  /// Shows only the first sentence of each description.
+  std::string list_commands(const CLI::App& parent) const {
+    std::string rows;
+    for (const CLI::App* command : commands_of(parent)) {
+      const std::string text = command->get_description();
+      rows += row(command->get_name(), text.substr(0, std::min(text.find(". "), text.find(".\n"))), 17);
+    }
+    return rows.empty() ? "" : "\nCommands:\n" + rows;
+  }
+
   std::size_t width_ = std::clamp<std::size_t>(terminal_columns(STDOUT_FILENO), 60, 110) - 1;
 };
 
@@ -98,9 +144,17 @@ std::string path_of(const CLI::App& command) {
   return parent == nullptr ? command.get_name() : path_of(*parent) + " " + command.get_name();
 }
 
-std::string usage_of(const CLI::App& command) {
-  const std::string usage = HelpFormat().make_usage(&command, path_of(command));
-  return CLI::detail::trim_copy(usage.substr(usage.find(' ')));
+std::string usage_of(const CLI::App& command) { return usage_line(command, path_of(command)); }
+
+std::string describe_value(const CLI::Option& option) {
+  std::string text;
+  if (option.get_type_size() != 0) {
+    if (!option.get_type_name().empty()) text += " " + option.get_type_name();
+    if (!option.get_default_str().empty()) text += "=" + option.get_default_str();
+    if (is_repeatable(option)) text += " ...";
+    if (option.get_required()) text += " REQUIRED";
+  }
+  return text + list_related("Needs", option.get_needs()) + list_related("Excludes", option.get_excludes());
 }
 
 std::string see_help(const CLI::App& command) {
@@ -108,12 +162,11 @@ std::string see_help(const CLI::App& command) {
 }
 
 CLI::App* examples(CLI::App* command, std::initializer_list<std::string_view> lines) {
-  return command->footer(fmt::format("Examples:\n  {}", fmt::join(lines, "\n  ")));
+  return command->footer(fmt::format("Examples:\n  {}", fmt::join(lines.begin(), lines.end(), "\n  ")));
 }
 
 void set_help_format(CLI::App& app) {
   app.formatter(std::make_shared<HelpFormat>());
-  app.group("Commands");
   app.set_help_flag("-h,--help", "Show this help");
 }
 

@@ -34,10 +34,10 @@ std::string escaped(std::string_view text) {
 }
 
 void print_options(const CLI::App& command, bool with_help) {
-  for (const CLI::Option* option : command.get_options()) {
+  for (const CLI::Option* option : options_of(command)) {
     if (option->get_group().empty() || (option == command.get_help_ptr() && !with_help)) continue;
     std::cout << ".TP\n\\fB" << escaped(option->get_name(true, true)) << "\\fR"
-              << escaped(CLI::Formatter().make_option_opts(option)) << '\n'
+              << escaped(describe_value(*option)) << '\n'
               << escaped(option->get_description()) << '\n';
   }
 }

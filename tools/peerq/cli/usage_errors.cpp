@@ -87,7 +87,8 @@ std::string reworded_parse_error(const std::string& text) {
     return fmt::format("\"{}\" is not a valid value for {}", text.substr(equals + 3),
                        text.substr(conversion.size(), equals - conversion.size()));
   }
-  if (text.starts_with(name + ": At Most 1 required")) return name + " was given more than once";
+  if (text.starts_with(name + ": At Most 1 required") || text.starts_with(name + ": At most 1 required"))
+    return name + " was given more than once";
   if (text.starts_with(name + ": 1 required")) return name + " needs a value";
   return text;
 }

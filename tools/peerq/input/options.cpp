@@ -6,6 +6,7 @@
 #include <cmath>
 #include <limits>
 
+#include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -83,7 +84,7 @@ CLI::Option* take_word(CLI::Option* option, const std::vector<std::string>& word
 }
 
 void take_all_numbers(CLI::App& app) {
-  for (CLI::Option* option : app.get_options()) {
+  for (CLI::Option* option : options_of(app)) {
     if (option->get_expected_max() == 0) continue;
     const std::string type = variable_type(*option);
     if (type == "UINT") take_number(option, 0, std::numeric_limits<std::uint64_t>::max());
