@@ -407,7 +407,8 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
   request.origin.principal = context.principal;
   if (call.timeout_ms > 0)
-    request.deadline = now + Milliseconds(std::min(call.timeout_ms, limits::expiry_max.count()));
+    request.deadline =
+        now + Milliseconds(std::min<std::int64_t>(call.timeout_ms, limits::expiry_max.count()));
   if (call.deadline == SteadyTime()) return made;
   // The call may have waited in a socket while this process was frozen or the network was down. Once its
   // caller has given up, applying it would put it behind that caller's later calls (S61).
