@@ -253,6 +253,18 @@ function(peerq_bundle_raft)
   peerq_bundled_library(Raft "${root}" include/raft.h ${sources})
 endfunction()
 
+# peerq_use_header(<target> <package>): lets the target include the header of the chosen library.
+function(peerq_use_header target package)
+  string(TOUPPER ${package} id)
+  if(NOT PEERQ_${id}_IS_BUNDLED)
+    target_include_directories(${target} SYSTEM PRIVATE "${${id}_INCLUDE_DIR}")
+    return()
+  endif()
+  # First, because the include path of the enclosing project may have another header of that name.
+  get_target_property(directory peerq_bundled_${package} PEERQ_PUBLIC_DIR)
+  target_include_directories(${target} BEFORE PRIVATE "${directory}")
+endfunction()
+
 # peerq_use_library(<target> <package>): links the system's library, or adds the bundled one's objects.
 function(peerq_use_library target package)
   string(TOUPPER ${package} id)
@@ -261,7 +273,5 @@ function(peerq_use_library target package)
     return()
   endif()
   target_sources(${target} PRIVATE $<TARGET_OBJECTS:peerq_bundled_${package}>)
-  # First, because the include path of the enclosing project may have another header of that name.
-  get_target_property(directory peerq_bundled_${package} PEERQ_PUBLIC_DIR)
-  target_include_directories(${target} BEFORE PRIVATE "${directory}")
+  peerq_use_header(${target} ${package})
 endfunction()
