@@ -37,7 +37,7 @@ struct Url {
     return number;
   }
 
-  /// Returns nothing if the text is not a URL. The zone of an IPv6 address, as in `%eth0`, is not accepted.
+  /// Returns nothing if the text is not a URL. The zone of an IPv6 address is written as in `%25eth0`.
   static std::optional<Url> parse(std::string_view text) {
     Url url;
     url.scheme = take_before(text, ":");
@@ -99,10 +99,14 @@ struct Url {
       has_user_query_or_fragment = true;
     }
     if (text.starts_with('[')) {
-      host = take_before(text, "]").substr(1);
+      std::string_view literal = take_before(text, "]").substr(1);
+      host = take_before(literal, "%");
       in6_addr address{};
       if (text.empty() || is_among('\0', host) || ::inet_pton(AF_INET6, host.c_str(), &address) != 1)
         return false;
+      const auto zone = decoded(literal, {});
+      if (!zone || (!literal.empty() && (!literal.starts_with("%25") || zone->size() == 1))) return false;
+      host += *zone;
       text.remove_prefix(1);
     } else {
       auto name = decoded(take_before(text, ":"), {});

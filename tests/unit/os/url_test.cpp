@@ -21,6 +21,7 @@ TEST_CASE("a URL is split into its scheme, host, port and path") {
   CHECK(parts_of("tcp://my_host-1.example:7400") == "tcp|my_host-1.example|7400|");
   CHECK(parts_of("HTTPS://[::ffff:1.2.3.4]:1/a%20b/c") == "HTTPS|::ffff:1.2.3.4|1|/a%20b/c");
   CHECK(parts_of("http://%61b") == "http|ab||");
+  CHECK(parts_of("tcp://[fe80::1%25eth0]:1") == "tcp|fe80::1%eth0|1|");
   CHECK(parts_of("tcp://:") == "tcp|||");
   CHECK(parts_of("localhost:7400") == "localhost|||7400");
   CHECK(parts_of("http://a/b@c") == "http|a||/b@c");
@@ -44,6 +45,7 @@ TEST_CASE("text that is not a URL is refused") {
                            "tcp://[]:1",
                            "tcp://[1.2.3.4]:1",
                            "tcp://[fe80::1%eth0]:1",
+                           "tcp://[fe80::1%25]:1",
                            "tcp://a%6:1",
                            "tcp://a%zz:1",
                            "tcp://a@b@c:1",
