@@ -3,7 +3,7 @@
 # new; never to make a failing test pass.
 # Usage: make_golden.sh first|second [PROGRAMS]
 # PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
-# build/released.
+# build/released, which needs Boost.URL and Boost.JSON.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

@@ -73,7 +73,8 @@ bundle="-DPEERQ_BUNDLE_LMDB=ON -DPEERQ_BUNDLE_RAFT=ON"
 
 # requires MODULES: which of lmdb and raft the pkg-config file asks for.
 requires() {
-  found=$(grep '^Requires:' build/peerq-core.pc | grep -owE 'lmdb|raft' | xargs)
+  found=$(grep -E '^(Requires|Libs):' build/peerq-core.pc | grep -oE -- ' -llmdb|, raft' |
+    grep -oE 'lmdb|raft' | sort | xargs)
   [ "$found" = "$1" ] || fail "peerq-core.pc requires \"$found\", not \"$1\""
 }
 

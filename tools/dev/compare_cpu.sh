@@ -9,7 +9,7 @@ rounds=5
 . "$root/tools/dev/packages.sh"
 . "$root/tools/dev/build.sh"
 
-need build bench
+need build bench released
 build release peerq_bench_message_cost
 released=$builds/released/fba3c0e
 mkdir -p "$released/examples"
