@@ -7,6 +7,7 @@
 #include "peerq/engine/rows/layout.hpp"
 #include "storage/inspect/inspected_file.hpp"
 #include "storage/integrity/commit_record.hpp"
+#include "storage/log/lmdb_log.hpp"
 
 namespace peerq::storage {
 
@@ -62,6 +63,7 @@ class LogInspection {
       add_contents(row.value);
       out_->identity = read_identity(row.value);
       if (!out_->identity) damaged(row, "the directory's identity does not match its checksum");
+      if (as_text(row.key) != identity_key) damaged(row, "the key of the directory's identity is damaged");
     });
   }
 

@@ -61,8 +61,6 @@ Result<std::optional<Bytes>> get(const LmdbTransaction& transaction, MDB_dbi tab
   return std::optional<Bytes>(bytes_of(value));
 }
 
-constexpr std::string_view identity_key = "identity";
-
 }  // namespace
 
 Result<std::unique_ptr<LmdbLog>> LmdbLog::open(const LmdbEnvironment::Options& options, DiskSpace& space) {

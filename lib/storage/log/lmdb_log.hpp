@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "peerq/port/log.hpp"
@@ -22,6 +23,9 @@
 #include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
+
+/// The key of the only row in the table `identity`.
+inline constexpr std::string_view identity_key = "identity";
 
 /// **Thread** see port::Log.
 class LmdbLog final : public port::Log {

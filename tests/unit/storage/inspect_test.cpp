@@ -14,6 +14,7 @@
 #include "storage/log/lmdb_log.hpp"
 #include "support/storage/scratch_directory.hpp"
 #include "support/storage/store_driver.hpp"
+#include "support/storage/whole_file.hpp"
 
 namespace peerq::test {
 
@@ -35,6 +36,26 @@ TEST_CASE("a log that has lost the directory's identity is found damaged") {
   REQUIRE(found->damages.count() == 1);
   CHECK(found->damages.first()[0].what == "the directory's identity is missing");
   CHECK(StoreDriver(directory).open().error() == errc::corrupt);
+}
+
+TEST_CASE("a damaged key of the directory's identity is found") {
+  const ScratchDirectory scratch;
+  const std::string directory = scratch / "data";
+  REQUIRE(StoreDriver(directory).open());
+  const std::string file = directory + "/log/data.mdb";
+  const std::string intact = read_file(file);
+  std::size_t found = 0;
+  // The word is also the name of the table, and free pages have old copies of both.
+  for (auto at = intact.find("identity"); at != std::string::npos; at = intact.find("identity", at + 1)) {
+    std::string bytes = intact;
+    bytes[at + 4] ^= 8;
+    write_file(file, bytes);
+    const auto inspected = storage::inspect_store(directory, {.check = true});
+    REQUIRE(inspected);
+    for (const auto& damage : inspected->damages.first())
+      found += damage.what == "the key of the directory's identity is damaged" ? 1 : 0;
+  }
+  CHECK(found == 1);
 }
 
 TEST_CASE("a closed store is corrupt if a file is missing, but not if it is unreadable") {
