@@ -128,12 +128,12 @@ class Load {
   }
 
   /// The release answers `outcome_unknown` when its leader hands over between the two entries of a queue
-  /// change, and when the answer to a revoke is lost. Such a call is made once more. `if_done` then means
-  /// that the first one worked.
+  /// change, and when the answer to a revoke is lost. Such a call is repeated, up to three times, because
+  /// the repeat can lose its answer too. `if_done` then means that an earlier one worked.
   template <class Call>
   void change(const char* name, Call call, errc if_done = errc::ok) {
     auto result = call();
-    if (!result && result.error() == errc::outcome_unknown) {
+    for (int repeats = 0; repeats < 3 && !result && result.error() == errc::outcome_unknown; ++repeats) {
       ++repeated_;
       result = call();
       if (!result && result.error() == if_done) return;
