@@ -70,6 +70,8 @@ class InspectedFile {
     TableReader rows(*file_, meta_, tree(table), reporter());
     std::uint64_t reported = 0;
     while (const auto row = rows.next()) {
+      // LMDB reads such a row, but refuses to replace or delete it.
+      if (row->is_table && !quiet_) damaged(row->page, "a row is marked as a table");
       visit(*row);
       if (rows.bytes_read() - reported < step) continue;
       if (auto proceed = progress_->read(rows.bytes_read() - reported); !proceed) return proceed;

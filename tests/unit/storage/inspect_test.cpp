@@ -38,7 +38,10 @@ TEST_CASE("a log that has lost the directory's identity is found damaged") {
   CHECK(StoreDriver(directory).open().error() == errc::corrupt);
 }
 
-TEST_CASE("a damaged key of the directory's identity is found") {
+TEST_CASE("damage to a row's key or flags is found, although its value is intact") {
+  const bool in_key = GENERATE(true, false);
+  const std::string expected =
+      in_key ? "the key of the directory's identity is damaged" : "a row is marked as a table";
   const ScratchDirectory scratch;
   const std::string directory = scratch / "data";
   REQUIRE(StoreDriver(directory).open());
@@ -48,12 +51,11 @@ TEST_CASE("a damaged key of the directory's identity is found") {
   // The word is also the name of the table, and free pages have old copies of both.
   for (auto at = intact.find("identity"); at != std::string::npos; at = intact.find("identity", at + 1)) {
     std::string bytes = intact;
-    bytes[at + 4] ^= 8;
+    bytes[in_key ? at + 4 : at - 4] ^= 2;
     write_file(file, bytes);
     const auto inspected = storage::inspect_store(directory, {.check = true});
     REQUIRE(inspected);
-    for (const auto& damage : inspected->damages.first())
-      found += damage.what == "the key of the directory's identity is damaged" ? 1 : 0;
+    for (const auto& damage : inspected->damages.first()) found += damage.what == expected ? 1 : 0;
   }
   CHECK(found == 1);
 }
