@@ -195,8 +195,8 @@ function(peerq_bundled_library package root header)
     POSITION_INDEPENDENT_CODE ON UNITY_BUILD OFF C_CLANG_TIDY "" EXPORT_COMPILE_COMMANDS OFF
     PEERQ_PUBLIC_DIR "${root}/public")
   target_compile_definitions(${target} PRIVATE _GNU_SOURCE)
-  # As in a distribution's build, assertions stay on. LMDB reads unaligned numbers and shares its reader table
-  # without locks on purpose, which two of the sanitizers would report.
+  # Assertions stay on in every build type. LMDB reads unaligned numbers and shares its reader table without
+  # locks on purpose, which two of the sanitizers would report.
   target_compile_options(${target} PRIVATE
     -w -UNDEBUG -fstack-protector-strong -fno-sanitize=undefined,thread "SHELL:-include \"${root}/names.h\"")
 
