@@ -41,7 +41,8 @@ namespace detail {
 /// then. `before` runs there before the handler.
 template <class T, class Handler, class Before>
 auto complete_on_executor(Handler handler, Before before) {
-  auto executor = boost::asio::get_associated_executor(handler);
+  // The default of newer versions of Asio is an inline executor, to which nothing can be posted.
+  auto executor = boost::asio::get_associated_executor(handler, boost::asio::system_executor());
   auto work = boost::asio::make_work_guard(executor);
   return [handler = std::move(handler), before = std::move(before), executor,
           work = std::move(work)](Result<T> result) mutable {
