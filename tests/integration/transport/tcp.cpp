@@ -12,7 +12,7 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
 #include <future>
-#include <latch>
+#include <semaphore>
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
@@ -170,17 +170,17 @@ TEST_CASE("of several addresses the first that answers is used") {
 }
 
 TEST_CASE("a slow look-up holds up nobody, not even the end of the transport") {
-  auto asked = std::make_shared<std::latch>(1);
+  auto asked = std::make_shared<std::counting_semaphore<>>(0);
   auto answer = std::make_shared<std::promise<void>>();
   auto transport =
       make_tcp_transport({.look_up = [=, answered = answer->get_future().share()](const std::string&) {
-        asked->count_down();
+        asked->release();
         answered.wait();
         return Found(std::vector<std::string>{"127.0.0.1"});
       }});
   RecordingHost host(*transport, "tcp://127.0.0.1:0");
   const auto slow = dial(*transport, "tcp://slow:" + port_of(host.address()));
-  asked->wait();
+  asked->acquire();
   CHECK(dial(*transport, host.address()).recorder->opens());
   const auto late = dial(*transport, "tcp://slow:1", {.timeout = std::chrono::milliseconds(50)});
   CHECK_THAT(late.recorder->end().detail, ContainsSubstring("the host name was not resolved in time"));

@@ -71,8 +71,12 @@ ShrinkResult run_shrink(std::uint64_t images, std::uint64_t seed) {
   const Trace trace = Trace::read(scratch.path() + "/" + recorded_trace);
   Random random(seed, 0);
   std::vector<std::uint64_t> positions;
-  for (std::uint64_t i = 0; i < images; ++i)
-    positions.push_back(noted.at(0) + random.below(trace.records().size() - noted.at(0) + 1));
+  // On a busy machine the copy takes more steps. So that its end is still reached, a part of the crashes
+  // comes after the last send.
+  for (std::uint64_t i = 0; i < images; ++i) {
+    const std::uint64_t first = i % 3 == 0 ? noted.back() : noted.at(0);
+    positions.push_back(first + random.below(trace.records().size() - first + 1));
+  }
   std::ranges::sort(positions);
   CrashDisk disk(trace);
   ImageDirectory directory(scratch.path() + "/images");

@@ -73,6 +73,8 @@ struct ShrinkingNode {
 TEST_CASE("a drained node that is idle returns its disk space, and then writes nothing more") {
   const Durability durability = GENERATE(Durability::sync, Durability::interval);
   ShrinkingNode test;
+  // A node warns at its start if the address space is small, as it is under an emulator.
+  const auto warnings_at_start = test.simulation.observer()->lines(LogLevel::warning);
   const Queue queue = test.node.create_queue("orders", {.durability = durability}).value();
   ShrinkingNode::fill(queue);
   ShrinkingNode::drain(queue);
@@ -85,7 +87,7 @@ TEST_CASE("a drained node that is idle returns its disk space, and then writes n
   const auto settled = activity();
   test.simulation.run_for(1h);
   CHECK((activity() == settled));
-  CHECK(test.simulation.observer()->lines(LogLevel::warning).empty());
+  CHECK(test.simulation.observer()->lines(LogLevel::warning) == warnings_at_start);
 }
 
 TEST_CASE("a drained node returns its disk space while it serves, and keeps it low") {
