@@ -60,13 +60,11 @@ step_build() {
 step_tests() {
   cd "$work/arm64"
   # These depend on system calls that qemu does not imitate exactly: brk, recvmsg and madvise.
-  skip='~a shrink trims the heap only if asked to*'
-  skip=$skip'~a listener that sends more descriptors than*'
-  skip=$skip'~a child has its own process id*'
+  set -- '~a shrink trims the heap only if asked to*' '~a listener that sends more descriptors than*' \
+    '~a child has its own process id*'
   # These need more address space than qemu is given.
-  skip=$skip'~the maps of 64 replicas fit*'
-  skip=$skip'~a spread replica returns its disk space*'
-  qemu bin/peerq_unit "~[heavy]$skip"
+  set -- "$@" '~the maps of 64 replicas fit*' '~a spread replica returns its disk space*'
+  qemu bin/peerq_unit '~[heavy]' "$@"
   qemu bin/peerq_conformance '~[heavy]'
   qemu bin/peerq_storage_tests '~[heavy]'
 }
