@@ -43,7 +43,7 @@ endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
 
 foreach(folder checksum wire storage replication security calendar runtime
-    node shard catalog cluster remote spread api)
+    call host shard cluster catalog node remote routing spread api)
   add_subdirectory(${folder})
 endforeach()
 

@@ -12,8 +12,8 @@
 #include "benchmarks/http/sqs_client.hpp"
 #include "benchmarks/support/load.hpp"
 #include "benchmarks/support/open_queue.hpp"
-#include "node/monitoring/meters.hpp"
-#include "node/request.hpp"
+#include "call/meters.hpp"
+#include "call/request.hpp"
 #include "peerq/http.hpp"
 #include "runtime/system_clock.hpp"
 

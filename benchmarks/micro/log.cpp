@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "node/disk/log_writer.hpp"
+#include "host/log_writer.hpp"
 #include "runtime/system_clock.hpp"
 #include "storage/disk/system_file_system.hpp"
 #include "storage/log/lmdb_log.hpp"

@@ -16,9 +16,9 @@
 
 #include "api/queue/issued_receipts.hpp"
 #include "api/queue/receive_shares.hpp"
-#include "node/request.hpp"
-#include "node/send_pool.hpp"
-#include "node/service.hpp"
+#include "call/request.hpp"
+#include "call/send_pool.hpp"
+#include "call/service.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/delivery.hpp"

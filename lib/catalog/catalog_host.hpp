@@ -3,8 +3,8 @@
 
 #include <optional>
 
-#include "catalog/placement.hpp"
 #include "catalog/queue_configurator.hpp"
+#include "shard/placement.hpp"
 
 namespace peerq::node {
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "catalog/placement.hpp"
+#include "shard/placement.hpp"
 
 namespace peerq::node {
 namespace {

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "node/retries.hpp"
+#include "call/retries.hpp"
 
 namespace peerq::node {
 namespace {

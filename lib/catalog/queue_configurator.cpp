@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "catalog/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {

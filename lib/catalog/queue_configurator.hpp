@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "catalog/part_configurator.hpp"
-#include "catalog/placement.hpp"
+#include "shard/placement.hpp"
 #include "shard/shard_runner.hpp"
 
 namespace peerq::node {

@@ -7,7 +7,7 @@
 #include "cluster/feature_admission.hpp"
 #include "cluster/heartbeat_timer.hpp"
 #include "cluster/membership_reconciler.hpp"
-#include "cluster/quarantine.hpp"
+#include "cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {
 

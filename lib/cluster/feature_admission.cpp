@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "catalog/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {

@@ -6,8 +6,8 @@
 #include <iterator>
 #include <utility>
 
-#include "node/context.hpp"
-#include "node/strand.hpp"
+#include "host/context.hpp"
+#include "host/strand.hpp"
 
 namespace peerq::node {
 

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "cluster/snapshot_sender.hpp"
+#include "cluster/snapshots/snapshot_sender.hpp"
 
 namespace peerq::node {
 

@@ -9,8 +9,8 @@
 #include "cluster/leader_contact.hpp"
 #include "cluster/peer_outbox.hpp"
 #include "cluster/quiet_trimmer.hpp"
-#include "cluster/shard_repair.hpp"
-#include "cluster/snapshot_sender.hpp"
+#include "cluster/snapshots/shard_repair.hpp"
+#include "cluster/snapshots/snapshot_sender.hpp"
 #include "cluster/status_exchange.hpp"
 
 namespace peerq::node {

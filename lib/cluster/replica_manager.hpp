@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "cluster/leader_placement.hpp"
-#include "cluster/quarantine.hpp"
 #include "cluster/raft_host.hpp"
+#include "cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <thread>
 
-#include "node/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "node/recovery.hpp"
 #include "node/shutdown.hpp"
 

@@ -7,9 +7,9 @@
 #include <memory>
 #include <vector>
 
-#include "node/monitoring/health.hpp"
-#include "node/node_parts.hpp"
-#include "node/routing/forwarder.hpp"
+#include "call/forwarder.hpp"
+#include "host/node_parts.hpp"
+#include "node/health.hpp"
 #include "shard/shard_status.hpp"
 
 namespace peerq::node {

@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
+#include "node/admission/dispatcher.hpp"
 #include "node/disk/backup_source.hpp"
 #include "node/disk/checkpointer.hpp"
 #include "node/disk/end_recorder.hpp"
 #include "node/disk/shrinker.hpp"
-#include "node/routing/router.hpp"
 #include "node/shared_parts.hpp"
 #include "shard/message_mover.hpp"
 

@@ -4,9 +4,9 @@
 
 #include <utility>
 
+#include "call/snapshot_limits.hpp"
 #include "cluster/peer_contacts.hpp"
-#include "cluster/snapshot_limits.hpp"
-#include "node/scheduler.hpp"
+#include "host/scheduler.hpp"
 #include "shard/shard_status.hpp"
 
 namespace peerq::node {

@@ -5,8 +5,8 @@
 
 #include "cluster/replica_manager.hpp"
 #include "cluster/shard_reporter.hpp"
+#include "node/admission/session_mirror.hpp"
 #include "node/disk/table_collector.hpp"
-#include "node/routing/session_mirror.hpp"
 
 namespace peerq::node {
 

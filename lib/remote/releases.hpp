@@ -5,7 +5,7 @@
 #include <span>
 #include <vector>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::remote {

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

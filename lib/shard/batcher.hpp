@@ -4,9 +4,9 @@
 #include <span>
 #include <vector>
 
-#include "catalog/change_guard.hpp"
-#include "shard/receive_waiters.hpp"
+#include "shard/change_guard.hpp"
 #include "shard/send_fence.hpp"
+#include "shard/waiting/receive_waiters.hpp"
 
 namespace peerq::node {
 

@@ -1,6 +1,6 @@
 #include "shard/configure_shard.hpp"
 
-#include "node/replies.hpp"
+#include "call/replies.hpp"
 
 namespace peerq::node {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/executor.hpp"
 
 namespace peerq::node {

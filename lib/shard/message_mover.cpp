@@ -8,9 +8,9 @@
 #include <string>
 #include <utility>
 
-#include "catalog/placement.hpp"
-#include "node/replies.hpp"
+#include "call/replies.hpp"
 #include "shard/corrupt_messages.hpp"
+#include "shard/placement.hpp"
 
 namespace peerq::node {
 namespace {

@@ -6,8 +6,8 @@
 #include <deque>
 #include <memory>
 
-#include "node/gauge.hpp"
-#include "node/request.hpp"
+#include "call/gauge.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

@@ -11,14 +11,14 @@
 #include <type_traits>
 #include <vector>
 
-#include "node/context.hpp"
-#include "node/disk/storage_monitor.hpp"
-#include "node/strand.hpp"
+#include "host/context.hpp"
+#include "host/storage_monitor.hpp"
+#include "host/strand.hpp"
 #include "shard/in_flight_log.hpp"
 #include "shard/restart_horizon.hpp"
 #include "shard/shard_status.hpp"
-#include "shard/stamper.hpp"
 #include "shard/sync_intervals.hpp"
+#include "shard/time/stamper.hpp"
 
 namespace peerq::node {
 

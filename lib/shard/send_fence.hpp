@@ -10,7 +10,7 @@
 #include <map>
 #include <utility>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::node {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "node/certain_task.hpp"
-#include "node/monitoring/meters.hpp"
-#include "node/replies.hpp"
+#include "call/certain_task.hpp"
+#include "call/meters.hpp"
+#include "call/replies.hpp"
 #include "shard/cold_payloads.hpp"
 
 namespace peerq::node {

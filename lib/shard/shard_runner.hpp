@@ -11,15 +11,15 @@
 #include <utility>
 #include <vector>
 
-#include "shard/availability_watchers.hpp"
 #include "shard/batcher.hpp"
-#include "shard/blocked_senders.hpp"
-#include "shard/clock_keeper.hpp"
 #include "shard/corrupt_messages.hpp"
-#include "shard/outcome_waiters.hpp"
 #include "shard/rate_meter.hpp"
-#include "shard/schedule_resolver.hpp"
-#include "shard/send_pacer.hpp"
+#include "shard/time/clock_keeper.hpp"
+#include "shard/time/schedule_resolver.hpp"
+#include "shard/waiting/availability_watchers.hpp"
+#include "shard/waiting/blocked_senders.hpp"
+#include "shard/waiting/outcome_waiters.hpp"
+#include "shard/waiting/send_pacer.hpp"
 
 namespace peerq::node {
 

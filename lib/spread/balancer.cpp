@@ -11,7 +11,7 @@
 #include "cluster/peer_health.hpp"
 #include "cluster/shard_recovery.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
-#include "spread/node_queries.hpp"
+#include "routing/node_queries.hpp"
 
 namespace peerq::spread {
 namespace {

@@ -8,8 +8,8 @@
 #include <memory>
 #include <vector>
 
+#include "routing/shard_routes.hpp"
 #include "spread/planner.hpp"
-#include "spread/shard_routes.hpp"
 
 namespace peerq::spread {
 

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "node/certain_task.hpp"
+#include "call/certain_task.hpp"
 #include "spread/replica_executor.hpp"
 
 namespace peerq::spread {

@@ -11,8 +11,8 @@
 #include <set>
 #include <string>
 
-#include "spread/replica_set.hpp"
-#include "spread/shard_routes.hpp"
+#include "node/replica_set.hpp"
+#include "routing/shard_routes.hpp"
 
 namespace peerq::spread {
 

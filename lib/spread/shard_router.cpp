@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/completion.hpp"
-#include "node/guard/exception_guard.hpp"
-#include "spread/node_queries.hpp"
-#include "spread/peer_words.hpp"
+#include "call/completion.hpp"
+#include "call/guard/exception_guard.hpp"
+#include "node/peer_words.hpp"
+#include "routing/node_queries.hpp"
 
 namespace peerq::spread {
 

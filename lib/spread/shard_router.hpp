@@ -6,8 +6,8 @@
 #include <memory>
 #include <mutex>
 
+#include "routing/queue_router.hpp"
 #include "spread/balancer.hpp"
-#include "spread/queue_router.hpp"
 #include "spread/replica_keeper.hpp"
 
 namespace peerq::spread {

@@ -68,6 +68,8 @@ test_layers() {
   layers_of 'layer 5 includes' 1 include/peerq/bad.hpp '#include "peerq/asio.hpp"\n'
   layers_of 'other adapter' 1 lib/storage/bad.cpp '#include "wire/codec.hpp"\n'
   layers_of 'other adapter' 1 lib/storage/bad.cpp '#include "../wire/codec.hpp"\n'
+  layers_of 'lib/shard must not depend on lib/node' 1 lib/shard/bad.cpp '#include "node/node.hpp"\n'
+  layers_of 'lib/remote must not depend on lib/node' 1 lib/remote/bad.cpp '#include "node/node.hpp"\n'
   layers_of 'ports only' 1 lib/node/bad.cpp '#include "storage/log.hpp"\n'
   layers_of 'private' 1 include/peerq/bad.hpp '#include "node/node.hpp"\n'
   layers_of 'only what is public' 1 examples/bad.cpp '#include "node/node.hpp"\n'

@@ -10,7 +10,7 @@ function layer_of(path) {
   if (path ~ /^include\/peerq\/transports\//) return 2
   if (path ~ /^lib\/(checksum|os|wire|storage|replication|runtime|security|calendar)\//) return 3
   if (path ~ /^transports\//) return 3
-  if (path ~ /^lib\/(node|shard|catalog|cluster|remote|spread)\//) return 4
+  if (folder(path) in rank) return 4
   if (path ~ /^include\/peerq\/(asio|fmt|typed|peerq)\.[hi]pp$/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
@@ -65,6 +65,14 @@ function own_include(target, source_layer, target_layer) {
     finding("an adapter includes the other adapter " target)
   if (source_layer == 4 && target_layer == 3)
     finding("the node sees ports only, not the adapter " target)
+  if (source_layer == 4 && target_layer == 4 && !may_use(folder(FILENAME), folder(target)))
+    finding(folder(FILENAME) " must not depend on " target)
+}
+
+# Within layer 4, a folder uses only those before it, and the client and server use only requests.
+function may_use(source, target) {
+  if (source == "lib/remote") return target == source || target == "lib/call"
+  return rank[target] <= rank[source]
 }
 
 # The first two parts of a path.
@@ -106,6 +114,8 @@ function foreign_include(name) {
 }
 
 BEGIN {
+  count = split("call host shard cluster catalog node remote routing spread", names, " ")
+  for (i = 1; i <= count; ++i) rank["lib/" names[i]] = i
   impure = "^(thread|mutex|shared_mutex|condition_variable|future|atomic|stop_token|" \
            "semaphore|latch|barrier|random|" \
            "iostream|fstream|cstdio|filesystem|ctime|locale|clocale|unordered_map|unordered_set|cmath)$"

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "api/deadline.hpp"
+#include "call/retries.hpp"
 #include "cluster/shard_recovery.hpp"
-#include "node/retries.hpp"
 
 namespace peerq::detail {
 

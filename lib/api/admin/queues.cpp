@@ -9,7 +9,7 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "calendar/spelling.hpp"
-#include "catalog/reply_queues.hpp"
+#include "call/reply_queues.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 

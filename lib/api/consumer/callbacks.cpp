@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/completion.hpp"
+#include "call/completion.hpp"
 #include "peerq/port/signals.hpp"
 
 namespace peerq::detail {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "api/arguments.hpp"
-#include "node/completion.hpp"
-#include "node/guard/exception_guard.hpp"
+#include "call/completion.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {

@@ -5,7 +5,7 @@
 
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
-#include "node/monitoring/meters.hpp"
+#include "call/meters.hpp"
 #include "peerq/node_access.hpp"
 
 namespace peerq {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "node/service.hpp"
+#include "call/service.hpp"
 #include "peerq/port/credentials.hpp"
 #include "remote/server/server.hpp"
 

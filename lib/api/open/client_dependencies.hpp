@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "node/service.hpp"
+#include "call/service.hpp"
 #include "peerq/client.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "node/node_budgets.hpp"
+#include "call/node_budgets.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/engine/commands/command.hpp"

@@ -11,7 +11,7 @@
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
 #include "api/open/local_transport.hpp"
-#include "node/guard/exception_guard.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "node/local_node.hpp"
 #include "peerq/engine/wording.hpp"
 #include "remote/peer/joining.hpp"

@@ -9,7 +9,7 @@
 #include "api/open/node_dependencies.hpp"
 #include "peerq/cluster.hpp"
 #include "remote/peer/bootstrap.hpp"
-#include "remote/peer/router.hpp"
+#include "routing/peer_router.hpp"
 
 namespace peerq::detail {
 

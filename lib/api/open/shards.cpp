@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "api/admin/new_epoch.hpp"
+#include "call/guard/exception_guard.hpp"
 #include "cluster/replica_manager.hpp"
-#include "node/guard/exception_guard.hpp"
 #include "replication/configuration.hpp"
 #include "replication/raft_factory.hpp"
 #include "replication/single_replicator.hpp"

@@ -8,7 +8,7 @@
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
-#include "node/own_payloads.hpp"
+#include "call/own_payloads.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::detail {

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "api/calls.hpp"
-#include "node/redrive_filter.hpp"
+#include "call/redrive_filter.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq {

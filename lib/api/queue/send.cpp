@@ -7,7 +7,7 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
-#include "node/item_details.hpp"
+#include "call/item_details.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {

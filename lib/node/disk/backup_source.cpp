@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "node/certain_task.hpp"
+#include "call/certain_task.hpp"
 
 namespace peerq::node {
 namespace {

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "cluster/snapshot_sender.hpp"
+#include "cluster/snapshots/snapshot_sender.hpp"
 
 namespace peerq::node {
 

@@ -4,7 +4,7 @@
 
 #include <chrono>
 
-#include "node/retries.hpp"
+#include "call/retries.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/releases.hpp"
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "node/retries.hpp"
+#include "call/retries.hpp"
 
 namespace peerq::remote {
 

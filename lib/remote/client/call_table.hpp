@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/completion.hpp"
-#include "node/node_budgets.hpp"
-#include "node/request.hpp"
+#include "call/completion.hpp"
+#include "call/node_budgets.hpp"
+#include "call/request.hpp"
 
 namespace peerq::remote {
 

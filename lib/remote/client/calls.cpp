@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 
 namespace peerq::remote {
 

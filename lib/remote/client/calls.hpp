@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "remote/client/server_time.hpp"
 

@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "node/completion.hpp"
-#include "node/guard/guarded_handler.hpp"
+#include "call/completion.hpp"
+#include "call/guard/guarded_handler.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"

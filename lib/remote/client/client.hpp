@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "node/service.hpp"
+#include "call/service.hpp"
 #include "remote/client/call_dispatcher.hpp"
 #include "remote/client/client_config.hpp"
 #include "remote/client/connection_manager.hpp"

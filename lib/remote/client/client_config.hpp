@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/node_budgets.hpp"
+#include "call/node_budgets.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/entropy.hpp"
 #include "remote/login.hpp"

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-#include "node/routing/reorder_buffer.hpp"
+#include "call/reorder_buffer.hpp"
 
 namespace peerq::remote {
 

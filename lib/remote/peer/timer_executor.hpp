@@ -5,7 +5,7 @@
 #include <memory>
 #include <mutex>
 
-#include "node/service.hpp"
+#include "call/service.hpp"
 #include "peerq/port/executor.hpp"
 
 namespace peerq::remote {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <vector>
 
-#include "node/completion_batch.hpp"
-#include "node/monitoring/meters.hpp"
-#include "node/own_payloads.hpp"
-#include "node/routing/reorder_buffer.hpp"
+#include "call/completion_batch.hpp"
+#include "call/meters.hpp"
+#include "call/own_payloads.hpp"
+#include "call/reorder_buffer.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/releases.hpp"
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "remote/server/open_calls.hpp"
 #include "remote/server/requests.hpp"
 #include "remote/server/server_channel.hpp"

@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/service.hpp"
+#include "call/service.hpp"
 
 namespace peerq::remote {
 

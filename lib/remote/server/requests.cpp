@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "catalog/reply_queues.hpp"
-#include "node/retries.hpp"
-#include "node/send_pool.hpp"
+#include "call/reply_queues.hpp"
+#include "call/retries.hpp"
+#include "call/send_pool.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/commands/validate_users.hpp"

@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/protocol.hpp"

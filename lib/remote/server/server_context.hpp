@@ -5,8 +5,8 @@
 #include <memory>
 #include <utility>
 
-#include "node/send_pool.hpp"
-#include "node/service.hpp"
+#include "call/send_pool.hpp"
+#include "call/service.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/receipt.hpp"

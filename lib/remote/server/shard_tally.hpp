@@ -5,7 +5,7 @@
 #include <map>
 #include <optional>
 
-#include "node/service.hpp"
+#include "call/service.hpp"
 
 namespace peerq::remote {
 

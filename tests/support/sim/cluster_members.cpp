@@ -7,7 +7,7 @@
 #include <numeric>
 #include <utility>
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "replication/configuration.hpp"
 
 namespace peerq::test {

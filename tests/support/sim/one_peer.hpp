@@ -7,7 +7,7 @@
 #include "api/node_state.hpp"
 #include "node/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "remote/peer/router.hpp"
+#include "routing/peer_router.hpp"
 
 namespace peerq::test {
 

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "catalog/access_control.hpp"
+#include "call/reply_queues.hpp"
 #include "catalog/catalog_publisher.hpp"
-#include "catalog/placement.hpp"
-#include "catalog/reply_queues.hpp"
+#include "shard/access_control.hpp"
+#include "shard/placement.hpp"
 #include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {

@@ -13,11 +13,11 @@
 #include <variant>
 #include <vector>
 
-#include "cluster/shard_repair.hpp"
-#include "cluster/snapshot_limits.hpp"
-#include "cluster/snapshot_protocol.hpp"
-#include "cluster/snapshot_receiver.hpp"
-#include "cluster/snapshot_sender.hpp"
+#include "call/snapshot_limits.hpp"
+#include "cluster/snapshots/shard_repair.hpp"
+#include "cluster/snapshots/snapshot_protocol.hpp"
+#include "cluster/snapshots/snapshot_receiver.hpp"
+#include "cluster/snapshots/snapshot_sender.hpp"
 #include "node/disk/checkpointer.hpp"
 #include "node/disk/table_collector.hpp"
 #include "support/sim/bare_shards.hpp"

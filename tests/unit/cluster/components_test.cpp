@@ -16,7 +16,7 @@
 #include "cluster/peer_health.hpp"
 #include "cluster/peer_outbox.hpp"
 #include "cluster/peer_problems.hpp"
-#include "cluster/quarantine.hpp"
+#include "cluster/snapshots/quarantine.hpp"
 #include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {

@@ -9,7 +9,7 @@
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
-#include "shard/clock_keeper.hpp"
+#include "shard/time/clock_keeper.hpp"
 
 namespace peerq::testkit {
 namespace {

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/completion.hpp"
-#include "node/routing/forwarder.hpp"
+#include "call/completion.hpp"
+#include "call/forwarder.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/sim/one_peer.hpp"

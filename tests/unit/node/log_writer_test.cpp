@@ -1,7 +1,7 @@
 // The group commit: when it is due, what each shard gets back, and whose turn it is. When storage is full,
 // nothing is lost, the order stays, and writes that free space go first (S54).
 
-#include "node/disk/log_writer.hpp"
+#include "host/log_writer.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <functional>

@@ -1,4 +1,4 @@
-#include "node/mailbox.hpp"
+#include "host/mailbox.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <thread>

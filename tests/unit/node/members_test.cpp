@@ -7,7 +7,7 @@
 #include <random>
 #include <string>
 
-#include "node/routing/forwarder.hpp"
+#include "call/forwarder.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "replication/configuration.hpp"
 #include "support/sim/one_peer.hpp"

@@ -1,14 +1,14 @@
 // Requests, and the parts that carry them, without a node.
 
-#include "node/request.hpp"
+#include "call/request.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 #include <vector>
 
-#include "node/certain_task.hpp"
-#include "node/results.hpp"
-#include "node/routing/forward_queue.hpp"
+#include "call/certain_task.hpp"
+#include "host/forward_queue.hpp"
+#include "host/results.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "shard/in_flight_log.hpp"
 

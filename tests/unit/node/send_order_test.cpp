@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "node/completion.hpp"
+#include "call/completion.hpp"
+#include "call/forwarder.hpp"
 #include "node/local_node.hpp"
-#include "node/routing/forwarder.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/sim/cluster_clients.hpp"
 #include "support/sim/made_send.hpp"

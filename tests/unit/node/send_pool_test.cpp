@@ -1,6 +1,6 @@
 // The reuse of send requests.
 
-#include "node/send_pool.hpp"
+#include "call/send_pool.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>

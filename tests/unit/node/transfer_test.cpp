@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "cluster/snapshot_sender.hpp"
+#include "cluster/snapshots/snapshot_sender.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "support/sim/one_peer.hpp"

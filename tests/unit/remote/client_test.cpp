@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "served_node.hpp"
 #include "wire/protocol.hpp"

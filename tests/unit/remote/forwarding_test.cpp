@@ -8,9 +8,9 @@
 
 #include "api/node_state.hpp"
 #include "calendar/system_calendar.hpp"
-#include "node/completion.hpp"
-#include "node/request.hpp"
-#include "node/retries.hpp"
+#include "call/completion.hpp"
+#include "call/request.hpp"
+#include "call/retries.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "remote/client/client.hpp"

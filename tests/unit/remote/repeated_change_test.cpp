@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "catalog/applied_changes.hpp"
-#include "node/request.hpp"
+#include "call/request.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "served_node.hpp"
+#include "shard/applied_changes.hpp"
 
 namespace peerq::test {
 namespace {

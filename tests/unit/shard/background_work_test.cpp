@@ -11,14 +11,14 @@
 #include <utility>
 #include <vector>
 
+#include "call/reply_queues.hpp"
 #include "catalog/catalog_host.hpp"
 #include "catalog/queue_configurator.hpp"
-#include "catalog/reply_queues.hpp"
 #include "shard/message_mover.hpp"
-#include "shard/outcome_waiters.hpp"
 #include "shard/restart_horizon.hpp"
-#include "shard/schedule_resolver.hpp"
-#include "shard/ticker.hpp"
+#include "shard/time/schedule_resolver.hpp"
+#include "shard/time/ticker.hpp"
+#include "shard/waiting/outcome_waiters.hpp"
 #include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {

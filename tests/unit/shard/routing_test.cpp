@@ -9,10 +9,10 @@
 #include <variant>
 #include <vector>
 
-#include "node/routing/admission.hpp"
-#include "node/routing/router.hpp"
-#include "node/routing/send_sequencer.hpp"
-#include "node/routing/session_keeper.hpp"
+#include "node/admission/admission.hpp"
+#include "node/admission/dispatcher.hpp"
+#include "node/admission/send_sequencer.hpp"
+#include "node/admission/session_keeper.hpp"
 #include "shard/send_fence.hpp"
 #include "support/sim/bare_shards.hpp"
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "node/disk/storage_monitor.hpp"
-#include "node/disk/table_lock.hpp"
+#include "host/storage_monitor.hpp"
+#include "host/table_lock.hpp"
 #include "shard/node_view.hpp"
 #include "shard/shared_map.hpp"
 #include "support/sim/bare_shards.hpp"

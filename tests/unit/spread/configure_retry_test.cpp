@@ -4,8 +4,8 @@
 #include <cstddef>
 #include <variant>
 
+#include "node/peer_words.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "spread/peer_words.hpp"
 
 namespace peerq::test {
 

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "node/peer_words.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "spread/peer_words.hpp"
 
 namespace peerq::test {
 

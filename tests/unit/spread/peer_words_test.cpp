@@ -1,6 +1,6 @@
 // A burst from one peer connection is split by Raft group.
 
-#include "spread/peer_words.hpp"
+#include "node/peer_words.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>

@@ -1,0 +1,39 @@
+#pragma once
+// A task that runs even if its executor is stopped first.
+
+#include <optional>
+#include <utility>
+
+#include "call/guard/exception_guard.hpp"
+
+namespace peerq::node {
+
+/// Calls `function(false)` when it is run, or `function(true)` when it is destroyed without having run.
+/// It is dropped only if the `ExceptionGuard` in which it was made has failed, or is about to.
+template <class Function>
+class CertainTask {
+ public:
+  explicit CertainTask(Function function) noexcept : function_(std::move(function)) {}
+  CertainTask(CertainTask&& other) noexcept : guard_(other.guard_), function_(std::move(other.function_)) {
+    other.function_.reset();
+  }
+  CertainTask& operator=(CertainTask&&) = delete;
+  ~CertainTask() {
+    if (function_ && !ExceptionGuard::is_unwinding()) guarded(guard_, [this] { run(true); });
+  }
+
+  void operator()() { run(false); }
+
+ private:
+  void run(bool is_stopped) {
+    if (!function_) return;
+    Function function = std::move(*function_);
+    function_.reset();
+    function(is_stopped);
+  }
+
+  ExceptionGuard* const guard_ = ExceptionGuard::current();
+  std::optional<Function> function_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,167 @@
+#include "call/completion.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "call/completion_batch.hpp"
+#include "call/guard/exception_guard.hpp"
+#include "call/meters.hpp"
+#include "call/send_pool.hpp"
+
+namespace peerq::node {
+namespace {
+
+class HandlerScope;
+thread_local const HandlerScope* innermost = nullptr;
+
+/// Marks the calling thread as inside a completion handler. Scopes nest.
+class HandlerScope {
+ public:
+  explicit HandlerScope(const port::Executor& executor) noexcept
+      : executor_(&executor.owner()), outer_(std::exchange(innermost, this)) {}
+  ~HandlerScope() { innermost = outer_; }
+  HandlerScope(const HandlerScope&) = delete;
+  HandlerScope& operator=(const HandlerScope&) = delete;
+
+  static bool is_open(const port::Executor& executor) noexcept {
+    const HandlerScope* scope = innermost;
+    while (scope != nullptr && scope->executor_ != &executor.owner()) scope = scope->outer_;
+    return scope != nullptr;
+  }
+
+ private:
+  const port::Executor* const executor_;
+  const HandlerScope* const outer_;
+};
+
+/// Runs several pieces of work, none of which may be skipped because another one throws.
+class FirstException {
+ public:
+  template <class Work>
+  void attempt(Work&& work) noexcept {
+    try {
+      std::forward<Work>(work)();
+    } catch (...) {
+      if (first_ == nullptr) first_ = std::current_exception();
+    }
+  }
+  void rethrow() const {
+    if (first_ != nullptr) std::rethrow_exception(first_);
+  }
+
+ private:
+  std::exception_ptr first_;
+};
+
+bool needs_callback_lane(const RequestPointer& request) noexcept {
+  return request->on_done && !request->inline_done;
+}
+
+/// The handler is moved out first: it may own the request.
+void call_handler(Request& request) {
+  auto on_done = std::move(request.on_done);
+  request.done.store(Request::ended, std::memory_order_release);
+  if (on_done) on_done(request);
+}
+
+/// The callback lane's task for finished requests. If the lane has stopped, the destructor calls their
+/// handlers.
+class Callbacks {
+ public:
+  explicit Callbacks(Done requests) noexcept : requests_(std::move(requests)) {}
+  Callbacks(Callbacks&&) noexcept = default;
+  Callbacks& operator=(Callbacks&&) = delete;
+  ~Callbacks() {
+    // If posting has thrown, the guard takes the calls back, so that their handlers still run on the lane.
+    for (RequestPointer& request : requests_) {
+      ExceptionGuard* const guard = request->tracking.guard;
+      if (guard != nullptr && guard == ExceptionGuard::current() && ExceptionGuard::is_unwinding())
+        guard->track(std::exchange(request, nullptr));
+    }
+    (void)call_all();
+  }
+
+  void operator()() { call_all().rethrow(); }
+
+ private:
+  FirstException call_all() noexcept {
+    FirstException thrown;
+    for (RequestPointer& request : std::exchange(requests_, {})) {
+      if (request == nullptr) continue;
+      thrown.attempt([&request] {
+        call_handler(*request);
+        if (request->pool != nullptr) request->pool->put(request);
+      });
+    }
+    return thrown;
+  }
+
+  Done requests_;
+};
+
+/// The same for one request after a failure, when an exception has no further effect.
+class LastCallback {
+ public:
+  explicit LastCallback(RequestPointer request) noexcept : request_(std::move(request)) {}
+  LastCallback(LastCallback&&) noexcept = default;
+  LastCallback& operator=(LastCallback&&) = delete;
+  ~LastCallback() { (*this)(); }
+
+  void operator()() noexcept {
+    if (const RequestPointer request = std::move(request_))
+      FirstException().attempt([&request] { call_handler(*request); });
+  }
+
+ private:
+  RequestPointer request_;
+};
+
+void complete_here(port::Executor& executor, RequestPointer& request) {
+  // The handler is moved out first: it may own the request, and a blocked caller may continue at once.
+  auto on_done = std::move(request->on_done);
+  if (request->done.exchange(Request::ended, std::memory_order_acq_rel) == Request::awaited)
+    executor.wake(request->done);
+  if (!on_done) return;
+  const HandlerScope scope(executor);
+  on_done(*request);
+  if (request->pool != nullptr) request->pool->put(request);
+}
+
+}  // namespace
+
+void complete(port::Executor& executor, Done& done, SteadyTime now) {
+  if (done.empty()) return;
+  count_finished(done, now);
+  Done callbacks;
+  callbacks.reserve(static_cast<std::size_t>(std::ranges::count_if(done, needs_callback_lane)));
+  ExceptionGuard::untrack(done);
+  FirstException thrown;
+  CompletionBatch batch;
+  for (RequestPointer& request : done) {
+    if (needs_callback_lane(request)) {
+      callbacks.push_back(std::move(request));
+    } else {
+      thrown.attempt([&] { complete_here(executor, request); });
+    }
+  }
+  done.clear();
+  if (!callbacks.empty())
+    thrown.attempt([&] { executor.post(port::Lane::callback, Callbacks(std::move(callbacks))); });
+  for (Task& task : batch.end()) thrown.attempt(task);
+  thrown.rethrow();
+  ExceptionGuard::check_inside();
+}
+
+void complete_failed(port::Executor* executor, const RequestPointer& request) noexcept {
+  LastCallback callback(request);
+  if (executor == nullptr) return;
+  if (needs_callback_lane(request))
+    return FirstException().attempt([&] { executor->post(port::Lane::callback, std::move(callback)); });
+  const HandlerScope scope(*executor);
+  callback();
+}
+
+bool completes_here(const port::Executor& executor) noexcept { return HandlerScope::is_open(executor); }
+
+}  // namespace peerq::node

@@ -1,0 +1,132 @@
+#include "call/guard/guarded_service.hpp"
+
+#include <utility>
+#include <vector>
+
+#include "call/guard/exception_guard.hpp"
+#include "peerq/port/peer_network.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// A timer for a later time is dropped when its node ends. Any other is the answer to a call.
+bool needs_answer(const Request& request) noexcept {
+  const auto* timer = request.as<TimerRequest>();
+  return request.on_done && (timer == nullptr || timer->at == SteadyTime());
+}
+
+class GuardedService final : public Service, public port::PeerListener {
+ public:
+  explicit GuardedService(std::shared_ptr<Service> inner) noexcept
+      : Service(inner->environment()), inner_(std::move(inner)) {}
+
+  void submit(RequestPointer request) override {
+    guard_.run([&] {
+      if (needs_answer(*request)) guard_.track(request);
+      inner_->submit(std::exchange(request, nullptr));
+    });
+    if (request != nullptr && needs_answer(*request)) guard_.end(request);
+  }
+
+  void submit_all(std::span<RequestPointer> requests) override {
+    bool is_taken = false;
+    guard_.run([&] {
+      is_taken = true;
+      for (const RequestPointer& request : requests) {
+        if (needs_answer(*request)) guard_.track(request);
+      }
+      inner_->submit_all(requests);
+    });
+    if (is_taken) return;
+    for (RequestPointer& request : requests) {
+      if (needs_answer(*request)) guard_.end(std::exchange(request, nullptr));
+    }
+  }
+
+  void call(const RequestPointer& request) override {
+    bool is_taken = false;
+    const bool has_returned = guard_.run([&] {
+      is_taken = true;
+      inner_->call(request);
+    });
+    if (has_returned) return;
+    if (is_taken) guard_.await_empty();
+    if (!request->finished()) guard_.end(request);
+  }
+
+  /// After a failure, the handler of an ended call sets the word.
+  void await_word(std::atomic<std::uint32_t>& word) override {
+    if (guard_.run([&] { inner_->await_word(word); })) return;
+    guard_.await_empty();
+    std::uint32_t interrupted = ExceptionGuard::interrupted;
+    word.compare_exchange_strong(interrupted, 0);
+    while (word.load(std::memory_order_acquire) == 0) executor().wait(word, 0, SteadyTime::never());
+  }
+
+  void cancel(Cancellation cancellation) override {
+    guard_.run([&] { inner_->cancel(std::move(cancellation)); });
+  }
+  void retire() override {
+    guard_.run([&] { inner_->retire(); });
+  }
+  Result<void> close(SteadyTime deadline) override {
+    Result<void> result;
+    return guard_.run([&] { result = inner_->close(deadline); }) ? std::move(result) : guard_.failure();
+  }
+  void abandon() override {
+    guard_.run([&] { inner_->abandon(); });
+  }
+  bool quiet(SteadyTime deadline) override {
+    bool is_quiet = false;
+    if (guard_.run([&] { is_quiet = inner_->quiet(deadline); })) return is_quiet;
+    return guard_.await_ended(deadline - clock().steady());
+  }
+  void shut() override {
+    guard_.run([&] { inner_->shut(); });
+    if (guard_.has_failed()) guard_.discard();
+  }
+
+  void confirm_clock() override {
+    guard_.run([&] { inner_->confirm_clock(); });
+  }
+  void report_damage(ShardId shard, Error damage) override {
+    guard_.run([&] { inner_->report_damage(shard, std::move(damage)); });
+  }
+  void heard(PeerId from, std::vector<port::PeerWord>&& words) override {
+    if (listener_ != nullptr) guard_.run([&] { listener_->heard(from, std::move(words)); });
+  }
+  // These two may create the route to the shard.
+  std::optional<port::Server> leader_of(ShardId shard) override {
+    std::optional<port::Server> leader;
+    guard_.run([&] { leader = inner_->leader_of(shard); });
+    return leader;
+  }
+  SteadyTime admit_relay(PeerId from, ShardId shard) override {
+    SteadyTime until;
+    guard_.run([&] { until = inner_->admit_relay(from, shard); });
+    return until;
+  }
+
+  // These only read what is published for other threads.
+  PrincipalId principal() const noexcept override { return inner_->principal(); }
+  std::shared_ptr<const port::Permissions> permissions() const override { return inner_->permissions(); }
+  std::size_t standing_receives() const noexcept override { return inner_->standing_receives(); }
+  bool is_outsider() const override { return inner_->is_outsider(); }
+  bool was_member() const override { return inner_->was_member(); }
+  std::optional<port::Server> leader() const override { return inner_->leader(); }
+  bool reaches_leader() const override { return !guard_.has_failed() && inner_->reaches_leader(); }
+
+ private:
+  const std::shared_ptr<Service> inner_;
+  port::PeerListener* const listener_ = dynamic_cast<port::PeerListener*>(inner_.get());
+  ExceptionGuard& guard_ = *environment().guard;
+};
+
+}  // namespace
+
+std::shared_ptr<Service> make_guarded_service(std::shared_ptr<Service> inner) {
+  if (inner->environment().guard == nullptr) return inner;
+  return std::make_shared<GuardedService>(std::move(inner));
+}
+
+}  // namespace peerq::node

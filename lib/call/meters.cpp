@@ -1,0 +1,112 @@
+#include "call/meters.hpp"
+
+#include <algorithm>
+
+#include "call/request.hpp"
+
+namespace peerq::node {
+namespace {
+
+std::int64_t whole_microseconds(std::chrono::nanoseconds duration) noexcept {
+  return std::max<std::int64_t>(duration.count(), 0) / 1'000;
+}
+
+/// Moves a count to a shared counter.
+void flush_count(std::uint64_t& count, std::atomic<std::uint64_t>& counter) noexcept {
+  if (count != 0) counter.fetch_add(std::exchange(count, 0), std::memory_order_relaxed);
+}
+
+/// The figures of consecutive requests of one user.
+class UsageTally {
+ public:
+  explicit UsageTally(SteadyTime now) noexcept : now_(now) {}
+
+  void add(const Request& request) noexcept {
+    if (request.meter != meter_) {
+      flush();
+      meter_ = request.meter;
+    }
+    ++requests_;
+    if (const auto* send = request.as<SendRequest>()) {
+      add_send(*send);
+    } else if (const auto* transact = request.as<TransactRequest>()) {
+      for (const auto& part : transact->parts) bytes_in_ += part.sends.payload_bytes;
+    } else if (request.kind == Kind::receive && request.error.code == errc::ok) {
+      for (const auto& grant : request.reply.grants) bytes_out_ += grant.payload.bytes.size();
+    }
+  }
+
+  void flush() noexcept {
+    if (meter_ == nullptr) return;
+    flush_count(requests_, meter_->requests);
+    flush_count(bytes_in_, meter_->bytes_in);
+    flush_count(bytes_out_, meter_->bytes_out);
+    flush_count(sends_in_bucket_, meter_->meters.send_latency.buckets[bucket_]);
+    flush_count(latency_us_, meter_->meters.send_latency.sum_us);
+  }
+
+ private:
+  void add_send(const SendRequest& send) noexcept {
+    Meters& meters = meter_->meters;
+    bytes_in_ += send.payload_bytes;
+    if (send.error.code != errc::ok) {
+      meters.failed_sends.fetch_add(1, std::memory_order_relaxed);
+      return;
+    }
+    if (now_ == SteadyTime()) now_ = meters.now();
+    const std::int64_t us = whole_microseconds(now_ - send.arrived_at);
+    if (const std::size_t bucket = LatencyMeter::bucket_of(us); bucket != bucket_) {
+      flush_count(sends_in_bucket_, meters.send_latency.buckets[bucket_]);
+      bucket_ = bucket;
+    }
+    ++sends_in_bucket_;
+    latency_us_ += static_cast<std::uint64_t>(us);
+  }
+
+  SteadyTime now_;
+  UserMeter* meter_ = nullptr;
+  std::uint64_t requests_ = 0;
+  std::uint64_t bytes_in_ = 0;
+  std::uint64_t bytes_out_ = 0;
+  /// The bucket of the last send. The sends of one commit mostly share it.
+  std::size_t bucket_ = 0;
+  std::uint64_t sends_in_bucket_ = 0;
+  std::uint64_t latency_us_ = 0;
+};
+
+}  // namespace
+
+void LatencyMeter::observe(std::chrono::nanoseconds duration) noexcept {
+  const std::int64_t us = whole_microseconds(duration);
+  buckets[bucket_of(us)].fetch_add(1, std::memory_order_relaxed);
+  sum_us.fetch_add(static_cast<std::uint64_t>(us), std::memory_order_relaxed);
+}
+
+UserMeter& Meters::of(PrincipalId user) {
+  const std::lock_guard lock(mutex_);
+  return users_.try_emplace(user, *this).first->second;
+}
+
+std::vector<std::pair<PrincipalId, const UserMeter*>> Meters::users() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::pair<PrincipalId, const UserMeter*>> out;
+  out.reserve(users_.size());
+  for (const auto& [user, meter] : users_) out.emplace_back(user, &meter);
+  return out;
+}
+
+void start_metering(Request& request, UserMeter* meter, SteadyTime now) noexcept {
+  if (request.kind == Kind::timer || request.kind == Kind::session) return;
+  request.meter = meter;
+  request.arrived_at = now;
+}
+
+void count_finished(std::span<const std::shared_ptr<Request>> requests, SteadyTime now) noexcept {
+  UsageTally tally(now);
+  for (const auto& request : requests) {
+    if (request->meter != nullptr) tally.add(*request);
+  }
+  tally.flush();
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,91 @@
+#pragma once
+// Holds requests that would overtake older ones (S61), in the order in which they first came to this peer.
+// One that returns from another peer, or turns out not to have been applied, gets its old position back.
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "call/gauge.hpp"
+#include "call/request.hpp"
+
+namespace peerq::node {
+
+/// Whether the request stores messages. Only those must keep their order.
+inline bool sends_messages(const Request& request) {
+  const auto* transact = request.as<TransactRequest>();
+  if (transact == nullptr) return request.kind == Kind::send;
+  return std::any_of(transact->parts.begin(), transact->parts.end(),
+                     [](const auto& part) { return !part.sends.items.empty(); });
+}
+
+/// **Thread** the strand.
+class ReorderBuffer {
+ public:
+  /// `request->arrival` must be set and unique.
+  void add(RequestPointer request) {
+    request->stage = Stage::held;
+    bytes_ += bytes_of(*request);
+    const std::uint64_t position = request->arrival;
+    const bool is_free = held_.emplace(position, std::move(request)).second;
+    PEERQ_ASSERT(is_free);
+  }
+
+  /// The request must be here.
+  RequestPointer remove(const Request& request) {
+    const auto found = held_.find(request.arrival);
+    PEERQ_ASSERT(found != held_.end() && found->second.get() == &request);
+    return take(found);
+  }
+
+  /// Oldest first.
+  std::vector<RequestPointer> take_all() {
+    std::vector<RequestPointer> out;
+    while (!held_.empty()) out.push_back(take(held_.begin()));
+    return out;
+  }
+
+  /// Removes those whose deadline has passed, and lowers `next` to the first deadline of the others.
+  std::vector<RequestPointer> take_late(SteadyTime now, SteadyTime& next) {
+    std::vector<RequestPointer> out;
+    for (auto at = held_.begin(); at != held_.end();) {
+      const auto here = at++;
+      if (here->second->deadline <= now) {
+        out.push_back(take(here));
+      } else {
+        next = std::min(next, here->second->deadline);
+      }
+    }
+    return out;
+  }
+
+  bool empty() const noexcept { return held_.empty(); }
+  std::size_t size() const noexcept { return held_.size(); }
+  /// The payload bytes of the held requests.
+  const Gauge& bytes() const noexcept { return bytes_; }
+
+ private:
+  using Held = std::map<std::uint64_t, RequestPointer>;
+
+  static std::uint64_t bytes_of(const Request& request) {
+    if (const auto* send = request.as<SendRequest>()) return send->payload_bytes;
+    std::uint64_t bytes = 0;
+    if (const auto* transact = request.as<TransactRequest>()) {
+      for (const auto& part : transact->parts) bytes += part.sends.payload_bytes;
+    }
+    return bytes;
+  }
+
+  RequestPointer take(Held::iterator at) {
+    auto out = std::move(held_.extract(at).mapped());
+    out->stage = Stage::fresh;
+    bytes_ -= bytes_of(*out);
+    return out;
+  }
+
+  Held held_;
+  Gauge bytes_;
+};
+
+}  // namespace peerq::node

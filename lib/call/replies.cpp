@@ -1,0 +1,62 @@
+#include "call/replies.hpp"
+
+#include <array>
+#include <string_view>
+
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::node {
+namespace {
+
+struct StoredDetail {
+  std::string_view stored;
+  std::string_view shown;
+};
+
+/// Those that a caller can provoke. The API refuses the other bad commands before they reach the engine.
+constexpr std::array<StoredDetail, 5> stored_details{{
+    {"a receipt is there twice", "the transaction deletes the same message twice"},
+    {"only groups of a FIFO queue are parked; pause it",
+     "only a group of a FIFO queue can be parked; pause the group instead"},
+    {"a queue is not redriven to itself", "a queue cannot be redriven to itself; choose another target"},
+    {"a redrive of this queue is under way; stop it first",
+     "a redrive of this queue is already running; wait for it or stop it"},
+    {"the session is another user's", "the session belongs to another user"},
+}};
+
+}  // namespace
+
+Error explain_reply(errc code, const std::string& detail) {
+  for (const auto& [stored, shown] : stored_details) {
+    if (detail == stored) return {code, std::string(shown)};
+  }
+  if (detail.starts_with("delete "))
+    return {code, "the transaction failed at " + detail + ": " + std::string(text_of(code))};
+  if (code == errc::queue_full && !detail.empty())
+    return {code, "the queue has no room for the messages: " + detail};
+  if (code == errc::message_too_large && !detail.empty())
+    return {code, "a message is too large: the queue's " + detail};
+  if (code == errc::limit_exceeded && detail.ends_with(" schedules"))
+    return engine::limit_reached(limits::schedules_max, "schedules");
+  if (detail.starts_with("content_based_deduplication is ") && detail.ends_with("after the queue is created"))
+    return {
+        code,
+        detail + ", because the queue lies on several shards and this option decides which gets a message"};
+  return {code, detail};
+}
+
+Error result_of_reply(const Request& request) {
+  const engine::Reply& reply = request.reply;
+  // The caller has a handle, so a queue that the shard does not know was deleted (S7).
+  if (reply.code == errc::queue_not_found && request.scope == Scope::queue) return errc::queue_deleted;
+  if (reply.code != errc::ok) return explain_reply(reply.code, reply.detail);
+  // A request that reuses a session's number gets the reply of the first one, which may not fit it.
+  if (request.origin.session.value == 0) return {};
+  if (reply.items.size() == items_of(request) && are_asked_for(request, reply.grants)) return {};
+  if (request.in_order) return {errc::timeout, "a later send of this client reached the queue first"};
+  return {errc::invalid_argument,
+          "request " + std::to_string(request.origin.sequence) +
+              " of this session was already used for a different call; use a new number"};
+}
+
+}  // namespace peerq::node

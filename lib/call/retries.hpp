@@ -1,0 +1,26 @@
+#pragma once
+// A call whose answer was lost is repeated: by a client, or by a peer that forwarded it and is now the
+// leader.
+
+#include "call/request.hpp"
+
+namespace peerq::node {
+
+/// Whether a call that was sent and not answered may have changed something.
+bool may_change(const Request& request);
+
+/// Whether the request is a catalog change that could revert a later one if it were applied twice.
+bool can_undo_later_change(const Request& request);
+
+/// Whether the request gets an id when it is sent to a server, so that a second copy is recognised.
+bool has_change_id(const Request& request);
+
+/// The result of both attempts, given that of the retry: the first attempt may have caused its error (S57).
+Error result_of_both_attempts(const Request& request, Error error);
+
+/// Whether the error says only that no leader answered in time.
+inline bool is_unanswered(const Error& error) noexcept {
+  return error == errc::no_quorum || error == errc::timeout || error == errc::outcome_unknown;
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,91 @@
+#include "cluster/snapshots/shard_repair.hpp"
+
+#include <chrono>
+#include <variant>
+
+namespace peerq::node {
+namespace {
+
+constexpr auto rebuild_request_pause = std::chrono::milliseconds(500);
+
+}  // namespace
+
+/// This peer does not know the leader. It answers whoever sends a status report, which only a leader does
+/// unasked.
+void ShardRepair::on_message(PeerId from, port::PeerWord& message) {
+  Context& context = services_.context;
+  if (replica_.repair_phase() != RepairPhase::requesting) return;
+  if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver_.on_chunk(from, *chunk);
+  if (const auto* offer = std::get_if<port::StateOffer>(&message.what))
+    return receiver_.on_offer(from, *offer);
+  if (!std::holds_alternative<port::Standing>(message.what) || context.now < request_at_) return;
+  request_at_ = context.now + rebuild_request_pause;
+  context.send(from, {replica_.id, port::StateWanted{port::new_stream, replica_.promised_through().value}});
+}
+
+/// A closing peer leaves a rebuild to its next run, which finds the snapshot named in the log.
+bool ShardRepair::poll() {
+  if (replica_.is_stopped()) {
+    const RepairPhase phase = replica_.repair_phase();
+    if (phase == RepairPhase::none) receiver_.reset();
+    if (phase == RepairPhase::quarantine) receiver_.poll();  // drops a transfer that began before the stop
+    if (phase != RepairPhase::requesting || services_.context.life.is_closing()) return false;
+  }
+  receiver_.poll();
+  if (!replica_.raft.installing || !replica_.raft.is_install_logged) return false;
+  // A stopped shard's log is opened again, so no write may be on its way.
+  if (replica_.is_stopped() && services_.writer.has_writes_of(replica_.id))
+    return services_.writer.hurry(), false;
+  if (!services_.tables.try_lock(replica_.id)) return false;
+  const bool is_installed = install();
+  services_.tables.unlock(true);
+  return is_installed;
+}
+
+bool ShardRepair::install() {
+  const port::SnapshotMeta snapshot = *replica_.raft.installing;
+  auto installed = services_.context.store->take_over(replica_.id, snapshot);
+  receiver_.reset();
+  if (installed.error() == errc::node_failed) return services_.context.fail_node(installed.error()), false;
+  if (installed) replica_.attach_machine();
+  if (installed && replica_.is_stopped()) installed = restart();
+  if (!installed) return give_up(installed.error()), false;
+  replica_.raft.horizon.snapshot_installed();
+  replica_.saved = snapshot;
+  replica_.unsaved.log_bytes = replica_.log.bytes().value();
+  replica_.unsaved.has_changed = true;
+  replica_.effects.clear();
+  shard_.ticker.invalidate();
+  return true;
+}
+
+Result<void> ShardRepair::restart() {
+  Context& context = services_.context;
+  ShardParts parts;
+  if (auto opened = reopen_(context, replica_.id, parts); !opened) return opened;
+  replica_.adopt(std::move(parts));
+  if (auto loaded = replica_.load_log(); !loaded) return loaded;
+  request_at_ = {};
+  replica_.stopped = {};
+  replica_.raft.repair = {};
+  replica_.raft.digest_check = {};
+  replica_.raft.read_barrier = {};
+  replica_.committed = replica_.machine->applied();
+  replica_.durable = replica_.group->last();
+  replica_.start_group();
+  context.observer->log(LogLevel::info, replica_.name + " shard: rebuilt; continuing from entry " +
+                                            std::to_string(replica_.committed.value));
+  context.observer->event(NodeEvent::shard_rebuilt, replica_.name, 1);
+  return {};
+}
+
+void ShardRepair::give_up(const Error& error) {
+  shard_.stop(error);
+  replica_.raft.repair.has_failed = true;
+  replica_.raft.repair.lost_through.reset();
+  const char* const advice = services_.context.is_spread() ? "" : "; replace this peer";
+  services_.context.observer->log(LogLevel::error,
+                                  replica_.name + " shard: the rebuild failed: " + error.text() + advice);
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,45 @@
+#pragma once
+// Replaces a shard's state with a snapshot, and rebuilds a corrupt shard that way (S55;
+// docs/internals/replication.md, corruption).
+//
+// The corrupt shard's log may be corrupt too, but the group remembers what it acknowledged. So this peer
+// keeps its id, and neither votes nor acknowledges for the shard until it has a snapshot beyond all that it
+// ever stored. Then it continues as after a restart. Nothing is replaced before it has been copied to a
+// quarantine directory.
+
+#include <utility>
+
+#include "cluster/snapshots/snapshot_receiver.hpp"
+
+namespace peerq::node {
+
+/// **Thread** the shard's strand.
+class ShardRepair {
+ public:
+  ShardRepair(ShardRunner& shard, SnapshotReceiver& receiver, ReopenShard reopen)
+      : services_(shard.services),
+        shard_(shard),
+        replica_(shard.replica),
+        receiver_(receiver),
+        reopen_(std::move(reopen)) {}
+
+  /// Handles a message for a shard that takes no part in Raft.
+  void on_message(PeerId from, port::PeerWord& message);
+  /// Advances the incoming snapshot. Returns whether it has just replaced the state.
+  bool poll();
+
+ private:
+  bool install();
+  Result<void> restart();
+  void give_up(const Error& error);
+
+  const ShardServices& services_;
+  ShardRunner& shard_;
+  Replica& replica_;
+  SnapshotReceiver& receiver_;
+  ReopenShard reopen_;
+  /// The next request for a snapshot is not sent before this time.
+  SteadyTime request_at_;
+};
+
+}  // namespace peerq::node

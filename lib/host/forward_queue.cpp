@@ -1,0 +1,63 @@
+#include "host/forward_queue.hpp"
+
+#include "call/certain_task.hpp"
+#include "call/completion.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// After this many rounds a caller's thread leaves the rest to the core lane.
+constexpr int rounds_max = 8;
+
+}  // namespace
+
+void ForwardQueue::publish(Forwards& items) {
+  for (auto& item : items) std::visit([this](auto& one) { push(std::move(one)); }, item);
+  items.clear();
+}
+
+void ForwardQueue::push(RequestPointer&& request) { published_.push(std::move(request)); }
+
+void ForwardQueue::push(Cancellation&& cancellation) {
+  published_.push(Task([this, cancellation = std::move(cancellation)] {
+    if (const auto forwarder = forwarder_.lock()) forwarder->forward_cancellation(cancellation);
+  }));
+}
+
+void ForwardQueue::push(LeaderChange&& change) {
+  published_.push(Task([this, change = std::move(change)]() mutable {
+    const auto forwarder = forwarder_.lock();
+    forwarder != nullptr ? forwarder->leader_changed(std::move(change)) : change.done();
+  }));
+}
+
+/// Without a front, the node is ending and nobody waits for the answer.
+void ForwardQueue::push(OutboundCall&& call) {
+  published_.push(Task([this, request = std::move(call.request)] {
+    const auto front = front_.lock();
+    front != nullptr ? front->submit(request) : void(request->on_done = {});
+  }));
+}
+
+void ForwardQueue::flush(port::Executor& executor, const std::shared_ptr<void>& alive) {
+  if (flushes_.fetch_add(1, std::memory_order_acq_rel) == 0) run(executor, alive, false);
+}
+
+void ForwardQueue::run(port::Executor& executor, const std::shared_ptr<void>& alive, bool is_stopped) {
+  std::uint32_t seen = flushes_.load(std::memory_order_acquire);
+  for (int rounds = 1; is_stopped || rounds <= rounds_max; ++rounds) {
+    const auto forwarder = forwarder_.lock();
+    const auto hand_over = [&](RequestPointer request) {
+      if (forwarder != nullptr) return forwarder->take(std::move(request));
+      request->error = request->may_have_happened ? errc::outcome_unknown : errc::closed;
+      Done done{std::move(request)};
+      complete(executor, done);
+    };
+    published_.drain(hand_over, [](Task& task) { task(); });
+    if (flushes_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel)) return;
+  }
+  executor.post(port::Lane::core,
+                CertainTask([this, &executor, alive](bool stopped) { run(executor, alive, stopped); }));
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,167 @@
+#include "host/log_writer.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+namespace peerq::node {
+namespace {
+
+constexpr auto commit_retry = std::chrono::milliseconds(100);
+/// Each retry halves the batch, so a few of them may still find space for a write that frees more.
+constexpr int closing_failures_max = 10;
+
+template <class Measure>
+std::uint64_t sum_records(const std::vector<port::LogWrite>& writes, Measure measure) noexcept {
+  std::uint64_t sum = 0;
+  for (const auto& write : writes) {
+    for (const auto& record : write.records) sum += measure(record.body.size());
+  }
+  return sum;
+}
+
+}  // namespace
+
+bool LogWriter::is_hopeless() const {
+  const std::lock_guard lock(mutex_);
+  return failures_while_closing_ >= closing_failures_max;
+}
+
+void LogWriter::update_due() {
+  const bool can_start = idle() && !queued_.writes.empty() && !is_halted_;
+  due_at_.store(!can_start ? SteadyTime::never() : is_retrying() ? retry_at_ : flush_at_);
+}
+
+void LogWriter::enqueue(std::vector<port::LogWrite>&& writes, SteadyTime due) {
+  Slot& slot = slots_[writes.front().shard.value];
+  slot.outstanding += writes.size();
+  if (slot.turn.load() == Turn::granted) slot.turn.store(Turn::none);
+  const std::lock_guard lock(mutex_);
+  room_needed_ += sum_records(writes, room_of);
+  std::ranges::move(writes, std::back_inserter(queued_.writes));
+  flush_at_ = std::min(flush_at_, due);
+  update_due();
+}
+
+void LogWriter::trim(port::LogWrite&& write) {
+  ++slots_[write.shard.value].outstanding;
+  const std::lock_guard lock(mutex_);
+  queued_.writes.insert(queued_.writes.begin() + queued_.trims++, std::move(write));
+  update_due();
+}
+
+void LogWriter::hurry() {
+  const std::lock_guard lock(mutex_);
+  if (!queued_.writes.empty()) flush_at_ = at_once;
+  update_due();
+}
+
+/// A commit that ends meanwhile either sees the mark, or is seen by the second check of `idle`.
+bool LogWriter::takes_entry(ShardId shard) {
+  if (idle()) return true;
+  std::atomic<Turn>& turn = slots_[shard.value].turn;
+  if (turn.load() == Turn::none) turn.store(Turn::awaited);
+  return idle() || turn.load() == Turn::granted;
+}
+
+void LogWriter::take_written(ShardId shard, UniqueFunction<void(const std::vector<port::LogWrite>&)> use) {
+  Slot& slot = slots_[shard.value];
+  {
+    const std::lock_guard lock(mutex_);
+    slot.taken.swap(slot.written);
+    slot.outstanding -= std::exchange(slot.committed, 0);
+    slot.has_written.store(false, std::memory_order_relaxed);
+  }
+  use(slot.taken);
+  room_needed_ -= sum_records(slot.taken, room_of);
+  slot.taken.clear();
+}
+
+bool LogWriter::start(SteadyTime now) {
+  const std::lock_guard lock(mutex_);
+  if (now < due_at()) return false;
+  busy_since_.store(now);
+  update_due();
+  return true;
+}
+
+bool LogWriter::grant_turn(ShardId shard) noexcept {
+  Turn awaited = Turn::awaited;
+  return slots_[shard.value].turn.compare_exchange_strong(awaited, Turn::granted);
+}
+
+/// After a commit that found no space it takes half as many writes, so that those that fit are not held up by
+/// those that do not.
+void LogWriter::take_queued() {
+  const std::lock_guard lock(mutex_);
+  auto& writes = queued_.writes;
+  const auto count = static_cast<std::ptrdiff_t>(std::min(writes_max_, writes.size()));
+  committing_.writes.assign(std::make_move_iterator(writes.begin()),
+                            std::make_move_iterator(writes.begin() + count));
+  writes.erase(writes.begin(), writes.begin() + count);
+  committing_.trims = std::min(queued_.trims, count);
+  queued_.trims -= committing_.trims;
+  flush_at_ = writes.empty() ? SteadyTime::never() : at_once;  // the rest was due as well
+}
+
+errc LogWriter::commit() {
+  take_queued();
+  const Result<void> result =
+      log_.commit(committing_.writes);  // durable: nothing is acknowledged before this
+  const errc code = result.error().code;
+  if (result) {
+    observer_.counter("log.commits", 1);
+    observer_.counter("log.bytes", sum_records(committing_.writes, [](std::uint64_t size) { return size; }));
+  } else if (code != errc::storage_full) {
+    life_.fail(observer_, "log", result.error());
+  }
+  const std::lock_guard lock(mutex_);
+  if (result) hand_back();
+  if (code == errc::storage_full) requeue();
+  committing_.writes.clear();
+  const bool was_retrying = is_retrying_.exchange(code == errc::storage_full);
+  busy_since_.store(SteadyTime::never());
+  for (Slot& slot : slots_) {
+    if (slot.turn.load() != Turn::awaited) continue;
+    slot.turn.store(Turn::granted);
+    slot.wakes.store(true);
+  }
+  update_due();
+  if (was_retrying || !result) life_.wake_all();
+  return code;
+}
+
+void LogWriter::hand_back() {
+  std::ptrdiff_t position = 0;
+  for (port::LogWrite& write : committing_.writes) {
+    Slot& slot = slots_[write.shard.value];
+    if (position++ >= committing_.trims) slot.written.push_back(std::move(write));
+    ++slot.committed;
+    slot.has_written.store(true);
+    slot.wakes.store(true);
+  }
+  writes_max_ = std::max(writes_max_, writes_max_ * 2);
+  failures_while_closing_ = 0;
+}
+
+/// Puts the writes back at the front, and their trims before all others.
+void LogWriter::requeue() {
+  auto& writes = queued_.writes;
+  const auto first = std::make_move_iterator(committing_.writes.begin());
+  writes.insert(writes.begin() + queued_.trims, first + committing_.trims,
+                std::make_move_iterator(committing_.writes.end()));
+  writes.insert(writes.begin(), first, first + committing_.trims);
+  queued_.trims += committing_.trims;
+  writes_max_ = std::max<std::size_t>(committing_.writes.size() / 2, 1);
+  retry_at_ = clock_.steady() + commit_retry;
+  failures_while_closing_ = life_.is_closing() ? failures_while_closing_ + 1 : 0;
+}
+
+void LogWriter::halt() {
+  const std::lock_guard lock(mutex_);
+  is_halted_ = true;
+  update_due();
+}
+
+}  // namespace peerq::node

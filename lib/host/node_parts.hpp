@@ -1,0 +1,69 @@
+#pragma once
+// What the composition root gives a node.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "call/node_budgets.hpp"
+#include "call/service.hpp"
+#include "peerq/port/clock_records.hpp"
+#include "peerq/port/consensus.hpp"
+
+namespace peerq::node {
+
+class StatusBoard;
+
+/// What a node knows that runs one replica of a spread shard. Such a node has only the data shard, and its
+/// own id and those of its peers are replica ids.
+struct SpreadReplica {
+  ShardId shard;
+  /// The peer that has the replica.
+  PeerId peer;
+  /// The statuses of that peer's root.
+  std::shared_ptr<const StatusBoard> root;
+};
+
+/// The settings and resources of a node, apart from its shards.
+struct NodeResources : Environment {
+  std::shared_ptr<port::Store> store;
+  /// Null for a node that is not in a cluster.
+  std::shared_ptr<port::PeerNetwork> network = nullptr;
+  Milliseconds election_timeout{300};
+  engine::EntryVersions entry_versions = {};
+  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+  /// Null for a root.
+  std::shared_ptr<const SpreadReplica> spread = nullptr;
+  /// Of a root: its peer can store replicas of spread shards.
+  bool has_replica_stores = false;
+  NodeBudgets budgets = {};
+  /// Without them, lease time does not count the time that the node was closed.
+  std::shared_ptr<port::ClockRecords> clock_records = nullptr;
+};
+
+/// When a shard's entries become durable.
+enum class Persistence : std::uint8_t {
+  durable,   ///< Before they are acknowledged.
+  interval,  ///< Within the queues' `sync_interval`.
+  memory     ///< Never.
+};
+
+/// What the composition root provides for a shard.
+struct ShardParts {
+  std::string name;
+  Persistence persistence = Persistence::durable;
+  std::unique_ptr<port::Replicator> replicator = nullptr;
+  /// The replicator as a Raft group; null if no other peer has the shard.
+  port::Consensus* group = nullptr;
+  /// What the group's start asks for.
+  port::ReplicatorUpdate first_update = {};
+  /// Set if a record of the log cannot be read. The shard must be rebuilt.
+  Error damage = {};
+};
+
+/// Opens a replicated shard from the log as it is now. Blocks on the disk.
+using ReopenShard =
+    std::function<Result<void>(const NodeResources& resources, ShardId id, ShardParts& parts)>;
+
+}  // namespace peerq::node

@@ -1,0 +1,75 @@
+#pragma once
+// Where components put a request that they are done with. Nothing is called from here: finished requests
+// are completed after the step, and the router takes the others. This is how a runner reaches the components
+// above it without knowing them.
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "call/completion.hpp"
+#include "call/retries.hpp"
+
+namespace peerq::node {
+
+/// **Thread** the strand.
+class Results {
+ public:
+  /// What the router must do with a request that is handed back.
+  enum class Next : std::uint8_t {
+    forward,  ///< Its shard is not served here any more, and none of it was applied.
+    route,    ///< It has waited before its admission, and starts again.
+    applied,  ///< Its entry was applied and `reply` is set.
+    notify,   ///< It is a finished command with an `on_outcome`.
+  };
+  struct HandedBack {
+    Next next;
+    RequestPointer request;
+  };
+
+  /// Sets the result. Does nothing for null or for a request that is finished already.
+  void finish(const RequestPointer& request, Error error = {}) {
+    if (request == nullptr || request->stage == Stage::finished) return;
+    if (request->may_have_happened) error = result_of_both_attempts(*request, std::move(error));
+    if (auto* send = request->as<SendRequest>())
+      error = send->parts.join(send->items, send->reply, std::move(error));
+    if (auto* settle = request->as<SettleRequest>())
+      error = settle->parts.join(settle->items, settle->reply, std::move(error));
+    request->stage = Stage::finished;
+    request->error = std::move(error);
+    const bool has_no_leader = request->error == errc::no_quorum;
+    if (has_no_leader && request->forwarded_on != nullptr) request->forwarded_on->is_broken = true;
+    const auto* command = request->as<CommandRequest>();
+    if (command != nullptr && command->on_outcome) return handed_back_.push_back({Next::notify, request});
+    finished_.push_back(request);
+  }
+
+  /// Finishes the request if `error` is set, and returns whether it is.
+  bool refuse(const RequestPointer& request, Error error) {
+    if (error == errc::ok) return false;
+    finish(request, std::move(error));
+    return true;
+  }
+
+  /// Does nothing for null or for a finished request.
+  void hand_back(Next next, const RequestPointer& request) {
+    if (request != nullptr && request->stage != Stage::finished) handed_back_.push_back({next, request});
+  }
+
+  /// The oldest request that was handed back, if any.
+  std::optional<HandedBack> take_handed_back() {
+    if (handed_back_.empty()) return std::nullopt;
+    HandedBack oldest = std::move(handed_back_.front());
+    handed_back_.pop_front();
+    return oldest;
+  }
+
+  /// The finished requests, in order. The caller removes those that it completes.
+  Done& finished() noexcept { return finished_; }
+
+ private:
+  Done finished_;
+  std::deque<HandedBack> handed_back_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,122 @@
+#include "host/storage_monitor.hpp"
+
+#include <algorithm>
+#include <string>
+
+namespace peerq::node {
+namespace {
+
+/// A commit that takes this many election timeouts means that the disk is stalled.
+constexpr int stall_timeouts = 5;
+/// A session and its stored replies count as this many leases.
+constexpr std::uint64_t leases_per_session = 16;
+/// Sessions that outlive their clients must not lock out the one that comes to purge.
+constexpr std::uint64_t sessions_min = 64;
+/// The measured room drops while a checkpoint is in progress or postponed. This much of it stays available
+/// for notes until they have used it, so that an occasional reject does not depend on that timing.
+constexpr std::uint64_t notes_kept = 8 << 10;
+
+}  // namespace
+
+void StorageMonitor::refresh() {
+  const std::lock_guard lock(measuring_);
+  const auto usage = resources_.store->usage();
+  send_room_.store(usage.send_room, std::memory_order_relaxed);
+  const std::uint64_t note_room = note_room_.load(std::memory_order_relaxed);
+  const std::uint64_t kept = note_room == unlimited ? 0 : std::min(note_room, notes_kept);
+  note_room_.store(std::max(usage.note_room, kept), std::memory_order_relaxed);
+  lease_room_.store(usage.lease_room, std::memory_order_relaxed);
+  is_log_exhausted_.store(usage.is_log_exhausted, std::memory_order_relaxed);
+  set_accepts_sends(usage.accepts_sends && tables_.postponed == 0);
+  const std::uint64_t surplus = resources_.store->surplus().bytes;
+  surplus_.store(surplus);
+  if (surplus <= awaited_surplus_.load()) return;
+  awaited_surplus_.store(not_awaited);
+  life_.wake_all();
+}
+
+/// A concurrent `refresh` either sees the new value, or has stored its surplus before it is read here.
+bool StorageMonitor::await_surplus(std::uint64_t bytes) noexcept {
+  if (awaited_surplus_.load() != bytes) awaited_surplus_.store(bytes);
+  if (surplus_.load() <= bytes) return false;
+  awaited_surplus_.store(not_awaited);
+  return true;
+}
+
+bool StorageMonitor::is_full_or_stalled(SteadyTime now) const {
+  return !accepts_sends() || now - writer_.busy_since() >= stall_timeouts * resources_.election_timeout;
+}
+
+Error StorageMonitor::check_room(std::size_t bytes) {
+  if (has_room(bytes)) return {};
+  if (!is_retrying()) refresh();  // another program may have freed space
+  request_checkpoints();
+  if (has_room(bytes)) return {};
+  // The trim after a checkpoint waits for the next write, and none may come while sends are refused.
+  writer_.hurry();
+  const std::string limit = resources_.store->capacity_limit();
+  return {errc::storage_full, limit.empty() ? limit : "there is no room for more data: " + limit};
+}
+
+Error StorageMonitor::check(Growth growth, std::uint64_t amount) {
+  bool is_allowed = allows(growth, amount);
+  if (!is_allowed && !writer_.is_retrying()) {
+    refresh();  // another program may have freed space
+    is_allowed = allows(growth, amount);
+  }
+  if (is_allowed && growth == Growth::notes) {
+    std::uint64_t room = note_room_.load(std::memory_order_relaxed);
+    while (room != unlimited && !note_room_.compare_exchange_weak(room, room - std::min(room, amount))) {
+    }
+  }
+  if (is_allowed) return {};
+  request_checkpoints();
+  writer_.hurry();
+  switch (growth) {
+    case Growth::notes: break;
+    case Growth::leases:
+      return {errc::storage_full, "no room for more leases; delete the messages in flight"};
+    case Growth::sessions: return {errc::storage_full, "no room for more sessions; close some clients"};
+    case Growth::entry: return {errc::storage_full, "the remaining space is kept for purging a queue"};
+  }
+  return errc::storage_full;
+}
+
+bool StorageMonitor::allows(Growth growth, std::uint64_t amount) const {
+  const std::uint64_t lease_room = lease_room_.load(std::memory_order_relaxed);
+  const std::uint64_t note_room = note_room_.load(std::memory_order_relaxed);
+  switch (growth) {
+    case Growth::notes:
+      if (amount <= std::min(note_room, notes_kept)) return !writer_.is_retrying() && !awaits_purge();
+      return !is_retrying() && amount + pending_bytes() <= note_room;
+    case Growth::leases: return amount <= lease_room;
+    case Growth::sessions: return amount <= std::max(lease_room / leases_per_session, sessions_min);
+    case Growth::entry: break;
+  }
+  return !awaits_purge();
+}
+
+void StorageMonitor::update_claim() {
+  (void)resources_.store->claim_room(pending_bytes());
+  unapplied_bytes.publish();
+  waiting_bytes.publish();
+}
+
+/// A pending request counts twice, because just over half a page takes a page.
+std::uint64_t StorageMonitor::pending_bytes() const {
+  return writer_.room_needed() + 2 * unwritten_bytes.value();
+}
+
+bool StorageMonitor::has_room(std::uint64_t bytes) const {
+  if (bytes == 0 || !accepts_sends()) return accepts_sends();
+  const std::uint64_t needed = LogWriter::room_of(bytes) + pending_bytes();
+  return needed <= send_room_.load(std::memory_order_relaxed) && resources_.store->claim_room(needed);
+}
+
+void StorageMonitor::set_accepts_sends(bool accepts) {
+  if (accepts_sends() == accepts || accepts_sends_.exchange(accepts) == accepts) return;
+  resources_.observer->event(accepts ? NodeEvent::storage_freed : NodeEvent::storage_full, "", 1);
+  life_.wake_all();
+}
+
+}  // namespace peerq::node

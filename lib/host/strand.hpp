@@ -1,0 +1,130 @@
+#pragma once
+// A strand lets one thread at a time use a shard's components. It has a mailbox and a timer but no thread:
+// the `Scheduler` runs its steps.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "call/completion.hpp"
+#include "host/mailbox.hpp"
+
+namespace peerq::node {
+
+class Scheduler;
+class Strand;
+
+/// What a thread has to do before it leaves the scheduler.
+class Round {
+ public:
+  struct Turn {
+    Strand* strand = nullptr;
+    /// The thread holds the strand already.
+    bool is_held = false;
+    /// The strand has had a step in this round.
+    bool is_repeat = false;
+  };
+
+  /// Does nothing if a turn of that strand is waiting.
+  void add(Turn turn) {
+    for (std::size_t i = next_; i < turns_.size(); ++i) {
+      if (turns_[i].strand != turn.strand) continue;
+      turns_[i].is_held = turns_[i].is_held || turn.is_held;
+      return;
+    }
+    turns_.push_back(turn);
+  }
+  bool empty() const noexcept { return next_ == turns_.size(); }
+  Turn take() noexcept { return turns_[next_++]; }
+
+  /// Finished requests. They are completed when the thread holds no strand any more.
+  Done done;
+  /// When the last step of a shard began.
+  SteadyTime now;
+  std::size_t steps = 0;
+
+ private:
+  std::vector<Turn> turns_;
+  std::size_t next_ = 0;
+};
+
+/// What a strand runs.
+class Stepper {
+ public:
+  virtual ~Stepper() = default;
+  /// Never blocks, and runs no user code.
+  virtual void step(Round& round) = 0;
+};
+
+class Strand {
+ public:
+  /// All strands must exist before the scheduler starts.
+  Strand(Scheduler& scheduler, Stepper& stepper, std::optional<ShardId> shard = {});
+
+  /// Puts a request or a task into the mailbox and causes a step. **Thread** any that holds no strand.
+  template <class Item>
+  void post(Item item) {
+    mailbox_.push(std::move(item));
+    poke();
+  }
+  /// Any thread may push, and must then cause a step.
+  Mailbox& mailbox() noexcept { return mailbox_; }
+
+  // On the strand.
+
+  /// Runs `task` on another strand, or on this one, after this step. Tasks for one strand keep their order.
+  void send(Strand& to, Task task) { unsent_.emplace_back(&to, std::move(task)); }
+  /// Puts what `send` has collected into the mailboxes.
+  void deliver(Round& round);
+  void drop_unsent() noexcept { unsent_.clear(); }
+  /// Causes another step after this one.
+  void run_again() noexcept { runs_again_ = true; }
+  /// Causes a step at `at`, unless an earlier one is scheduled.
+  void arm(SteadyTime at);
+  /// Keeps the node alive in a task.
+  std::shared_ptr<void> keep_alive() const;
+
+  /// Runs `work`, which may block, on another lane, and then `then` with its result on the strand.
+  template <class Work, class Then>
+  void offload(port::Lane lane, Work work, Then then) {
+    ++offloaded_;
+    executor_.post(lane, [this, alive = keep_alive(), work = std::optional(std::move(work)),
+                          then = std::move(then)]() mutable {
+      auto result = (*work)();
+      work.reset();
+      post(Task([this, result = std::move(result), then = std::move(then)]() mutable {
+        end_offload();
+        then(std::move(result));
+      }));
+    });
+  }
+  /// Whether offloaded work may still use the store.
+  bool has_offloaded() const noexcept { return offloaded_ > 0; }
+
+ private:
+  friend class Scheduler;
+
+  void poke();
+  void step(Round& round);
+  void end_offload();
+
+  Scheduler& scheduler_;
+  port::Executor& executor_;
+  Stepper& stepper_;
+  Mailbox mailbox_;
+  /// How many arrivals the holder has not seen; 0 = the strand is free.
+  std::atomic<std::uint32_t> arrivals_{0};
+  /// Counts the sends that could have waited for a later step.
+  std::atomic<std::uint32_t> deferred_{1};
+  std::atomic<SteadyTime> due_at_{SteadyTime::never()};
+  /// The closing strand holds this one for good.
+  std::atomic<bool> is_surrendered_{false};
+  std::vector<std::pair<Strand*, Task>> unsent_;
+  bool runs_again_ = false;
+  int offloaded_ = 0;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,336 @@
+#include "node/admission/admission.hpp"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "call/content_ids.hpp"
+#include "call/replies.hpp"
+#include "peerq/engine/commands/partition.hpp"
+#include "peerq/engine/wording.hpp"
+#include "shard/configure_shard.hpp"
+#include "shard/time/schedule_resolver.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// Refuses, before any I/O, what the engine would refuse: if `all` must fit, any oversized message; otherwise
+/// a batch that has no other.
+Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::SendItem> items, bool all) {
+  const auto limit = queue.options.max_message_size;
+  const auto oversized = [limit](const engine::SendItem& item) { return item.counted_bytes > limit; };
+  const auto first = std::find_if(items.begin(), items.end(), oversized);
+  if (first == items.end() || (!all && !std::all_of(items.begin(), items.end(), oversized))) return {};
+  return {errc::message_too_large, "the message has " + engine::size_text(first->counted_bytes) +
+                                       ", more than the queue's max_message_size of " +
+                                       engine::size_text(limit)};
+}
+
+/// Messages that are stored all or none must belong to one partition (S80).
+Error check_partitions(const engine::QueueConfig& queue, std::span<const engine::SendItem> items) {
+  const std::uint32_t partitions = queue.options.partitions;
+  if (partitions == 1) return {};
+  std::optional<std::uint32_t> first;
+  std::size_t first_index = 0;
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    const auto partition = engine::partition_of(items[i], partitions);
+    if (!partition || partition == first) continue;
+    if (first) {
+      return {errc::cross_shard, fmt::format("messages {} and {} to queue \"{}\" belong to partitions {} and "
+                                             "{}, but an atomic operation must stay in one partition",
+                                             first_index, i, queue.name, *first, *partition)};
+    }
+    first = partition;
+    first_index = i;
+  }
+  return {};
+}
+
+/// A receipt of an older epoch names no current lease. Attempt 0 is older than every lease (S58).
+void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs,
+                   std::vector<engine::SettleItem>& items) {
+  for (std::size_t i = 0; i < epochs.size(); ++i) {
+    if (epochs[i] != epoch) items[i].lease.attempt = 0;
+  }
+}
+
+std::size_t size_of_results(const std::vector<SharedBytes>& results) {
+  std::size_t bytes = 0;
+  for (const SharedBytes& result : results) bytes += result.size();
+  return bytes;
+}
+
+/// About what a note takes without its reason, or the rows of a held group or a redrive.
+constexpr std::size_t note_bytes = 256;
+
+/// The notes that a nack with a reason or a reject adds. The other rows of a message are budgeted when it is
+/// sent.
+std::size_t size_of_notes(const SettleRequest& settle) {
+  if (settle.verb != engine::Verb::nack && settle.verb != engine::Verb::reject) return 0;
+  std::size_t bytes = 0;
+  for (const engine::SettleItem& item : settle.items) {
+    if (settle.verb == engine::Verb::reject || !item.reason.empty())
+      bytes += note_bytes + std::min(item.reason.size(), limits::reason_size_max);
+  }
+  return bytes;
+}
+
+bool adds_note(const CommandRequest& command) {
+  const auto* change = std::get_if<engine::ChangeGroup>(&command.body);
+  if (change == nullptr) return std::holds_alternative<engine::StartRedrive>(command.body);
+  return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
+}
+
+/// The leases are counted only while the budget limits them.
+Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
+  if (receive.erase || !shard.services.storage.limits_leases()) return {};
+  std::uint64_t most = 0;
+  receive.visit_queues([&](QueueId queue) {
+    const auto facts = shard.replica.queues->facts(queue, shard.replica.stamper->peek());
+    if (facts) most = std::max(most, facts->counters.in_flight);
+  });
+  return shard.replica.check_budget(Growth::leases, most);
+}
+
+/// A transaction does not wait for capacity and overtakes no blocked send. A bad receipt is reported first
+/// (S60).
+Error check_overtaking(ShardRunner& shard, const TransactRequest& transact) {
+  port::QueueMachine& machine = *shard.replica.queues;
+  const std::string* full = nullptr;
+  for (const auto& part : transact.parts) {
+    const auto is_new = [&](const engine::SendItem& item) {
+      return !machine.sent_as(part.queue, item, shard.replica.stamper->peek().wall);
+    };
+    if (shard.senders.has_waiting(part.queue) && std::ranges::any_of(part.sends.items, is_new))
+      full = &part.name;
+  }
+  if (full == nullptr) return {};
+  for (const auto& part : transact.parts) {
+    for (std::size_t i = 0; i < part.erases.size(); ++i) {
+      const auto live = machine.lease_state(part.queue, part.erases[i].lease, shard.replica.stamper->peek());
+      if (!live) return explain_reply(live.error().code, engine::Transact::name_of_erase(i, part.name));
+    }
+  }
+  return {errc::queue_full, "queue \"" + *full + "\" is full, and earlier sends are waiting for room"};
+}
+
+Error answer_from_state(const Replica& replica, QueryRequest& query) {
+  port::QueueMachine& machine = *replica.queues;
+  port::Ask& ask = query.ask;
+  port::Answer& answer = query.answer;
+  // A follower shows the state as of its last entry.
+  const Stamps now = replica.serves ? replica.stamper->peek() : machine.stamps();
+  const auto take = [](auto&& found, auto& to) -> Error {
+    if (!found) return found.error();
+    to = std::move(*found);
+    return {};
+  };
+  switch (ask.question) {
+    case port::Question::facts: return take(machine.facts(query.queue, now), answer.facts);
+    case port::Question::page:
+      ask.page.queue = query.queue;
+      return take(machine.page(ask.page, now), answer.page);
+    case port::Question::get:
+      return take(machine.get(query.queue, ask.id, now), answer.page.emplace().messages.emplace_back());
+    case port::Question::explain:
+      answer.explained.epoch = machine.receipt_epoch(query.queue);
+      return take(machine.explain(query.queue, ask.id, now), answer.explanation);
+    case port::Question::groups:
+      return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
+    case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
+    case port::Question::schedules:
+      return take(machine.schedules(query.queue, ask.after, limits::page_max), answer.schedules);
+    default: return errc::not_supported;
+  }
+}
+
+/// Adds the name of a redrive's target to its status, unless the target was deleted.
+void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
+  if (!answer.redrive) return;
+  const QueueId target = engine::queue_of(answer.redrive->target);
+  const QueuePlace* const place = catalog.queues.find(target);
+  if (place == nullptr) return;
+  answer.configs.resize(1);
+  answer.configs.front().id = target;
+  answer.configs.front().name = place->name;
+}
+
+}  // namespace
+
+void Admission::admit(const RequestPointer& request) {
+  if (shard_.stop_if_damaged()) return context_.results.finish(request, shard_.replica.stopped);
+  if (auto result = dispatch(request)) shard_.finish_read(request, std::move(*result));
+}
+
+std::optional<Error> Admission::dispatch(const RequestPointer& request) {
+  port::QueueMachine* const machine = shard_.replica.queues;
+  if (machine == nullptr)
+    return Error(errc::invalid_argument, "the request names a shard that holds no queues");
+  if (request->kind == Kind::session)
+    return sessions_.admit(pointer_as<SessionRequest>(request)), std::nullopt;
+  if (auto* backup = request->as<BackupRequest>()) {
+    backup->copier = context_.store->copier();
+    return shard_.intake.push(request), std::nullopt;
+  }
+  if (const auto* configure = command_if<engine::Configure>(*request)) {
+    configure_shard(shard_, *configure, {},
+                    [this, request](const Error& error) { context_.results.finish(request, error); });
+    return std::nullopt;
+  }
+  // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
+  // queues.
+  if (request->kind != Kind::transact && machine->config(request->queue) == nullptr)
+    return Error(errc::queue_deleted);
+  if (Error error = shard_.access.check(*machine, *request); error != errc::ok) return error;
+  if (request->origin.session.value != 0) {
+    sessions_.touch(*request);
+    // Its reply is known, whatever is full or empty now.
+    request->answered = machine->remembers(request->origin);
+    if (request->answered) return shard_.intake.push(request), std::nullopt;
+  }
+  if (shard_.services.storage.awaits_purge() && request->kind != Kind::query &&
+      !holds<engine::Purge>(*request)) {
+    if (Error error = shard_.replica.check_budget(Growth::entry); error != errc::ok) return error;
+  }
+  switch (request->kind) {
+    case Kind::send: return admit_send(request);
+    case Kind::receive: return admit_receive(request);
+    case Kind::settle: return admit_settle(request);
+    case Kind::transact: return admit_transact(request);
+    case Kind::command: return admit_command(request);
+    default: return admit_query(request);
+  }
+}
+
+std::optional<Error> Admission::admit_send(const RequestPointer& request) {
+  auto& send = request->get<SendRequest>();
+  const engine::QueueConfig& queue = *shard_.replica.queues->config(send.queue);
+  if (Error error = check_sizes(queue, send.items, send.atomic); error != errc::ok) {
+    if (send.atomic || send.items.size() == 1) return error;
+    send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
+    return Error();
+  }
+  if (Error error = shard_.replica.check_room(send.stored_size()); error != errc::ok) return error;
+  if (Error error = sequencer_.check_waiting(send); error != errc::ok) return error;
+  identify_by_content(context_, queue.options, send);
+  if (Error error = send.atomic ? check_partitions(queue, send.items) : Error(); error != errc::ok)
+    return error;
+  shard_.senders.admit(pointer_as<SendRequest>(request));
+  return std::nullopt;
+}
+
+std::optional<Error> Admission::admit_receive(const RequestPointer& request) {
+  if (Error error = check_leases(shard_, request->get<ReceiveRequest>()); error != errc::ok) return error;
+  shard_.pacer.note_receive(request->queue, shard_.services.context.now);
+  return shard_.receivers.admit(pointer_as<ReceiveRequest>(request));
+}
+
+/// A result is stored (S77) and needs space like a message. A delete without one needs none (S54).
+std::optional<Error> Admission::admit_settle(const RequestPointer& request) {
+  auto& settle = request->get<SettleRequest>();
+  const std::size_t results = size_of_results(settle.results);
+  if (Error error = results > 0 ? shard_.replica.check_room(results) : Error(); error != errc::ok)
+    return error;
+  const std::size_t notes = size_of_notes(settle);
+  if (Error error = notes > 0 ? shard_.replica.check_budget(Growth::notes, notes) : Error();
+      error != errc::ok)
+    return error;
+  mark_outdated(shard_.replica.queues->receipt_epoch(settle.queue), settle.epochs, settle.items);
+  shard_.intake.push(request, command_bytes + 24 * settle.items.size() + results + notes);
+  return std::nullopt;
+}
+
+/// Each check covers all queues before the next: existence, size, storage, capacity.
+std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
+  auto& transact = request->get<TransactRequest>();
+  port::QueueMachine& machine = *shard_.replica.queues;
+  for (std::size_t i = 0; i < transact.parts.size(); ++i) {
+    auto& part = transact.parts[i];
+    const auto* config = machine.config(part.queue);
+    if (config == nullptr) {
+      transact.reply.count = i;  // tells a client which name to report
+      return Error(errc::queue_deleted, part.name);
+    }
+    part.name = config->name;  // a client sends no names
+  }
+  std::size_t stored = 0;
+  std::size_t charged = 0;
+  std::size_t overhead = command_bytes;
+  for (const auto& part : transact.parts) {
+    if (Error error = check_sizes(*machine.config(part.queue), part.sends.items, true); error != errc::ok)
+      return error;
+    stored += part.sends.payload_bytes + size_of_results(part.results);
+    charged += part.sends.stored_size() + size_of_results(part.results);
+    overhead += 32 * part.sends.items.size() + 24 * part.erases.size();
+  }
+  if (stored > 0) {
+    if (Error error = shard_.replica.check_room(charged); error != errc::ok) return error;
+    if (Error error = sequencer_.check_waiting(transact); error != errc::ok) return error;
+  }
+  for (auto& part : transact.parts) {
+    const engine::QueueConfig& queue = *machine.config(part.queue);
+    identify_by_content(context_, queue.options, part.sends);
+    if (Error error = check_partitions(queue, part.sends.items); error != errc::ok) return error;
+    mark_outdated(machine.receipt_epoch(part.queue), part.epochs, part.erases);
+  }
+  // Last, because it reads rows: a shard that finds corruption has no configurations any more.
+  if (Error error = check_overtaking(shard_, transact); error != errc::ok) return error;
+  shard_.intake.push(request, stored + overhead);
+  return std::nullopt;
+}
+
+std::optional<Error> Admission::admit_command(const RequestPointer& request) {
+  auto& command = request->get<CommandRequest>();
+  std::size_t bytes = command_bytes + sizeof(MessageId) * items_of(command);
+  if (auto* schedule = std::get_if<engine::PutSchedule>(&command.body)) {
+    if (Error error = complete_schedule(command, *schedule); error != errc::ok) return error;
+    bytes = schedule->item.payload.size() + 1024;
+  } else if (const auto* arrive = std::get_if<engine::Arrive>(&command.body)) {
+    bytes += arrive->payload.size() + arrive->note.size();
+    if (Error error = shard_.replica.check_room(bytes); error != errc::ok) return error;
+  } else if (adds_note(command)) {
+    bytes += note_bytes;
+    if (Error error = shard_.replica.check_budget(Growth::notes, bytes); error != errc::ok) return error;
+  }
+  shard_.intake.push(request, bytes);
+  return std::nullopt;
+}
+
+/// Checks a schedule's message like one that is sent, and sets the fields that the proposer decides.
+Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const {
+  const Replica& replica = shard_.replica;
+  Error error = check_sizes(*replica.queues->config(schedule.queue), std::span(&schedule.item, 1), true);
+  if (error == errc::ok) error = replica.check_room(schedule.item.payload.size());
+  if (error != errc::ok) return error;
+  schedule.anchor = replica.stamper->peek().wall;  // the wall clock may be behind that, or suspect (S64)
+  const auto runs = shard_.resolver.runs(schedule.specification, schedule.zone, schedule.anchor,
+                                         schedule.anchor, limits::schedule_runs);
+  if (!runs) return runs.error();
+  schedule.runs_ms = request.keep(milliseconds_of(*runs));
+  schedule.elsewhere = 0;  // the few that other shards have in flight are not counted
+  for (ShardId other(0); other.value < shard_.view.shards(); ++other.value) {
+    if (other != replica.id) schedule.elsewhere += static_cast<std::uint32_t>(shard_.view[other].schedules);
+  }
+  return {};
+}
+
+std::optional<Error> Admission::admit_query(const RequestPointer& request) {
+  auto& query = request->get<QueryRequest>();
+  if (asks(query, port::Question::outcome))
+    return shard_.outcomes.admit(pointer_as<QueryRequest>(request)), std::nullopt;
+  if (!shard_.replica.may_read_for(query)) return shard_.intake.push(request), std::nullopt;
+  if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
+  if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
+  name_redrive_target(shard_.view.catalog(), query.answer);
+  if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
+  // The engine counts only entries of commands, and only those since it was opened.
+  if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
+  shard_.finish_with_payloads(request);
+  return std::nullopt;
+}
+
+}  // namespace peerq::node

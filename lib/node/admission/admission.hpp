@@ -1,0 +1,38 @@
+#pragma once
+// The checks of a request for a shard of queues that need no log entry, in the order of S60. A request that
+// passes is proposed, answered from the state, or left to wait.
+
+#include <optional>
+
+#include "node/admission/send_sequencer.hpp"
+#include "node/admission/session_keeper.hpp"
+
+namespace peerq::node {
+
+/// **Thread** the shard's strand.
+class Admission {
+ public:
+  Admission(ShardRunner& shard, SessionKeeper& sessions, const SendSequencer& sequencer) noexcept
+      : context_(shard.services.context), shard_(shard), sessions_(sessions), sequencer_(sequencer) {}
+
+  void admit(const RequestPointer& request);
+
+ private:
+  // These return the request's result if it ends here.
+  std::optional<Error> dispatch(const RequestPointer& request);
+  std::optional<Error> admit_send(const RequestPointer& request);
+  std::optional<Error> admit_receive(const RequestPointer& request);
+  std::optional<Error> admit_settle(const RequestPointer& request);
+  std::optional<Error> admit_transact(const RequestPointer& request);
+  std::optional<Error> admit_command(const RequestPointer& request);
+  std::optional<Error> admit_query(const RequestPointer& request);
+
+  Error complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const;
+
+  Context& context_;
+  ShardRunner& shard_;
+  SessionKeeper& sessions_;
+  const SendSequencer& sequencer_;
+};
+
+}  // namespace peerq::node

@@ -1,0 +1,211 @@
+#include "node/admission/dispatcher.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "call/replies.hpp"
+#include "node/disk/backup_source.hpp"
+
+namespace peerq::node {
+
+void Router::route(const RequestPointer& request) {
+  Results& results = context_.results;
+  context_.note_deadline(request->deadline);
+  if (request->stage == Stage::forwarded) request->stage = Stage::fresh;
+  if (request->cancelled) return results.finish(request, errc::cancelled);
+  if (context_.life.is_closing() && !asks(*request, port::Question::cluster))
+    return results.finish(request, errc::closed);
+  if (context_.is_clustered()) {
+    if (to_.raft != nullptr) to_.raft->note_request(*request);
+    if (route_to_home(request) || to_.sequencer.intercept(request)) return;
+    if (!is_served_here(*request)) return forward_to_leader(request);
+    if (results.refuse(request, check_caught_up(*request))) return;
+  }
+  switch (request->scope) {
+    case Scope::queue: return admit_to_queues(request);
+    case Scope::users:
+    case Scope::catalog: return admit_to_catalog(request);
+    case Scope::members: return to_.catalog->cluster.admit(pointer_as<CommandRequest>(request));
+    case Scope::node: return answer_about_node(request);
+    case Scope::internal: return results.finish(request, errc::not_supported);
+  }
+}
+
+void Router::admit_to_queues(const RequestPointer& request) {
+  if (asks(*request, port::Question::backup)) {
+    return to_.backups != nullptr ? to_.backups->admit(request)
+                                  : context_.results.finish(request, errc::invalid_argument);
+  }
+  if (to_.spread != nullptr && asks(*request, port::Question::shard))
+    return to_.spread->reporter.answer(request);
+  if (to_.spread != nullptr && awaits_configuration(request->queue))
+    return context_.results.finish(request, errc::no_quorum);
+  if (to_.spread == nullptr || to_.spread->sessions.admit(request)) to_.admission.admit(request);
+}
+
+/// A recovered shard may lack a queue until the catalog's leader has configured it again. It must not report
+/// that queue as deleted.
+bool Router::awaits_configuration(QueueId queue) const {
+  if (shard_.replica.is_stopped() || shard_.replica.queues->config(queue) != nullptr) return false;
+  const engine::ShardPlace* const place = view_.place();
+  return place != nullptr && place->origin() != nullptr &&
+         view_.catalog().queues.contains(engine::queue_of(queue));
+}
+
+void Router::admit_to_catalog(const RequestPointer& request) {
+  if (request->kind == Kind::command &&
+      !to_.catalog->cluster.feature_admission().admit(pointer_as<CommandRequest>(request)))
+    return;
+  if (request->scope == Scope::users) return to_.catalog->host.admit_users(request);
+  to_.catalog->host.admit_queues(request);
+}
+
+/// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns
+/// whether it did. A peer can be asked before it has applied the queue's creation; the request is held until
+/// then.
+bool Router::route_to_home(const RequestPointer& request) {
+  const Placement placement(context_, view_);
+  if (holds<engine::CreateQueue>(*request))
+    placement.choose_home(std::get<engine::CreateQueue>(request->get<CommandRequest>().body));
+  if (shard_.replica.group != nullptr || request->kind == Kind::session) return false;
+  if (shard_.replica.queues->config(request->queue) != nullptr) {
+    const bool can_check = request->origin.principal == PrincipalId() || view_.knows_access();
+    if (can_check && to_.sessions.open_at_home(*request)) return false;
+    to_.sequencer.hold(request);
+    return true;
+  }
+  const QueuePlace* const place = view_.catalog().queues.find(request->queue);
+  const bool can_tell = !view_.is_stopped(catalog_shard);  // otherwise it waits for the rebuild
+  const bool is_known = can_tell && place != nullptr;
+  if (context_.life.has_failed()) {
+    context_.results.finish(request, context_.life.failure);
+  } else if (is_known ? place->shard != shard_.replica.id
+                      : can_tell && placement.has_heard_of(request->queue)) {
+    context_.results.finish(request, errc::queue_deleted);
+  } else if (is_known && placement.is_remote(place->home)) {
+    forward_to_home(request, place->home);
+  } else if (is_known && shard_.stop_if_damaged()) {
+    context_.results.finish(request, shard_.replica.stopped);
+  } else {
+    to_.sequencer.hold(request);
+  }
+  return true;
+}
+
+/// A home never changes, so a request that another peer forwarded here has reached the wrong one.
+void Router::forward_to_home(const RequestPointer& request, PeerId home) {
+  if (!Placement(context_, view_).is_member(home)) {
+    return context_.results.finish(
+        request, Error(errc::no_quorum, "the queue is stored on " + home_text(home.value) +
+                                            ", which has left the cluster; delete the queue"));
+  }
+  if (request->is_forwarded || !to_.forwards.has_forwarder())
+    return context_.results.finish(request, errc::no_quorum);
+  request->renew();
+  request->home = home;
+  forward(request);
+}
+
+/// A user's rights are in the catalog. A peer that leads only the data shard may have an old copy of it, and
+/// would refuse what was granted.
+bool Router::is_served_here(const Request& request) const {
+  if (request.scope == Scope::node || request.kind == Kind::backup) return true;
+  if (request.stale_ok && is_answered_by_state(request)) return true;
+  const bool needs_rights = request.origin.principal != PrincipalId() && request.shard == data_shard;
+  const bool needs_both = needs_rights || is_for_node(request) || asks(request, port::Question::backup);
+  return needs_both ? view_.serves_both() : shard_.replica.serves;
+}
+
+void Router::forward_to_leader(const RequestPointer& request) {
+  Results& results = context_.results;
+  if (request->cancelled) return results.finish(request, errc::cancelled);
+  if (request->kind == Kind::backup)
+    return results.finish(
+        request, Error(errc::not_supported, "this peer is not the leader; make the backup on the leader"));
+  const bool is_internal =
+      request->scope == Scope::internal || (context_.is_spread() && request->kind == Kind::session);
+  if (!to_.forwards.has_forwarder() || request->is_forwarded || is_internal || is_partly_applied(*request))
+    return results.finish(request, errc::no_quorum);
+  request->renew();
+  to_.sequencer.must_wait(*request) ? to_.sequencer.hold(request) : forward(request);
+}
+
+void Router::forward(const RequestPointer& request) {
+  request->stage = Stage::forwarded;
+  context_.forwards.emplace_back(request);
+}
+
+/// Refuses what this peer would answer from tables that may be older than they were before its restart.
+Error Router::check_caught_up(const Request& request) const {
+  const auto is_behind = [this](ShardId shard) {
+    const Role role = view_.role(shard);
+    return !role.is_stopped() && !role.covers_state;
+  };
+  const bool reads_stale = request.stale_ok && shard_.replica.group != nullptr;
+  const bool lacks_state = reads_stale && std::ranges::any_of(leader_shards, is_behind);
+  const bool lacks_users = request.origin.principal != PrincipalId() && !view_.knows_access();
+  if (!lacks_state && !lacks_users) return {};
+  return {errc::no_quorum,
+          "this peer has not caught up with a leader since it started, and its copy may lack "
+          "changes that it had already applied"};
+}
+
+void Router::answer_about_node(const RequestPointer& request) {
+  const bool wants_usage = asks(*request, port::Question::usage);
+  const char* const action = wants_usage ? "read the node's disk usage" : "inspect or change the cluster";
+  if (context_.results.refuse(request, shard_.access.check_administrator(*request, action))) return;
+  port::Answer& answer = request->get<QueryRequest>().answer;
+  if (wants_usage) {
+    answer.usage = context_.store->usage();
+  } else {
+    answer.cluster = to_.raft != nullptr ? to_.raft->health.view() : port::ClusterView();
+  }
+  context_.results.finish(request);
+}
+
+void Router::cancel(Cancellation cancellation) {
+  const RequestPointer target = cancellation.target;
+  switch (target->stage) {
+    case Stage::forwarded:
+      if (!cancellation.was_forwarded) context_.forwards.emplace_back(std::move(cancellation));
+      return;
+    case Stage::pending:
+    case Stage::waiting: return shard_.cancel(target);
+    case Stage::held: return to_.sequencer.cancel(target);
+    default:
+      // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled
+      // twice: by its caller, and by the end of its connection.
+      target->keeps_leases = cancellation.may_ask_again && (!target->cancelled || target->keeps_leases);
+      target->cancelled = true;
+  }
+}
+
+bool Router::drain() {
+  bool has_any = false;
+  while (const auto item = context_.results.take_handed_back()) {
+    has_any = true;
+    switch (item->next) {
+      case Results::Next::forward: forward_to_leader(item->request); break;
+      case Results::Next::route: route(item->request); break;
+      case Results::Next::applied: applied(item->request); break;
+      case Results::Next::notify:
+        item->request->get<CommandRequest>().on_outcome(item->request->get<CommandRequest>());
+    }
+  }
+  return has_any;
+}
+
+void Router::applied(const RequestPointer& request) {
+  Results& results = context_.results;
+  if (request->kind == Kind::session) return to_.sessions.applied(pointer_as<SessionRequest>(request));
+  if (request->kind == Kind::query) return route(request);  // the entry was its read barrier
+  if (std::exchange(request->guard.skipped, false)) {
+    if (!results.refuse(request, to_.catalog->guard.check(*request))) route(request);
+    return;
+  }
+  if (results.refuse(request, result_of_reply(*request))) return;
+  if (request->scope == Scope::users) return to_.catalog->barrier.applied(request);
+  request->scope == Scope::catalog ? to_.catalog->configurator.changed(request) : results.finish(request);
+}
+
+}  // namespace peerq::node

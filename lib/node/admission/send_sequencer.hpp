@@ -1,0 +1,92 @@
+#pragma once
+// Keeps sends in order across a change of leader (S61). A send that could overtake an older one is held:
+// - while this peer is the leader but has not applied its whole log: a refused send would come back too late;
+// - while older sends are coming back that it had forwarded to the previous leader;
+// - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
+//   ahead of older ones that are still in the data shard's log;
+// - after it has stepped down, until it knows which of the sends that it proposed have to be resent.
+// Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
+//
+// It also holds the requests for a home that has not yet learned of their queue or session (S82).
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "call/reorder_buffer.hpp"
+#include "shard/shard_runner.hpp"
+
+namespace peerq::node {
+
+/// One for each shard.
+class SendSequencer {
+ public:
+  SendSequencer(const ShardRunner& shard, const ForwardQueue& forwards);
+
+  /// For the data shard. **Thread** any; the rest the shard's strand.
+  bool is_active_leader() const noexcept { return is_active_leader_.load(std::memory_order_relaxed); }
+
+  /// For an arriving request: holds or refuses it if it is a send that must wait, and returns whether it did.
+  bool intercept(const RequestPointer& request);
+  /// Whether the request would overtake another if it went on now.
+  bool must_wait(const Request& request);
+  /// Holds the request, or refuses a new send if too many wait.
+  void hold(const RequestPointer& request);
+  void cancel(const RequestPointer& request);
+  /// Checks that the pending, blocked and held sends leave room for another. **Errors** limit_exceeded.
+  Error check_waiting(const Request& send) const;
+
+  bool can_release();
+  /// The held requests that may go on, oldest first.
+  std::vector<RequestPointer> take_released();
+  /// Ends the held requests whose deadline has passed. Returns how many it examined.
+  std::size_t expire();
+  void end_all(const Error& error);
+
+  /// An entry of any shard was applied, so requests that wait for a queue or a session try again.
+  void note_progress() noexcept { has_progressed_ = true; }
+  /// This peer has stopped serving the data shard.
+  void stepped_down() { has_undecided_ = forwards_.has_forwarder() && find_undecided(); }
+  /// For the data shard: tells the forwarder if the leader has changed.
+  void announce_leader();
+
+ private:
+  /// What a `LeaderChange` depends on.
+  struct Announcement {
+    PeerId leader;
+    bool is_here = false;
+    /// Until the catalog's strand sees that this peer serves, it forwards requests, which must come back.
+    bool is_known_to_catalog = false;
+    std::uint64_t catalog_activations = 0;
+    /// The leader's address may have changed.
+    std::uint64_t members_version = 0;
+
+    friend bool operator==(const Announcement&, const Announcement&) = default;
+  };
+
+  ReorderBuffer& buffer_of(const Request& request) noexcept;
+  std::array<ReorderBuffer*, 3> buffers() noexcept { return {&own_, &forwarded_, &early_}; }
+  bool is_closed(const ReorderBuffer& buffer) const;
+  bool can_release(const ReorderBuffer& buffer);
+  bool find_undecided() const;
+
+  Context& context_;
+  const ShardRunner& shard_;
+  const ForwardQueue& forwards_;
+  /// Sends of this peer's callers; sends that other peers forwarded and will resend themselves; requests for
+  /// a home.
+  ReorderBuffer own_;
+  ReorderBuffer forwarded_;
+  ReorderBuffer early_;
+  bool has_progressed_ = false;
+  /// Sends that this peer proposed before it stepped down may have to be resent.
+  bool has_undecided_ = false;
+  std::optional<Announcement> announced_;
+  /// How many changes that return sends to this peer are not done.
+  int returns_awaited_ = 0;
+  std::atomic<bool> is_active_leader_{false};
+};
+
+}  // namespace peerq::node

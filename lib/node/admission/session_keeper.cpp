@@ -1,0 +1,148 @@
+#include "node/admission/session_keeper.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+
+#include "call/replies.hpp"
+#include "peerq/engine/queue/sessions.hpp"
+
+namespace peerq::node {
+namespace {
+
+using SessionVerb = SessionRequest::Verb;
+
+/// How long a home waits to learn of a session. Replication takes far less.
+constexpr auto session_patience = std::chrono::seconds(1);
+
+void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& info, SteadyTime touched_at) {
+  if (shard.sessions.size() >= limits::sessions_max && !shard.sessions.contains(session)) {
+    std::erase_if(shard.sessions, [now = shard.services.context.now](const auto& one) {
+      return one.second.touched_at + one.second.info.idle < now;
+    });
+  }
+  shard.sessions[session] = {info, touched_at};
+}
+
+/// The session was used on another shard. This one gets an entry ten times within the idle time.
+void refresh_session(ShardRunner& shard, SessionId session, const SessionInfo& info) {
+  const Context& context = shard.services.context;
+  // A session that is used at a home belongs to the data shard, where another peer may have opened it.
+  if (shard.replica.group != nullptr && !shard.sessions.contains(session) &&
+      shard.view[data_shard].sessions.contains(session))
+    remember_session(shard, session, info, context.now + (-info.idle / 10));
+  const auto found = shard.sessions.find(session);
+  if (found == shard.sessions.end() || found->second.touched_at + info.idle / 10 > context.now) return;
+  found->second.touched_at = context.now;
+  if (!shard.replica.is_stopped()) propose_session(shard, SessionVerb::keep, session, info.principal);
+}
+
+}  // namespace
+
+void propose_session(ShardRunner& shard, SessionVerb verb, SessionId session, PrincipalId principal) {
+  auto request = std::make_shared<SessionRequest>();
+  request->shard = shard.replica.id;
+  request->verb = verb;
+  request->session = session;
+  request->idle_ms = limits::session_idle_max.count();
+  request->origin.principal = principal;
+  shard.intake.push(std::move(request));
+}
+
+void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
+  Results& results = context_.results;
+  const Replica& replica = shard_.replica;
+  if (context_.is_clustered() && replica.group == nullptr)
+    return results.finish(request);  // see `open_at_home`
+  // A session's rows end where those of the next id begin.
+  if (request->session.value == ~std::uint64_t{0})
+    return results.finish(request,
+                          Error(errc::invalid_argument, "the session id ffffffffffffffff is reserved"));
+  if (results.refuse(request, shard_.access.check_exists(*request))) return;
+  const auto open = replica.queues->session(request->session);
+  if (open && open->principal != request->origin.principal && !PEERQ_PLANTED(foreign_session_accepted)) {
+    const Error foreign = engine::foreign_session();
+    return results.finish(request, explain_reply(foreign.code, foreign.detail));
+  }
+  if (request->verb == SessionVerb::close) shard_.sessions.erase(request->session);
+  // The memory shard starts without sessions, so one that this process has not seen is opened there.
+  if (request->verb == SessionVerb::keep && replica.persistence == Persistence::memory &&
+      !shard_.sessions.contains(request->session)) {
+    request->verb = SessionVerb::open;
+    if (const auto* known = shard_.view[data_shard].sessions.find(request->session))
+      request->idle_ms = known->idle.count();
+  }
+  // A client needs a session to purge, so a full disk alone is no reason to refuse one.
+  if (request->verb != SessionVerb::open ||
+      !results.refuse(request, replica.check_budget(Growth::sessions, shard_.sessions.size())))
+    shard_.intake.push(request);
+}
+
+/// A shard that has the session answers `keep` with `outcome_unknown`, because it remembers no request 0.
+void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
+  const errc code = request->reply.code;
+  if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))
+    return context_.results.finish(request, explain_reply(code, request->reply.detail));
+  if (request->verb != SessionVerb::close && !context_.is_spread())
+    note_open(request->session, request->origin.principal);
+  context_.results.finish(request);
+}
+
+void SessionKeeper::note_open(SessionId session, PrincipalId principal) {
+  SessionInfo info{principal, limits::session_idle_default};
+  if (context_.is_clustered()) {
+    if (const auto* known = shard_.view[data_shard].sessions.find(session)) info.idle = known->idle;
+  } else if (const auto row = shard_.replica.queues->session(session)) {
+    info.idle = Milliseconds(row->idle_ms);
+  }
+  remember_session(shard_, session, info, context_.now);
+}
+
+/// Notifies the other shards at most 100 times within the idle time.
+void SessionKeeper::touch(const Request& request) {
+  const auto found = shard_.sessions.find(request.origin.session);
+  if (found == shard_.sessions.end() || found->second.info.principal != request.origin.principal) return;
+  SessionUse& use = found->second;
+  use.touched_at = context_.now;
+  if (use.announced_at != SteadyTime() && use.announced_at + use.info.idle / 100 > context_.now) return;
+  use.announced_at = context_.now;
+  for (ShardId other = data_shard; other.value < shard_.view.shards(); ++other.value) {
+    if (other == shard_.replica.id) continue;
+    shard_.tell(other, [session = found->first, info = use.info](ShardRunner& shard) {
+      refresh_session(shard, session, info);
+    });
+  }
+}
+
+/// A session that the data shard does not know in time has ended, and the engine says so.
+bool SessionKeeper::open_at_home(Request& request) {
+  const SessionId session = request.origin.session;
+  if (session == SessionId()) return true;
+  if (const auto open = shard_.replica.queues->session(session)) {
+    if (!shard_.sessions.contains(session)) note_open(session, open->principal);  // from an earlier run
+    return true;
+  }
+  if (const auto* known = shard_.view[data_shard].sessions.find(session)) {
+    remember_session(shard_, session, *known, context_.now);
+    propose_session(shard_, SessionVerb::open, session, known->principal);
+    return true;
+  }
+  if (request.session_known_by == SteadyTime()) request.session_known_by = context_.now + session_patience;
+  if (request.session_known_by <= context_.now) return true;
+  context_.note_deadline(request.session_known_by);
+  return false;
+}
+
+void SessionKeeper::close_at_home(SessionId session) {
+  shard_.sessions.erase(session);
+  const auto close = [session](ShardRunner& home) {
+    home.sessions.erase(session);
+    const auto open = home.stop_if_damaged() ? std::nullopt : home.replica.queues->session(session);
+    if (open) propose_session(home, SessionVerb::close, session, open->principal);
+  };
+  for (ShardId shard(0); shard.value < shard_.view.shards(); ++shard.value) {
+    if (shard_.view[shard].raft == nullptr) shard_.tell(shard, close);
+  }
+}
+
+}  // namespace peerq::node

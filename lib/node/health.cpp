@@ -1,0 +1,51 @@
+#include "node/health.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+#include "node/shared_parts.hpp"
+#include "shard/node_view.hpp"
+
+namespace peerq::node {
+namespace {
+
+constexpr auto healthy_commit_max = std::chrono::seconds(10);
+
+}  // namespace
+
+PeerId live_leader(const ShardStatus& status, PeerId self, SteadyTime now, Milliseconds election_timeout) {
+  const Role& role = status.role;
+  if (role.is_raft_leader) return self;
+  if (role.is_stopped() || status.raft == nullptr) return {};
+  const PeerReport* const report = status.raft->peers.report_of(role.leader);
+  return report != nullptr && now - report->at < 3 * election_timeout ? role.leader : PeerId();
+}
+
+Health health_of(const SharedParts& shared, PeerId self) {
+  const NodeResources& resources = shared.resources;
+  const bool is_root = resources.spread == nullptr;
+  const StatusBoard::Statuses statuses = shared.board.all();
+  if (!shared.life.is_running()) {
+    if (!is_root) return Health::good;
+    return shared.life.has_failed() ? Health::failed : Health::closed;
+  }
+  if (std::ranges::any_of(statuses, [](const auto& status) { return status->role.is_stopped(); }))
+    return is_root ? Health::shard_stopped : Health::good;
+  const StorageMonitor& storage = shared.storage;
+  // The same test as for a send whose record takes `healthy_room_min`.
+  constexpr std::uint64_t send_bytes = healthy_room_min - 1024;
+  if (storage.is_retrying() || !storage.has_room(send_bytes)) return Health::disk_full;
+  const SteadyTime now = resources.clock->steady();
+  if (shared.writer.busy_since() + healthy_commit_max <= now) return Health::disk_stalled;
+  if (!is_root || resources.network == nullptr) return Health::good;
+  // A leader that loses its majority steps down, so a live leader stands for a quorum.
+  for (const ShardId shard : leader_shards) {
+    const ShardStatus& status = *statuses[shard.value];
+    const PeerId leader = live_leader(status, self, now, resources.election_timeout);
+    const bool is_served = leader == self ? status.role.serves : leader != PeerId();
+    if (!is_served || !status.role.covers_access) return Health::no_quorum;
+  }
+  return Health::good;
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,94 @@
+#include "routing/node_queries.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "cluster/shard_reporter.hpp"
+
+namespace peerq::spread {
+namespace {
+
+using node::QueryRequest;
+using port::Question;
+
+/// It covers the search for a leader that is not the preferred one.
+constexpr auto report_timeout = std::chrono::seconds(1);
+
+port::Answer& answer_in(const RequestPointer& query) { return query->get<QueryRequest>().answer; }
+
+/// The replicas are those of this peer's map. The leader's copy may be older or newer.
+void add_report(port::ShardView& view, port::ShardView report) {
+  for (port::ReplicaView& replica : view.replicas) {
+    const auto reported =
+        std::ranges::find(report.replicas, replica.place.id, [](const auto& one) { return one.place.id; });
+    if (reported == report.replicas.end()) continue;
+    reported->place = replica.place;
+    replica = *reported;
+  }
+  report.is_reconciled = report.is_reconciled && report.version == view.version;
+  report.id = view.id;
+  report.version = view.version;
+  report.preferred_leader = view.preferred_leader;
+  report.queues = view.queues;
+  report.replicas = std::move(view.replicas);
+  view = std::move(report);
+}
+
+void ask_shards(ShardRoutes& routes, const RequestPointer& query) {
+  const auto map = routes.catalog()->shards;
+  port::ShardsView& view = answer_in(query).shards.emplace();
+  view.options = map->options;
+  const SteadyTime now = routes.timers().now();
+  Requests parts;
+  for (const engine::ShardPlace& place : map->shards) {
+    view.shards.push_back(node::view_of(place));
+    const auto& part = parts.emplace_back(
+        make_part<QueryRequest>(query, {}, place.id, port::Ask{.question = Question::shard}));
+    part->origin = {};
+    part->deadline = std::min(now + report_timeout, now + (query->deadline - now) / 2);
+  }
+  routes.fan_out(query, std::move(parts), [&routes, query, &view](const Requests& ended) {
+    for (std::size_t i = 0; i < ended.size(); ++i) {
+      if (ended[i]->error == errc::ok)
+        add_report(view.shards[i], std::move(answer_in(ended[i]).shards->shards.front()));
+    }
+    routes.end(query);
+  });
+}
+
+}  // namespace
+
+/// The root goes first, because it checks the caller's rights.
+void answer_cluster(ShardRoutes& routes, const RequestPointer& query) {
+  Requests root{make_part<QueryRequest>(query, {}, {}, port::Ask{.question = Question::cluster})};
+  routes.fan_out(query, std::move(root), [&routes, query](const Requests& ended) {
+    if (ended.front()->error != errc::ok) return routes.end(query, ended.front()->error);
+    answer_in(query) = std::move(answer_in(ended.front()));
+    ask_shards(routes, query);
+  });
+}
+
+void answer_usage(ShardRoutes& routes, const ReplicaSet& replicas, const RequestPointer& query) {
+  const port::Ask ask{.question = Question::usage};
+  Requests parts{make_part<QueryRequest>(query, {}, {}, ask)};
+  for (const RunningReplica& replica : replicas.all()) {
+    parts.push_back(make_part<QueryRequest>(query, {}, replica.name.shard, ask));
+    parts.back()->is_forwarded = true;  // it is about this peer, even if the replica has just been stopped
+  }
+  routes.fan_out(query, std::move(parts), [&routes, query](const Requests& ended) {
+    if (ended.front()->error != errc::ok) return routes.end(query, ended.front()->error);
+    port::StoreUsage& total = answer_in(query).usage.emplace();
+    for (const RequestPointer& part : ended) {
+      if (part->error != errc::ok) continue;
+      const port::StoreUsage& usage = *answer_in(part).usage;
+      total.log_bytes += usage.log_bytes;
+      total.state_bytes += usage.state_bytes;
+      total.accepts_sends = total.accepts_sends && usage.accepts_sends;
+      total.send_room = std::min(total.send_room, usage.send_room);
+    }
+    routes.end(query);
+  });
+}
+
+}  // namespace peerq::spread

@@ -1,0 +1,121 @@
+// The commands of operators. Most go to every part.
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "routing/parts/parts.hpp"
+
+namespace peerq::spread {
+namespace {
+
+using node::CommandRequest;
+
+template <class Command>
+RequestPointer command_for_part(const RequestPointer& whole, const engine::QueueConfig& queue,
+                                std::size_t part, Command command) {
+  command.queue = engine::part_id(queue.id, part);
+  return request_for_part<CommandRequest>(whole, queue, part, engine::CommandBody(command));
+}
+
+/// A message is in at most one part. The others report that they do not have it.
+void join_commands(ShardRoutes& routes, const RequestPointer& whole, const Requests& parts) {
+  if (Error error = joint_result(parts); error != errc::ok) return routes.end(whole, std::move(error));
+  engine::Reply& reply = whole->reply;
+  for (const RequestPointer& part : parts) {
+    reply.count += part->reply.count;
+    if (reply.items.empty()) reply.items = part->reply.items;
+    for (std::size_t i = 0; i < part->reply.items.size(); ++i) {
+      const engine::ItemReply& item = part->reply.items[i];
+      if (item.code != errc::message_not_found && !item.already_gone) reply.items[i] = item;
+    }
+  }
+  routes.end(whole);
+}
+
+void run_commands(ShardRoutes& routes, const RequestPointer& whole, Requests parts) {
+  routes.fan_out(whole, std::move(parts),
+                 [&routes, whole](const Requests& ended) { join_commands(routes, whole, ended); });
+}
+
+/// One part after the other, until the limit is reached.
+void kick_from(ShardRoutes& routes, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
+  engine::Kick kick = *node::command_if<engine::Kick>(*whole);
+  for (const RequestPointer& part : done) kick.max_messages -= static_cast<std::uint32_t>(part->reply.count);
+  const bool is_over = !done.empty() && (kick.max_messages == 0 || done.back()->error != errc::ok);
+  if (is_over || done.size() == queue->shards.size()) return join_commands(routes, whole, done);
+  Requests next{command_for_part(whole, *queue, done.size(), kick)};
+  routes.fan_out(whole, std::move(next),
+                 [&routes, whole, queue, done = std::move(done)](const Requests& ended) mutable {
+                   done.push_back(ended.front());
+                   kick_from(routes, whole, queue, std::move(done));
+                 });
+}
+
+class CommandRouter {
+ public:
+  CommandRouter(ShardRoutes& routes, const RequestPointer& whole, const SpreadQueue& queue) noexcept
+      : routes_(routes), whole_(whole), queue_(queue) {}
+
+  void operator()(const engine::Purge& command) const { to_all(command); }
+  void operator()(const engine::Cancel& command) const { to_all(command); }
+  void operator()(const engine::StopRedrive& command) const { to_all(command); }
+  void operator()(const engine::RemoveSchedule& command) const { to_all(command); }
+  void operator()(const engine::Kick& command) const {
+    command.ids.empty() ? kick_from(routes_, whole_, queue_, {}) : to_all(command);
+  }
+  void operator()(const engine::ChangeGroup& command) const {
+    run_commands(routes_, whole_,
+                 {command_for_part(whole_, *queue_, part_for_key(*queue_, command.group_id), command)});
+  }
+
+  /// A schedule lives in its message's part. One that it replaces may have had another group.
+  void operator()(const engine::PutSchedule& command) const {
+    const std::size_t home =
+        part_for_key(*queue_, command.item.group_id.empty() ? as_bytes(command.name) : command.item.group_id);
+    Requests removals;
+    for (std::size_t part = 0; part < queue_->shards.size(); ++part) {
+      if (part != home)
+        removals.push_back(command_for_part(whole_, *queue_, part, engine::RemoveSchedule{{}, command.name}));
+    }
+    auto then = [&routes = routes_, whole = whole_,
+                 removals = std::move(removals)](const Requests& put) mutable {
+      if (put.front()->error != errc::ok) return routes.end(whole, put.front()->error);
+      whole->reply = put.front()->reply;
+      routes.fan_out(whole, std::move(removals), [&routes, whole, all = put](const Requests& ended) mutable {
+        all.insert(all.end(), ended.begin(), ended.end());
+        routes.end(whole, joint_result(all));
+      });
+    };
+    routes_.fan_out(whole_, {command_for_part(whole_, *queue_, home, command)}, std::move(then));
+  }
+
+  void operator()(const engine::StartRedrive&) const { route_redrive(routes_, whole_, queue_); }
+
+  template <class Other>
+  void operator()(const Other&) const {
+    routes_.end(whole_, errc::not_supported);
+  }
+
+ private:
+  template <class Command>
+  void to_all(const Command& command) const {
+    Requests parts;
+    for (std::size_t part = 0; part < queue_->shards.size(); ++part)
+      parts.push_back(command_for_part(whole_, *queue_, part, command));
+    run_commands(routes_, whole_, std::move(parts));
+  }
+
+  ShardRoutes& routes_;
+  const RequestPointer& whole_;
+  const SpreadQueue& queue_;
+};
+
+}  // namespace
+
+void route_command(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
+  std::visit(CommandRouter(routes, request, queue), request->get<CommandRequest>().body);
+}
+
+}  // namespace peerq::spread

@@ -1,0 +1,415 @@
+#include "routing/parts/part_receiver.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "call/reply_queues.hpp"
+#include "call/retries.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::spread {
+namespace {
+
+using node::QueryRequest;
+using node::ReceiveRequest;
+
+/// How long a part may take before the receive turns to the others. It covers an election.
+constexpr auto part_patience = std::chrono::seconds(3);
+/// How long a watch waits, and how long after its last receive a queue is still watched.
+constexpr auto watch_time = std::chrono::seconds(20);
+/// A watch is delayed by this for each miss of its part beyond the second, up to the tenth.
+constexpr auto miss_pause = std::chrono::milliseconds(10);
+/// How long a probe's empty answer also serves other receives whose wait ends.
+constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
+/// How much longer a receive waits for another one's probe before it asks the parts itself.
+constexpr auto probe_join_time = std::chrono::milliseconds(250);
+
+/// Whether the error concerns only the part, so that the others can still serve the receive.
+bool is_of_part(const Error& error) {
+  return node::is_unanswered(error) || error == errc::corrupt || error == errc::node_failed;
+}
+
+/// Whether a receive must stay with a part that may have applied it. Giving up on one that deletes would lose
+/// its messages, and a session's number must not be used at two parts (S18).
+bool binds_part(const ReceiveRequest& receive) {
+  return receive.erase || receive.origin.session != SessionId();
+}
+
+void take_grants(ReceiveRequest& whole, ReceiveRequest& part) {
+  whole.reply = std::move(part.reply);
+  for (std::size_t i = 0; i < whole.reply.grants.size(); ++i) {
+    whole.reply.grants[i].queue = engine::queue_of(part.queue);
+    whole.epochs.push_back(epoch_with_part(part.epoch_of(i), engine::part_of(part.queue)));
+  }
+  whole.epoch = whole.epochs.front();
+  whole.stamped_at = part.stamped_at;
+  whole.stamped_lease = part.stamped_lease;
+  whole.spread_shard = part.spread_shard.load();
+}
+
+}  // namespace
+
+Error check_may_receive(const ReceiveRequest& receive, const node::CatalogView& catalog) {
+  const PrincipalId principal = receive.origin.principal;
+  Error error;
+  if (catalog.permissions->administrator(principal)) return error;
+  receive.visit_queues([&](QueueId queue) {
+    const node::QueuePlace* const place = catalog.queues.find(queue);
+    if (error == errc::ok && place != nullptr && !node::is_reply_queue(place->name))
+      error = catalog.permissions->check(principal, Right::receive, place->name);
+  });
+  return error;
+}
+
+template <class Change>
+void PartReceiver::update(Change change) {
+  Actions actions;
+  {
+    const std::lock_guard lock(mutex_);
+    change(actions);
+  }
+  for (Task& action : actions) action();
+}
+
+void PartReceiver::receive(const RequestPointer& request, const node::CatalogView& catalog) {
+  const auto receive =
+      std::make_shared<Receive>(Receive{.request = node::pointer_as<ReceiveRequest>(request)});
+  auto weighted = receive->request->several;
+  if (weighted.empty()) weighted.push_back({request->queue});
+  update([&](Actions& actions) {
+    if (receives_.size() >= limits::waiters_max)
+      return finish(receive, engine::limit_reached(limits::waiters_max, "waiting receives"), actions);
+    receive->ticket = ++last_ticket_;
+    receives_.emplace(request.get(), receive);
+    for (const engine::WeightedQueue& one : weighted)
+      receive->queues.push_back(queue_for(one.queue, *catalog.queues.find(one.queue)));
+    const bool may_be_repeat = node::is_repeatable(*request) && !receive->request->is_first_try;
+    may_be_repeat ? probe(receive, true, actions) : advance(receive, actions);
+  });
+}
+
+PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::QueuePlace& place) {
+  const SteadyTime now = routes_->timers().now();
+  if (queues_.size() >= sweep_at_size_) {
+    std::erase_if(queues_, [now](const auto& one) {
+      return one.second.use_count() == 1 && one.second->used_at + watch_time < now;
+    });
+    sweep_at_size_ = 2 * queues_.size() + 16;
+  }
+  QueuePointer& queue = queues_[id];
+  if (queue == nullptr) {
+    queue = std::make_shared<Queue>(
+        Queue{.id = id, .is_fifo = place.spread != nullptr && place.spread->options.type == QueueType::fifo});
+    for (std::size_t part = 0; part < place.parts(); ++part)
+      queue->parts.push_back({.shard = place.spread != nullptr ? place.spread->shards[part] : ShardId()});
+  }
+  queue->used_at = now;
+  return queue;
+}
+
+void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
+  const ReceiveRequest& request = *receive->request;
+  if (is_closed_ || request.cancelled) {
+    for (const Source& source : std::exchange(receive->first, {})) maybe_watch(source, actions);
+    return finish(receive, is_closed_ ? errc::closed : errc::cancelled, actions);
+  }
+  if (const auto source = pick(*receive)) return try_part(receive, *source, actions);
+  if (routes_->timers().now() < std::min(request.wait_until, request.deadline)) return wait(receive, actions);
+  receive->has_probed ? finish(receive, receive->failure, actions) : probe(receive, false, actions);
+}
+
+std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) {
+  if (!receive.first.empty()) {
+    Source source = std::move(receive.first.front());
+    receive.first.pop_front();
+    return source;
+  }
+  for (const QueuePointer& queue : receive.queues) {
+    for (std::size_t i = 0; i < queue->parts.size(); ++i) {
+      const Source source{queue, (queue->next + i) % queue->parts.size()};
+      if (!source.part().may_have || std::ranges::count(receive.passed, source.id()) != 0) continue;
+      queue->next = source.number + 1;
+      return source;
+    }
+  }
+  return std::nullopt;
+}
+
+void PartReceiver::try_part(const ReceivePointer& receive, const Source& source, Actions& actions) {
+  const ReceiveRequest& whole = *receive->request;
+  const auto part = make_part<ReceiveRequest>(receive->request, source.id(), source.part().shard);
+  part->max_messages = whole.max_messages;
+  part->max_bytes = whole.max_bytes;
+  part->visibility_ms = whole.visibility_ms;
+  part->erase = whole.erase;
+  part->bind_to_session = whole.bind_to_session;
+  part->attempt_id = whole.attempt_id;
+  if (!binds_part(whole)) part->deadline = std::min(whole.deadline, routes_->timers().now() + part_patience);
+  part->inline_done = true;
+  part->on_done = [self = shared_from_this(), receive, source](node::Request& ended) {
+    self->update([&](Actions& next) { self->tried(receive, source, ended.get<ReceiveRequest>(), next); });
+  };
+  receive->trying = part;
+  ++source.part().tries;
+  actions.emplace_back([this, part] { routes_->submit(part); });
+}
+
+void PartReceiver::tried(const ReceivePointer& receive, const Source& source, ReceiveRequest& ended,
+                         Actions& actions) {
+  actions.emplace_back([keep = std::move(receive->trying)] {});
+  Part& part = source.part();
+  --part.tries;
+  const bool has_grants = ended.error == errc::ok && !ended.reply.grants.empty();
+  // Only a receive that deletes is told whether an unanswered attempt can have been applied.
+  const bool may_be_applied =
+      ended.erase ? ended.error == errc::outcome_unknown : node::is_unanswered(ended.error);
+  const bool is_binding = may_be_applied && binds_part(ended);
+  const bool is_passed = !has_grants && !is_binding && (ended.error == errc::ok || is_of_part(ended.error));
+  if (has_grants || is_passed) {
+    part.may_have = has_grants;
+    part.misses = has_grants ? 0 : part.misses + 1;
+    part.is_unreachable = ended.error != errc::ok;
+  }
+  maybe_watch(source, actions);
+  if (has_grants) take_grants(*receive->request, ended);
+  if (!is_passed) return finish(receive, ended.error, actions);
+  receive->passed.push_back(source.id());
+  if (ended.error != errc::ok)
+    receive->failure = ended.error == errc::outcome_unknown ? Error(errc::timeout) : ended.error;
+  advance(receive, actions);
+}
+
+/// Asks all parts that have not been passed, at once.
+void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Actions& actions) {
+  const ReceiveRequest& whole = *receive->request;
+  port::Ask ask{.question = port::Question::available};
+  if (finds_attempt) {
+    ask.name = whole.attempt_id;
+    ask.id = {QueueId(whole.origin.session.value), Sequence{whole.origin.sequence}};
+  }
+  // Leases that only an attempt id could find simply lapse, so such a receive does not wait for a silent
+  // part.
+  const bool skips_silent = finds_attempt && whole.origin.session == SessionId();
+  receive->has_probed = !finds_attempt;
+  receive->ticket_at_probe = last_ticket_;
+  std::vector<Source> sources;
+  Requests questions;
+  for (const QueuePointer& queue : receive->queues) {
+    for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number) {
+      if (std::ranges::count(receive->passed, source.id()) != 0 ||
+          (skips_silent && source.part().is_unreachable))
+        continue;
+      const auto& question = questions.emplace_back(
+          make_part<QueryRequest>(receive->request, source.id(), source.part().shard, ask));
+      question->origin = {};
+      question->deadline = std::min(whole.deadline, routes_->timers().now() + part_patience);
+      sources.push_back(source);
+      if (!finds_attempt) queue->prober = receive;
+    }
+  }
+  actions.emplace_back([self = shared_from_this(), receive, sources = std::move(sources),
+                        questions = std::move(questions)]() mutable {
+    self->routes_->fan_out(receive->request, std::move(questions),
+                           [self, receive, sources = std::move(sources)](const Requests& ended) {
+                             self->update([&](Actions& next) {
+                               self->probed(receive, sources, ended, next);
+                               self->release_joiners(receive, next);
+                             });
+                           });
+  });
+}
+
+void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Source>& sources,
+                          const Requests& ended, Actions& actions) {
+  const bool needs_all = !receive->has_probed && receive->request->origin.session != SessionId();
+  for (std::size_t i = 0; i < sources.size(); ++i) {
+    const Error& error = ended[i]->error;
+    if (error != errc::ok && (needs_all || !is_of_part(error))) return finish(receive, error, actions);
+    Part& part = sources[i].part();
+    part.is_unreachable = error != errc::ok;
+    const std::uint64_t count = error == errc::ok ? ended[i]->reply.count : 0;
+    if (count == node::receive_is_remembered) {
+      receive->first.push_back(sources[i]);
+      continue;
+    }
+    part.may_have = count != 0;
+    part.probed_at = routes_->timers().now();
+    part.empty_for_ticket = error == errc::ok && count == 0 ? receive->ticket_at_probe : 0;
+    if (count == 0) receive->passed.push_back(sources[i].id());
+    if (count != 0 && receive->has_probed)
+      receive->first.push_back(sources[i]);  // whatever others find meanwhile
+    if (error != errc::ok) receive->failure = error;
+    maybe_watch(sources[i], actions);
+  }
+  advance(receive, actions);
+}
+
+void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
+  // `check_rights` skips a receive that is with a part.
+  if (Error error = check_may_receive(*receive->request, *routes_->catalog()); error != errc::ok)
+    return finish(receive, std::move(error), actions);
+  receive->passed.clear();
+  receive->failure = {};
+  set_timer(receive, std::min(receive->request->wait_until, receive->request->deadline));
+  for (const QueuePointer& queue : receive->queues) {
+    queue->waiters.emplace(receive->ticket, receive);
+    for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number)
+      maybe_watch(source, actions);
+  }
+}
+
+void PartReceiver::set_timer(const ReceivePointer& receive, SteadyTime until) {
+  Task expire = while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
+    const ReceivePointer late = weak.lock();
+    self.update([&](Actions& next) {
+      if (late != nullptr && late->timer && !self.join_probe(late)) self.end_wait(late, next);
+    });
+  });
+  receive->timer = routes_->timers().at(until, std::move(expire));
+}
+
+/// Extends an expired wait, once, if a pending probe can answer for it and time remains for a probe of its
+/// own.
+bool PartReceiver::join_probe(const ReceivePointer& receive) {
+  const ReceivePointer prober = receive->queues.front()->prober.lock();
+  const SteadyTime until = routes_->timers().now() + probe_join_time;
+  if (receive->has_joined || prober == nullptr || prober->ticket_at_probe < receive->ticket ||
+      receive->request->deadline < until + part_patience)
+    return false;
+  receive->has_joined = true;
+  prober->joiners.emplace_back(receive);
+  set_timer(receive, until);
+  return true;
+}
+
+void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& actions) {
+  for (const QueuePointer& queue : prober->queues) {
+    if (queue->prober.lock() == prober) queue->prober.reset();
+  }
+  for (const std::weak_ptr<Receive>& weak : std::exchange(prober->joiners, {})) {
+    const ReceivePointer joiner = weak.lock();
+    if (joiner != nullptr && joiner->timer) end_wait(joiner, actions);
+  }
+}
+
+/// Waits that began together also end together. If each asked every part, that would delay the deliveries.
+void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
+  stop_waiting(*receive);
+  const SteadyTime now = routes_->timers().now();
+  for (const QueuePointer& queue : receive->queues) {
+    for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number) {
+      const Part& part = source.part();
+      const bool was_empty =
+          receive->ticket <= part.empty_for_ticket && now < part.probed_at + probe_reuse_time;
+      if (was_empty && !part.may_have && !part.is_unreachable) receive->passed.push_back(source.id());
+    }
+  }
+  advance(receive, actions);
+}
+
+void PartReceiver::stop_waiting(Receive& receive) {
+  routes_->timers().cancel(*std::exchange(receive.timer, std::nullopt));
+  for (const QueuePointer& queue : receive.queues) queue->waiters.erase(receive.ticket);
+}
+
+void PartReceiver::finish(const ReceivePointer& receive, Error error, Actions& actions) {
+  receives_.erase(receive->request.get());
+  actions.emplace_back(
+      [routes = routes_, receive, error = std::move(error)] { routes->end(receive->request, error); });
+}
+
+/// A part needs a watch if it is skipped by the rotation or receives are waiting, unless it is being tried.
+void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
+  Part& part = source.part();
+  if (part.is_watched || part.tries != 0 || is_closed_ || (part.may_have && source.queue->waiters.empty()))
+    return;
+  part.is_watched = true;
+  Task start = while_alive(*this, [source](PartReceiver& self) { self.watch(source); });
+  if (part.misses <= 2) return actions.push_back(std::move(start));
+  routes_->timers().after(std::min(part.misses - 2, 10U) * miss_pause, std::move(start));
+}
+
+/// Without the lock: a part's shard never changes.
+void PartReceiver::watch(const Source& source) {
+  const auto query = node::make_query({.question = port::Question::available,
+                                       .queue = source.id(),
+                                       .max = static_cast<std::uint32_t>(Milliseconds(watch_time).count())});
+  query->shard = data_shard;
+  query->spread_shard = source.part().shard;
+  query->deadline = routes_->timers().now() + watch_time + part_patience;
+  query->inline_done = true;
+  query->on_done = [self = shared_from_this(), source](node::Request& ended) {
+    self->update([&](Actions& actions) { self->watched(source, ended, actions); });
+  };
+  routes_->submit(query);
+}
+
+/// Wakes as many receives as the part can serve. All of them learn by trying that the queue was deleted.
+void PartReceiver::watched(const Source& source, const node::Request& ended, Actions& actions) {
+  Queue& queue = *source.queue;
+  Part& part = source.part();
+  part.is_watched = false;
+  part.is_unreachable = ended.error != errc::ok;
+  const bool is_final = ended.error == errc::queue_deleted || ended.error == errc::closed;
+  std::uint64_t left = is_final ? ~std::uint64_t{0} : ended.error == errc::ok ? ended.reply.count : 0;
+  if (ended.error != errc::ok) part.misses += 3;
+  const bool is_used = !queue.waiters.empty() || queue.used_at + watch_time > routes_->timers().now();
+  part.may_have = left != 0 || !is_used;
+  while (left != 0 && !queue.waiters.empty()) {
+    const ReceivePointer receive = queue.waiters.begin()->second;
+    left -= queue.is_fifo ? 1 : std::min<std::uint64_t>(left, receive->request->max_messages);
+    stop_waiting(*receive);
+    receive->first.push_back(source);
+    advance(receive, actions);
+  }
+  maybe_watch(source, actions);
+}
+
+/// The mark is set first, so that a receive that is between two parts sees it.
+bool PartReceiver::cancel(const node::Cancellation& cancellation) {
+  bool is_here = false;
+  update([&](Actions& actions) {
+    const auto found = receives_.find(cancellation.target.get());
+    is_here = found != receives_.end();
+    if (!is_here) return;
+    const ReceivePointer receive = found->second;
+    receive->request->cancelled = true;
+    if (receive->timer) {
+      stop_waiting(*receive);
+      return advance(receive, actions);
+    }
+    actions.emplace_back([this, cancellation, trying = receive->trying] {
+      trying != nullptr ? routes_->cancel_part({trying, cancellation.may_ask_again})
+                        : void(routes_->cancel(cancellation));
+    });
+  });
+  return is_here;
+}
+
+void PartReceiver::check_rights(const node::CatalogView& catalog) {
+  update([&](Actions& actions) {
+    for (auto next = receives_.begin(); next != receives_.end();) {
+      const ReceivePointer receive = (next++)->second;
+      Error error = receive->timer ? check_may_receive(*receive->request, catalog) : Error();
+      if (error == errc::ok) continue;
+      stop_waiting(*receive);
+      finish(receive, std::move(error), actions);
+    }
+  });
+}
+
+void PartReceiver::close() {
+  update([this](Actions& actions) {
+    is_closed_ = true;
+    for (const auto& [id, queue] : queues_) {
+      while (!queue->waiters.empty()) {
+        const ReceivePointer receive = queue->waiters.begin()->second;
+        stop_waiting(*receive);
+        advance(receive, actions);
+      }
+    }
+  });
+}
+
+}  // namespace peerq::spread

@@ -1,0 +1,142 @@
+#pragma once
+// Receives from queues on several shards (docs/internals/sharding.md, receiving). One answer comes from one
+// part.
+//
+// Receives wait here, not at the shards. They try in rotation the parts that may have messages. A part that
+// was found empty gets one *watch* from this peer, which ends when it has messages again. Before a receive is
+// answered empty, every part must have said during that receive that it has nothing.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <unordered_map>
+#include <vector>
+
+#include "routing/parts/parts.hpp"
+
+namespace peerq::spread {
+
+/// Whether the user may receive from the request's queues, as far as this peer can tell. The shards check
+/// again. **Errors** permission_denied.
+Error check_may_receive(const node::ReceiveRequest& receive, const node::CatalogView& catalog);
+
+/// **Thread** any.
+class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
+ public:
+  explicit PartReceiver(std::shared_ptr<ShardRoutes> routes) noexcept : routes_(std::move(routes)) {}
+
+  /// Its queues must be in the catalog, and have durability `sync`.
+  void receive(const RequestPointer& request, const node::CatalogView& catalog);
+  /// Returns false if the target is not here.
+  bool cancel(const node::Cancellation& cancellation);
+  /// Ends the waiting receives whose users have lost the right to them.
+  void check_rights(const node::CatalogView& catalog);
+  /// Ends the waiting receives, and later ones, with `closed`.
+  void close();
+
+ private:
+  struct Receive;
+  using ReceivePointer = std::shared_ptr<Receive>;
+
+  struct Part {
+    /// 0 for a queue of the root.
+    ShardId shard;
+    /// False from an empty answer until a watch or a probe says otherwise.
+    bool may_have = true;
+    bool is_watched = false;
+    /// Its last call was not answered.
+    bool is_unreachable = false;
+    /// The receives that it is being asked for.
+    std::size_t tries = 0;
+    /// How often in a row it has had nothing, or has failed.
+    unsigned misses = 0;
+    /// When its last probe ended. If that found it empty, this holds for the receives up to the ticket.
+    SteadyTime probed_at = {};
+    std::uint64_t empty_for_ticket = 0;
+  };
+  struct Queue {
+    QueueId id;
+    bool is_fifo = false;
+    std::vector<Part> parts = {};
+    /// Where the rotation continues.
+    std::size_t next = 0;
+    /// By ticket, so oldest first.
+    std::map<std::uint64_t, ReceivePointer> waiters = {};
+    SteadyTime used_at = {};
+    /// The receive that last began its final probe, until that has ended.
+    std::weak_ptr<Receive> prober = {};
+  };
+  using QueuePointer = std::shared_ptr<Queue>;
+
+  /// One part of one queue.
+  struct Source {
+    QueuePointer queue;
+    std::size_t number = 0;
+
+    Part& part() const noexcept { return queue->parts[number]; }
+    QueueId id() const noexcept { return engine::part_id(queue->id, number); }
+  };
+
+  struct Receive {
+    std::shared_ptr<node::ReceiveRequest> request;
+    std::uint64_t ticket = 0;
+    /// In order of preference.
+    std::vector<QueuePointer> queues = {};
+    /// Tried before the rotation: they remember an earlier attempt, or a watch has woken the receive for
+    /// them.
+    std::deque<Source> first = {};
+    /// The parts that have had nothing or have failed since the receive last waited, and the last such
+    /// failure.
+    std::vector<QueueId> passed = {};
+    Error failure = {};
+    bool has_probed = false;
+    /// The newest ticket of all receives when its last probe began.
+    std::uint64_t ticket_at_probe = 0;
+    /// The receives whose waits were extended to the end of its probe.
+    std::vector<std::weak_ptr<Receive>> joiners = {};
+    bool has_joined = false;
+    /// The receive that a part is working on.
+    RequestPointer trying = nullptr;
+    /// Set while it waits.
+    std::optional<Timers::Id> timer = {};
+  };
+
+  /// What is to be done once the lock is released.
+  using Actions = std::vector<Task>;
+
+  template <class Change>
+  void update(Change change);
+  QueuePointer queue_for(QueueId id, const node::QueuePlace& place);
+  void advance(const ReceivePointer& receive, Actions& actions);
+  static std::optional<Source> pick(Receive& receive);
+  void try_part(const ReceivePointer& receive, const Source& source, Actions& actions);
+  void tried(const ReceivePointer& receive, const Source& source, node::ReceiveRequest& ended,
+             Actions& actions);
+  void probe(const ReceivePointer& receive, bool finds_attempt, Actions& actions);
+  void probed(const ReceivePointer& receive, const std::vector<Source>& sources, const Requests& ended,
+              Actions& actions);
+  void wait(const ReceivePointer& receive, Actions& actions);
+  void set_timer(const ReceivePointer& receive, SteadyTime until);
+  bool join_probe(const ReceivePointer& receive);
+  void release_joiners(const ReceivePointer& prober, Actions& actions);
+  void end_wait(const ReceivePointer& receive, Actions& actions);
+  void stop_waiting(Receive& receive);
+  void finish(const ReceivePointer& receive, Error error, Actions& actions);
+  void maybe_watch(const Source& source, Actions& actions);
+  void watch(const Source& source);
+  void watched(const Source& source, const node::Request& ended, Actions& actions);
+
+  const std::shared_ptr<ShardRoutes> routes_;
+  std::mutex mutex_;
+  std::map<QueueId, QueuePointer> queues_;
+  /// Unused queues are forgotten when there are this many.
+  std::size_t sweep_at_size_ = 0;
+  std::unordered_map<const node::Request*, ReceivePointer> receives_;
+  std::uint64_t last_ticket_ = 0;
+  bool is_closed_ = false;
+};
+
+}  // namespace peerq::spread

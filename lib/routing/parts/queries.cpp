@@ -1,0 +1,188 @@
+// Queries. The answers of the parts are merged, and are not of one instant.
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "routing/parts/parts.hpp"
+
+namespace peerq::spread {
+namespace {
+
+using node::QueryRequest;
+using port::Question;
+using Answers = std::vector<port::Answer>;
+
+/// A page's cursor has its part in the top bits of the message number, which no spread shard reaches.
+constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
+constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
+/// Parts that started a redrive within this time are taken to run the same one, whatever its ids.
+constexpr auto redrive_start_spread = std::chrono::seconds(5);
+
+void add_counters(engine::QueueRow& total, const engine::QueueRow& part) {
+  using Row = engine::QueueRow;
+  for (const auto counter :
+       {&Row::ready,        &Row::delayed,  &Row::in_flight,     &Row::parked,   &Row::moving,
+        &Row::bytes,        &Row::sent,     &Row::arrived,       &Row::received, &Row::redelivered,
+        &Row::deleted,      &Row::expired,  &Row::dead_lettered, &Row::purged,   &Row::cancelled,
+        &Row::dropped,      &Row::redriven, &Row::moving_bytes,  &Row::held,     &Row::parked_groups,
+        &Row::paused_groups})
+    total.*counter += part.*counter;
+}
+
+engine::QueueFacts merge_facts(const Answers& parts) {
+  const bool has_ready =
+      std::ranges::any_of(parts, [](const auto& part) { return part.facts->counters.ready != 0; });
+  engine::QueueFacts total;
+  for (const port::Answer& part : parts) {
+    const engine::QueueFacts& facts = *part.facts;
+    add_counters(total.counters, facts.counters);
+    if (facts.oldest && (facts.counters.ready != 0 || !has_ready))
+      total.oldest = std::min(*facts.oldest, total.oldest.value_or(*facts.oldest));
+    total.at_in_flight_cap = total.at_in_flight_cap || facts.at_in_flight_cap;
+    total.paused = total.paused || facts.paused;
+    total.window_closed = total.window_closed || facts.window_closed;
+    total.at_rate = total.at_rate || facts.at_rate;
+  }
+  return total;
+}
+
+/// The page ends where that of the first incomplete part does.
+engine::GroupPage merge_groups(Answers& parts, std::size_t max) {
+  engine::GroupPage page;
+  for (port::Answer& part : parts) {
+    std::ranges::move(part.groups->groups, std::back_inserter(page.groups));
+    if (const auto& next = part.groups->next) page.next = std::min(*next, page.next.value_or(*next));
+  }
+  std::erase_if(page.groups,
+                [&page](const engine::GroupInfo& group) { return page.next && group.group_id > *page.next; });
+  std::ranges::sort(page.groups, {}, &engine::GroupInfo::group_id);
+  if (page.groups.size() <= max || max == 0) return page;
+  page.groups.resize(max);
+  page.next = page.groups.back().group_id;
+  return page;
+}
+
+std::vector<engine::ScheduleInfo> merge_schedules(Answers& parts) {
+  std::vector<engine::ScheduleInfo> all;
+  for (port::Answer& part : parts) std::ranges::move(part.schedules, std::back_inserter(all));
+  std::ranges::sort(all, {}, &engine::ScheduleInfo::name);
+  all.resize(std::min(all.size(), limits::page_max));
+  return all;
+}
+
+/// Makes `total` have work left if either has, and then as much as both together.
+void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) {
+  if (!engine::has_work_left(part)) return;
+  const std::uint64_t before = engine::has_work_left(total) ? total.left : 0;
+  total.left = before + std::min(part.left, ~before);
+  total.lane = part.lane;
+  total.number = part.number;
+  total.ends = part.ends;
+}
+
+/// A part that the last redrive did not reach still has the row of an earlier one. Each part numbers its
+/// redrives, so the ids agree however late a part starts, unless one has missed a redrive altogether.
+void merge_redrives(const Answers& parts, port::Answer& whole) {
+  WallTime newest;
+  std::uint64_t newest_id = 0;
+  for (const port::Answer& part : parts) {
+    if (!part.redrive || part.redrive->started < newest) continue;
+    newest = part.redrive->started;
+    newest_id = part.redrive->id;
+  }
+  std::optional<engine::RedriveRow> total;
+  for (const port::Answer& part : parts) {
+    const auto& row = part.redrive;
+    if (!row || (row->finished && row->id != newest_id && row->started + redrive_start_spread < newest))
+      continue;
+    if (!total || row->started == newest) whole.configs = part.configs;
+    if (!total) {
+      total = row;
+      continue;
+    }
+    merge_work_left(*total, *row);
+    total->rate += std::min(row->rate, ~total->rate);
+    total->moved += row->moved;
+    total->skipped += row->skipped;
+    total->failed += row->failed;
+    total->finished = total->finished && row->finished;
+    total->started = std::min(total->started, row->started);
+    if (row->last_error != errc::ok) total->last_error = row->last_error;
+  }
+  whole.redrive = std::move(total);
+}
+
+/// A message that was dead-lettered or redriven can be in any part, whatever its id says.
+Error take_found(QueryRequest& whole, const Requests& parts) {
+  Error error = parts.front()->error;
+  for (std::size_t part = 0; part < parts.size(); ++part) {
+    if (parts[part]->error == errc::ok) {
+      whole.answer = std::move(parts[part]->get<QueryRequest>().answer);
+      whole.answer.explained.epoch = epoch_with_part(whole.answer.explained.epoch, part);
+      return {};
+    }
+    if (error == errc::message_not_found) error = parts[part]->error;
+  }
+  return error;
+}
+
+Error merge(QueryRequest& whole, const Requests& parts) {
+  const Question question = whole.ask.question;
+  if (question == Question::get || question == Question::explain) return take_found(whole, parts);
+  if (Error error = joint_result(parts); error != errc::ok) return error;
+  Answers answers;
+  for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
+  switch (question) {
+    case Question::facts: whole.answer.facts = merge_facts(answers); return {};
+    case Question::groups: whole.answer.groups = merge_groups(answers, whole.ask.max); return {};
+    case Question::schedules: whole.answer.schedules = merge_schedules(answers); return {};
+    case Question::redrive_status: merge_redrives(answers, whole.answer); return {};
+    default: return errc::not_supported;
+  }
+}
+
+/// The parts are listed one after the other.
+void route_page(ShardRoutes& routes, const RequestPointer& whole, const engine::QueueConfig& queue) {
+  port::Ask ask = whole->get<QueryRequest>().ask;
+  const std::uint64_t part = (ask.page.after.value & cursor_part_mask) >> cursor_part_shift;
+  if (part >= queue.shards.size())
+    return routes.end(whole, {errc::invalid_argument, "after is not from a page of this queue"});
+  ask.page.after.value &= ~cursor_part_mask;
+  const bool is_last = part + 1 == queue.shards.size();
+  routes.fan_out(whole, {request_for_part<QueryRequest>(whole, queue, part, ask)},
+                 [&routes, whole, part, is_last](const Requests& ended) {
+                   if (ended.front()->error != errc::ok) return routes.end(whole, ended.front()->error);
+                   auto& page = whole->get<QueryRequest>().answer.page =
+                       std::move(ended.front()->get<QueryRequest>().answer.page);
+                   if (page->next) {
+                     page->next->value |= part << cursor_part_shift;
+                   } else if (!is_last) {
+                     page->next = Sequence{(part + 1) << cursor_part_shift};
+                   }
+                   routes.end(whole);
+                 });
+}
+
+}  // namespace
+
+void route_query(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
+  const port::Ask& ask = request->get<QueryRequest>().ask;
+  if (ask.question == Question::page) return route_page(routes, request, *queue);
+  if (ask.question == Question::outcome) {  // it stays with the part that the request was sent to
+    const std::size_t part = engine::part_of(ask.id.incarnation);
+    if (part >= queue->shards.size()) return routes.end(request, errc::message_not_found);
+    return submit_to_part(routes, request, *queue, part, Caller::asynchronous);
+  }
+  Requests parts;
+  for (std::size_t part = 0; part < queue->shards.size(); ++part)
+    parts.push_back(request_for_part<QueryRequest>(request, *queue, part, ask));
+  routes.fan_out(request, std::move(parts), [&routes, request](const Requests& ended) {
+    routes.end(request, merge(request->get<QueryRequest>(), ended));
+  });
+}
+
+}  // namespace peerq::spread

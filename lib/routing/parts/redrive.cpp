@@ -1,0 +1,208 @@
+// Starts a redrive in the parts of a queue (S39, S84). Each part runs its own, so the limit and the rate are
+// divided beforehand, by the messages that each part has to move.
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "call/redrive_filter.hpp"
+#include "call/reply_queues.hpp"
+#include "peerq/engine/commands/empty_redrive.hpp"
+#include "routing/parts/parts.hpp"
+
+namespace peerq::spread {
+namespace {
+
+/// The most pages that are read from each part, so that a deep queue does not make the call time out.
+constexpr unsigned redrive_pages_max = 100;
+
+/// Takes from `left` the share of one of `takers`, rounded up.
+template <class Number>
+Number take_share(Number& left, std::size_t takers) {
+  const auto share = static_cast<Number>(left / takers + (left % takers != 0 ? 1 : 0));
+  left -= share;
+  return share;
+}
+
+/// **Thread** any; each step begins when the requests of the previous one have ended.
+class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
+ public:
+  RedriveStarter(ShardRoutes& routes, RequestPointer whole, SpreadQueue queue)
+      : routes_(routes),
+        whole_(std::move(whole)),
+        queue_(std::move(queue)),
+        command_(*node::command_if<engine::StartRedrive>(*whole_)),
+        parts_(queue_->shards.size()),
+        unassigned_(command_.max_messages) {}
+
+  /// Asks each part for its last redrive, and whether it has already applied this call.
+  void read_statuses() {
+    port::Ask earlier{.question = port::Question::available};
+    earlier.id = {QueueId(whole_->origin.session.value), Sequence{whole_->origin.sequence}};
+    Requests questions;
+    for (std::size_t part = 0; part < parts_.size(); ++part) {
+      questions.push_back(question(part, {.question = port::Question::redrive_status}));
+      questions.push_back(question(part, earlier));
+    }
+    submit(std::move(questions), &RedriveStarter::check_statuses);
+  }
+
+ private:
+  struct Part {
+    /// Where the count continues; none when it has ended.
+    std::optional<Sequence> next = Sequence{0};
+    /// The messages that it is to move. Without a limit, it matters only whether there are any.
+    std::uint64_t messages = 0;
+  };
+
+  bool is_limited() const noexcept { return command_.max_messages != 0; }
+  std::size_t uncounted_parts() const {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(parts_, [](const Part& part) { return part.next.has_value(); }));
+  }
+
+  /// The node asks in its own name, because the caller needs no right to read the queue.
+  RequestPointer question(std::size_t part, const port::Ask& ask) const {
+    auto request = request_for_part<node::QueryRequest>(whole_, *queue_, part, ask);
+    request->origin = {};
+    return request;
+  }
+
+  RequestPointer start_request(std::size_t part, engine::StartRedrive own) const {
+    own.queue = engine::part_id(queue_->id, part);
+    const SpreadQueue target = find_spread(*routes_.catalog(), own.target);
+    if (target != nullptr && target->shards.size() > 1) own.target = engine::part_id(own.target, part);
+    return request_for_part<node::CommandRequest>(whole_, *queue_, part, engine::CommandBody(own));
+  }
+
+  /// Continues with `then` if all requests succeed.
+  void submit(Requests requests, void (RedriveStarter::*then)(const Requests&)) {
+    routes_.fan_out(whole_, std::move(requests), [self = shared_from_this(), then](const Requests& ended) {
+      if (Error error = joint_result(ended); error != errc::ok)
+        return self->routes_.end(self->whole_, std::move(error));
+      (self.get()->*then)(ended);
+    });
+  }
+
+  /// A part that has applied the call repeats its reply. If only some have, the limit cannot be divided
+  /// again, because those have fewer messages by now.
+  void check_statuses(const Requests& answers) {
+    std::size_t applied = 0;
+    bool is_running = false;
+    for (std::size_t part = 0; part < parts_.size(); ++part) {
+      const auto& last = answers[2 * part]->get<node::QueryRequest>().answer.redrive;
+      is_running = is_running || (last && !last->finished);
+      if (answers[2 * part + 1]->reply.count == node::receive_is_remembered) ++applied;
+    }
+    if (applied == 0 && is_running)
+      return routes_.end(whole_, {errc::in_use, "a redrive of this queue is running; stop it first"});
+    if (applied == parts_.size() || (!is_limited() && command_.rate == 0)) return start_undivided();
+    if (applied == 0 || !is_limited()) return is_counted_ ? start_divided() : read_pages();
+    routes_.end(whole_, {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"});
+  }
+
+  void read_pages() {
+    Requests questions;
+    for (std::size_t part = 0; part < parts_.size(); ++part) {
+      if (const auto next = parts_[part].next) questions.push_back(question(part, node::redrive_page(*next)));
+    }
+    submit(std::move(questions), &RedriveStarter::count_pages);
+  }
+
+  void count_pages(const Requests& answers) {
+    const auto catalog = routes_.catalog();
+    const auto would_move = [&](const engine::MessageInfo& message) {
+      return node::is_selected(command_, message) &&
+             (command_.target != QueueId() ||
+              catalog->queues.find(engine::queue_of(message.note.source)) != nullptr);
+    };
+    auto answer = answers.begin();
+    for (Part& part : parts_) {
+      if (!part.next) continue;
+      const engine::MessagePage& page = *(*answer++)->get<node::QueryRequest>().answer.page;
+      const auto found = static_cast<std::uint64_t>(std::ranges::count_if(page.messages, would_move));
+      const std::uint64_t assigned = std::min(found, unassigned_);
+      unassigned_ -= assigned;
+      part.messages += is_limited() ? assigned : found;
+      part.next = is_limited() || found == 0 ? page.next : std::nullopt;
+    }
+    const bool has_enough = is_limited() && unassigned_ == 0;
+    if (!has_enough && uncounted_parts() != 0 && ++pages_ < redrive_pages_max) return read_pages();
+    assign_rest();
+    is_counted_ = true;
+    // During the count, another redrive or a late attempt of this call may have started to move messages.
+    read_statuses();
+  }
+
+  /// The parts that were not counted to their end may have more. At least one part gets a share.
+  void assign_rest() {
+    std::size_t takers = uncounted_parts();
+    for (Part& part : parts_) {
+      if (part.next) part.messages += is_limited() ? take_share(unassigned_, takers--) : 1;
+    }
+    std::ranges::max_element(parts_, {}, &Part::messages)->messages += is_limited() ? unassigned_ : 1;
+  }
+
+  void start_divided() {
+    std::size_t takers =
+        parts_.size() - static_cast<std::size_t>(std::ranges::count(parts_, 0U, &Part::messages));
+    std::uint32_t rate_left = command_.rate;
+    Requests starts;
+    for (std::size_t part = 0; part < parts_.size(); ++part) {
+      engine::StartRedrive own = command_;
+      if (is_limited()) own.max_messages = parts_[part].messages;
+      if (parts_[part].messages == 0) {
+        own.causes = engine::empty_redrive_causes;
+        own.rate = 0;
+      } else if (own.rate != 0) {
+        own.rate = std::max(take_share(rate_left, takers--), 1U);
+      }
+      starts.push_back(start_request(part, own));
+    }
+    submit(std::move(starts), &RedriveStarter::finish);
+  }
+
+  void start_undivided() {
+    Requests starts;
+    for (std::size_t part = 0; part < parts_.size(); ++part) starts.push_back(start_request(part, command_));
+    submit(std::move(starts), &RedriveStarter::finish);
+  }
+
+  void finish(const Requests& /*started*/) { routes_.end(whole_); }
+
+  ShardRoutes& routes_;
+  const RequestPointer whole_;
+  const SpreadQueue queue_;
+  const engine::StartRedrive& command_;
+  std::vector<Part> parts_;
+  /// How much of the limit no part has been given yet; 0 without a limit.
+  std::uint64_t unassigned_;
+  unsigned pages_ = 0;
+  bool is_counted_ = false;
+};
+
+/// The parts check these rights again. This check keeps a caller without them from having the parts read.
+Error check_may_redrive(const node::Request& request, const engine::QueueConfig& queue,
+                        const node::CatalogView& catalog) {
+  const PrincipalId principal = request.origin.principal;
+  if (catalog.permissions->administrator(principal)) return {};
+  if (Error error = catalog.permissions->check(principal, Right::manage, queue.name); error != errc::ok)
+    return error;
+  const node::QueuePlace* const target =
+      catalog.queues.find(node::command_if<engine::StartRedrive>(request)->target);
+  if (target == nullptr || node::is_reply_queue(target->name)) return {};
+  return catalog.permissions->check(principal, Right::send, target->name);
+}
+
+}  // namespace
+
+void route_redrive(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
+  if (Error error = check_may_redrive(*request, *queue, *routes.catalog()); error != errc::ok)
+    return routes.end(request, std::move(error));
+  std::make_shared<RedriveStarter>(routes, request, queue)->read_statuses();
+}
+
+}  // namespace peerq::spread

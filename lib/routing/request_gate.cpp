@@ -1,0 +1,93 @@
+#include "routing/request_gate.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "call/completion.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::spread {
+namespace {
+
+constexpr auto expiry_interval = std::chrono::milliseconds(50);
+
+}  // namespace
+
+void end_request(port::Executor& executor, const RequestPointer& request, Error error) {
+  if (error == errc::no_quorum && request->forwarded_on != nullptr) request->forwarded_on->is_broken = true;
+  request->error = std::move(error);
+  node::Done done{request};
+  node::complete(executor, done);
+}
+
+Error too_many_held() { return engine::limit_reached(limits::waiters_max, "calls that wait for a shard"); }
+
+RequestGate::Entry RequestGate::enter(const RequestPointer& request) {
+  const std::lock_guard lock(mutex_);
+  if (is_open_) return ++inside_, Entry::passed;
+  if (held_.size() >= limits::waiters_max) return Entry::full;
+  held_.push_back(request);
+  if (!std::exchange(is_expiring_, true))
+    timers_->after(expiry_interval, while_alive(*this, &RequestGate::expire));
+  return Entry::held;
+}
+
+void RequestGate::leave() {
+  std::unique_lock lock(mutex_);
+  if (--inside_ != 0 || !on_empty_) return;
+  Task then = std::exchange(on_empty_, {});
+  lock.unlock();
+  then();
+}
+
+void RequestGate::close(Task then) {
+  {
+    const std::lock_guard lock(mutex_);
+    is_open_ = false;
+    ++inside_;
+    on_empty_ = std::move(then);
+  }
+  leave();
+}
+
+/// Requests leave one by one, so that the others can still be cancelled.
+void RequestGate::open(const std::function<void(RequestPointer)>& pass_on) {
+  std::unique_lock lock(mutex_);
+  while (!held_.empty()) {
+    RequestPointer request = std::move(held_.front());
+    held_.pop_front();
+    lock.unlock();
+    pass_on(std::move(request));
+    lock.lock();
+  }
+  is_open_ = true;
+}
+
+bool RequestGate::remove(const node::Request& request) {
+  const std::lock_guard lock(mutex_);
+  return std::erase_if(held_, [&request](const RequestPointer& one) { return one.get() == &request; }) != 0;
+}
+
+bool RequestGate::holds_any() const {
+  const std::lock_guard lock(mutex_);
+  return !held_.empty();
+}
+
+void RequestGate::expire() {
+  std::vector<RequestPointer> late;
+  {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(held_, [&late, now = timers_->now()](const RequestPointer& request) {
+      if (request->deadline <= now || request->cancelled) late.push_back(request);
+      return !late.empty() && late.back() == request;
+    });
+    is_expiring_ = !held_.empty();
+    if (is_expiring_) timers_->after(expiry_interval, while_alive(*this, &RequestGate::expire));
+  }
+  for (const RequestPointer& request : late)
+    end_request(*completions_, request, request->cancelled ? errc::cancelled : errc::no_quorum);
+}
+
+}  // namespace peerq::spread

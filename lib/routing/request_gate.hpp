@@ -1,0 +1,62 @@
+#pragma once
+// Holds requests, in order, while their destination is not known or is changing.
+
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+
+#include "call/request.hpp"
+#include "routing/timers.hpp"
+
+namespace peerq::spread {
+
+using node::RequestPointer;
+
+/// Sets the request's result and completes it. Must not be called under a lock.
+void end_request(port::Executor& executor, const RequestPointer& request, Error error = {});
+
+/// A held request ends with `no_quorum` at its deadline. **Thread** any.
+class RequestGate : public std::enable_shared_from_this<RequestGate> {
+ public:
+  enum class Entry : std::uint8_t {
+    passed,  ///< The caller passes the request on, and then calls `leave`.
+    held,
+    full,  ///< Too many are held. The caller ends the request.
+  };
+
+  /// `completions` is the executor that completes requests.
+  RequestGate(std::shared_ptr<Timers> timers, std::shared_ptr<port::Executor> completions, bool is_open)
+      : timers_(std::move(timers)), completions_(std::move(completions)), is_open_(is_open) {}
+
+  /// Completes nothing, so it may be called under a lock.
+  Entry enter(const RequestPointer& request);
+  void leave();
+
+  /// Holds new requests, and calls `then` once all that have passed have left.
+  void close(Task then);
+  /// Calls `pass_on` for each held request, and then lets new ones pass. One call at a time.
+  void open(const std::function<void(RequestPointer)>& pass_on);
+  /// Returns whether the request was held. The caller then ends it.
+  bool remove(const node::Request& request);
+  bool holds_any() const;
+
+ private:
+  void expire();
+
+  const std::shared_ptr<Timers> timers_;
+  const std::shared_ptr<port::Executor> completions_;
+  mutable std::mutex mutex_;
+  bool is_open_;
+  bool is_expiring_ = false;
+  std::deque<RequestPointer> held_;
+  /// The requests that have passed and not left.
+  std::size_t inside_ = 0;
+  Task on_empty_;
+};
+
+/// The error for `Entry::full`.
+Error too_many_held();
+
+}  // namespace peerq::spread

@@ -1,0 +1,87 @@
+#include "shard/access_control.hpp"
+
+#include "call/reply_queues.hpp"
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::node {
+namespace {
+
+Right right_for(const Request& request) noexcept {
+  if (request.kind == Kind::send || asks(request, port::Question::outcome)) return Right::send;
+  if (request.kind == Kind::settle) return Right::receive;
+  return request.kind == Kind::query ? Right::look : Right::manage;
+}
+
+}  // namespace
+
+/// Every user may send to a reply queue, and the user of its session may do everything with it (S77).
+Error AccessControl::check_right(PrincipalId principal, Right right, std::string_view queue) const {
+  if (current().administrator(principal)) return {};
+  if (!is_reply_queue(queue)) return current().check(principal, right, queue);
+  if (current().find(principal) != nullptr) {
+    if (right == Right::send) return {};
+    const auto session = session_of_reply_queue(queue);
+    const SessionInfo* const open = session ? view_.sessions().find(*session) : nullptr;
+    if (open != nullptr && open->principal == principal) return {};
+  }
+  return port::Permissions::denied(right, queue);
+}
+
+Error AccessControl::check(port::QueueMachine& shard, const Request& request) const {
+  const PrincipalId principal = request.origin.principal;
+  if (principal.value == 0 || PEERQ_PLANTED(rights_unchecked)) return {};
+  Error error;
+  const auto need = [&](Right right, QueueId queue) {
+    const engine::QueueConfig* config = error == errc::ok ? shard.config(queue) : nullptr;
+    if (config != nullptr) error = check_right(principal, right, config->name);
+  };
+  if (const auto* transact = request.as<TransactRequest>()) {
+    for (const auto& part : transact->parts) {
+      if (!part.erases.empty()) need(Right::receive, part.queue);
+      if (!part.sends.items.empty()) need(Right::send, part.queue);
+    }
+  } else if (const auto* receive = request.as<ReceiveRequest>()) {
+    receive->visit_queues([&](QueueId queue) { need(Right::receive, queue); });
+  } else {
+    need(right_for(request), request.queue);
+  }
+  const auto* redrive = command_if<engine::StartRedrive>(request);
+  if (redrive == nullptr || error != errc::ok) return error;
+  const QueuePlace* const target = view_.catalog().queues.find(engine::queue_of(redrive->target));
+  return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
+}
+
+/// Finding a queue takes any right on it. Naming a new dead-letter queue takes the right to manage both.
+Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request& request) const {
+  const PrincipalId principal = request.origin.principal;
+  if (principal.value == 0) return {};
+  if (asks(request, port::Question::list_queues)) return check_exists(request);
+  const std::string_view name = subject_of(request);
+  if (asks(request, port::Question::find_queue)) {
+    const auto has = [&](Right right) { return check_right(principal, right, name) == errc::ok; };
+    if (has(Right::look) || has(Right::send) || has(Right::receive) || has(Right::manage)) return {};
+    return {errc::permission_denied,
+            "the user has no rights on queue " + engine::in_quotes(name) +
+                "; grant the one that is needed, such as \"send\" to send or \"receive\" to receive"};
+  }
+  if (Error error = check_right(principal, Right::manage, name); error != errc::ok) return error;
+  const QueueOptions* options = options_of(request);
+  if (options == nullptr || options->dead_letter_queue.empty()) return {};
+  const auto existing = catalog.find(name);
+  if (existing && existing->options.dead_letter_queue == options->dead_letter_queue) return {};
+  return check_right(principal, Right::manage, options->dead_letter_queue);
+}
+
+Error AccessControl::check_administrator(const Request& request, std::string_view action) const {
+  if (current().administrator(request.origin.principal)) return {};
+  return {errc::permission_denied, "only an administrator can " + std::string(action)};
+}
+
+Error AccessControl::check_exists(const Request& request) const {
+  const PrincipalId principal = request.origin.principal;
+  if (principal.value == 0 || current().find(principal) != nullptr) return {};
+  return {errc::permission_denied, "the logged-in user was removed"};
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,118 @@
+#include "shard/change_guard.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "peerq/engine/catalog/members.hpp"
+#include "peerq/engine/commands/validate.hpp"
+
+namespace peerq::node {
+namespace {
+
+bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
+  const auto queue = catalog.find(subject_of(request));
+  if (holds<engine::DeleteQueue>(request)) return !queue;
+  if (holds<engine::CreateQueue>(request)) return queue.has_value();
+  if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
+  // Equal options would prove nothing here: another caller's edit may have had the same result.
+  if (request.guard.expected_version != 0) return queue->version == request.guard.expected_version;
+  if (const auto* pause = command_if<engine::PauseQueue>(request)) return queue->paused == pause->paused;
+  return queue->options == engine::at_home(queue->options, *options_of(request));
+}
+
+bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
+  const auto user = catalog.user(subject_of(request));
+  if (holds<engine::RemoveUser>(request)) return !user;
+  if (!user) return false;
+  if (const auto* put = command_if<engine::PutUser>(request)) {
+    const engine::UserRow& row = user->row;
+    return put->administrator.value_or(row.administrator) == row.administrator &&
+           (!put->password || *put->password == row.password) &&
+           (!put->keys || std::ranges::equal(*put->keys, row.keys));
+  }
+  if (const auto* add = command_if<engine::AddAccessKey>(request)) {
+    const engine::StoredAccessKey* const key = user->row.find_access_key(add->id);
+    return key != nullptr && key->secret == add->secret;
+  }
+  if (const auto* remove = command_if<engine::RemoveAccessKey>(request))
+    return user->row.find_access_key(remove->id) == nullptr;
+  const auto held_on = [&user](std::string_view pattern) {
+    const auto is_it = [pattern](const auto& granted) { return granted.first == pattern; };
+    const auto found = std::find_if(user->rights.begin(), user->rights.end(), is_it);
+    return found == user->rights.end() ? Rights() : found->second;
+  };
+  if (const auto* grant = command_if<engine::GrantRights>(request))
+    return grant->rights.without(held_on(grant->pattern)).empty();
+  const auto* revoke = command_if<engine::RevokeRights>(request);
+  return (revoke->rights & held_on(revoke->pattern)).empty();
+}
+
+bool holds_for_members(const engine::ChangeMembers& change, port::CatalogMachine& catalog) {
+  const auto before = catalog.members();
+  auto after = before;
+  (void)engine::apply_change(change,
+                             after);  // a change that fails changes nothing, and the engine reports it
+  const auto same = [](const engine::MemberInfo& one, const engine::MemberInfo& other) {
+    return one.address == other.address && one.row == other.row;
+  };
+  return std::equal(before.begin(), before.end(), after.begin(), after.end(), same);
+}
+
+/// Whether applying `earlier` can change what the condition of `request` reads. Creating a queue also creates
+/// its dead-letter queue, and deleting a dead-letter queue changes the options of its sources.
+bool interferes(const Request& earlier, const Request& request, const std::string& dead_letter_queue) {
+  if (earlier.kind != Kind::command || earlier.scope != request.scope) return false;
+  if (request.scope == Scope::members || subject_of(earlier) == subject_of(request)) return true;
+  if (holds<engine::DeleteQueue>(earlier)) return subject_of(earlier) == dead_letter_queue;
+  const QueueOptions* options = options_of(earlier);
+  return holds<engine::DeleteQueue>(request) && options != nullptr &&
+         options->dead_letter_queue == subject_of(request);
+}
+
+}  // namespace
+
+/// `may_have_happened`: this peer forwarded the request, got no answer, and is the leader now.
+bool ChangeGuard::has_condition(const Request& request) const {
+  if (request.guard.expected_version != 0) return true;
+  if (!has_change_id(request)) return false;
+  const std::uint64_t id = request.origin.sequence;
+  if (applied_.contains(id)) return true;
+  if (id != 0 && applied_.covers(request.guard.first_sent_at)) return false;
+  return (request.guard.repeated || request.may_have_happened) && can_undo_later_change(request);
+}
+
+Error ChangeGuard::check(const Request& request) const {
+  if (!has_condition(request)) return {};
+  port::CatalogMachine& catalog = context_.catalog();
+  const auto* members = command_if<engine::ChangeMembers>(request);
+  const bool is_met = members != nullptr              ? holds_for_members(*members, catalog)
+                      : request.scope == Scope::users ? holds_for_user(request, catalog)
+                                                      : holds_for_queue(request, catalog);
+  if (is_met) return {};
+  return {errc::in_use, request.guard.expected_version != 0 ? "the queue has changed since it was read"
+                                                            : "the change is not in effect"};
+}
+
+/// A leader starts to serve with nothing in flight, so every unapplied entry is its own and has its requests.
+bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log,
+                              const InFlightEntry& entry) const {
+  const bool is_conditional = has_condition(request);
+  const std::uint64_t id = has_change_id(request) ? request.origin.sequence : 0;
+  if (!is_conditional && id == 0) return true;
+  if (check(request) != errc::ok) return false;
+  const auto queue =
+      request.scope == Scope::catalog ? context_.catalog().find(subject_of(request)) : std::nullopt;
+  const std::string dead_letter_queue = queue ? queue->options.dead_letter_queue : std::string();
+  const auto has_conflict = [&](const InFlightEntry& unapplied) {
+    return std::any_of(unapplied.requests.begin(), unapplied.requests.end(), [&](const auto& earlier) {
+      if (earlier == nullptr || earlier->guard.skipped) return false;
+      return is_conditional ? interferes(*earlier, request, dead_letter_queue)
+                            : earlier->origin.sequence == id;
+    });
+  };
+  return !has_conflict(entry) && std::none_of(log.entries().begin(), log.entries().end(), has_conflict);
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,56 @@
+#include "shard/placement.hpp"
+
+#include <algorithm>
+
+namespace peerq::node {
+
+std::string home_text(std::uint64_t home) {
+  return home == 0 ? "all peers" : "peer " + std::to_string(home) + " only";
+}
+
+void Placement::choose_home(engine::CreateQueue& command) const {
+  if (command.options.durability == Durability::sync || command.options.home != 0) return;
+  command.options.home = context_.self.value;
+  command.any_home = true;  // an existing queue keeps its home
+}
+
+/// Two queues that are created at the same moment can pass this. `reaches` then keeps their messages in
+/// place.
+Error Placement::check_home(const Request& request) const {
+  const QueueOptions* options = options_of(request);
+  if (options == nullptr || !context_.is_clustered()) return {};
+  const auto known = context_.catalog().find(subject_of(request));
+  const std::uint64_t home = known ? known->options.home : options->home;
+  if (!known && home != 0 && !is_member(PeerId(home)))
+    return {errc::invalid_argument,
+            "home is " + std::to_string(home) + ", but the cluster has no peer with that id"};
+  const std::string& dead_letters = options->dead_letter_queue;
+  const auto target = dead_letters.empty() ? std::nullopt : context_.catalog().find(dead_letters);
+  if (!target || target->options.home == home) return {};
+  return {errc::not_supported, "dead_letter_queue \"" + dead_letters + "\" is stored on " +
+                                   home_text(target->options.home) + ", but the queue on " + home_text(home) +
+                                   "; in a cluster both must have the same home"};
+}
+
+bool Placement::is_member(PeerId peer) const {
+  return std::ranges::count(view_.raft(catalog_shard).members, peer, &port::Server::id) != 0;
+}
+
+bool Placement::is_remote(PeerId home) const {
+  return context_.is_clustered() && home != PeerId() && home != context_.self;
+}
+
+bool Placement::is_configured(const engine::QueueConfig& queue) const {
+  return !queue.shards.empty() || is_remote(home_of(queue)) ||
+         view_[shard_of(queue)].queues.contains(queue.id);
+}
+
+bool Placement::has_heard_of(QueueId queue) const {
+  return !context_.is_clustered() || engine::is_assigned(queue, view_.catalog().next_queue);
+}
+
+bool Placement::reaches(const Replica& from, const QueuePlace& target) const {
+  return !context_.is_clustered() || target.home == (from.group == nullptr ? context_.self : PeerId());
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,216 @@
+#include "shard/time/clock_keeper.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "peerq/base/plant.hpp"
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// The catalog has no timers, so its slot holds the last `confirm_clock`.
+constexpr ShardId confirmation_slot = catalog_shard;
+
+/// None unless both were read in the same boot.
+std::optional<Microseconds> time_between(const port::ClockRecord& record, const port::ClockRecord& now) {
+  if (now.boot == 0 || record.boot != now.boot || now.uptime < record.uptime) return std::nullopt;
+  return now.uptime - record.uptime;
+}
+
+WallTime later_by(WallTime time, Microseconds passed) {
+  return time + std::chrono::duration_cast<Milliseconds>(passed);
+}
+
+/// The lease time that has certainly been reached, when the boot clock has not run through. The uptime of
+/// this machine is a lower bound. The wall clock must agree, because machines can share an id.
+LeaseTime lease_after_reboot(Stamps newest, const port::ClockRecord& record, const port::ClockRecord& now) {
+  if (record.machine != now.machine) return record.stamps.lease;
+  const bool has_rebooted = record.boot != 0 && now.boot != 0 && record.boot != now.boot;
+  const Stamps last = has_rebooted && newest.lease > record.stamps.lease ? newest : record.stamps;
+  const Microseconds by_boot = has_rebooted ? now.uptime : now.uptime - record.uptime;
+  const Microseconds by_wall = now.clock - last.wall - limits::clock_lead_max;
+  return last.lease + std::max(std::min(by_boot, by_wall), Microseconds(0));
+}
+
+}  // namespace
+
+Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& record,
+                        const port::ClockRecord& now) {
+  Downtime out;
+  if (record) {
+    const auto passed = time_between(*record, now);
+    if (passed) {
+      out.wall = later_by(record->stamps.wall, *passed);
+      out.clock = later_by(record->clock, *passed);
+    } else if (record->clock - record->stamps.wall > limits::clock_suspect_jump &&
+               now.clock >= record->clock) {
+      out.wall = record->stamps.wall + (now.clock - record->clock);  // a reboot does not confirm a clock
+    }
+    const LeaseTime lease =
+        passed ? record->stamps.lease + *passed : lease_after_reboot(newest, *record, now);
+    // A version that keeps no record may have run since. Its lease time lags behind the record's, which shows
+    // in the wall time of its stamps.
+    const Microseconds by_wall = out.wall.value_or(std::max(now.clock, record->stamps.wall)) - newest.wall;
+    out.elapsed = std::max(std::min(lease - newest.lease, by_wall), Microseconds(0));
+  }
+  if (out.wall && now.clock - *out.wall > limits::clock_suspect_jump) out.clock = out.wall;
+  if (out.clock || newest.wall == WallTime()) return out;
+  // The length of the outage is unknown, so only a reading in the past or far ahead is remarkable.
+  const WallTime last =
+      record ? record->clock + std::max(newest.wall - record->stamps.wall, Milliseconds(0)) : newest.wall;
+  if (now.clock < last || now.clock - last > limits::clock_suspect_jump) out.clock = last;
+  return out;
+}
+
+void ClockKeeper::open(const Stamper* model) {
+  context_.now = context_.clock->steady();
+  Stamps newest = replica_.machine->stamps();
+  if (PEERQ_PLANTED(delay_ignored_on_restart)) newest.wall = newest.wall + limits::delay_max;
+  applied_ = newest.lease;
+  applied_at_ = ticker_.stamped_at = context_.now;
+  if (replica_.group != nullptr) {
+    replica_.stamper.emplace(*context_.clock, newest);
+    return;
+  }
+  // A new spread shard must not start from a clock that the root knows to be far behind.
+  if (const auto root = root_wall();
+      root && newest == Stamps() && *root - context_.clock->wall() > limits::clock_suspect_jump) {
+    replica_.stamper.emplace(*context_.clock, Stamps{LeaseTime(), *root});
+  } else if (model != nullptr && (replica_.queues == nullptr || newest == Stamps())) {
+    replica_.stamper = *model;
+  } else {
+    replica_.stamper.emplace(*context_.clock, newest, read_record(newest));
+  }
+  catch_up();
+}
+
+/// The newest entry was stamped before this peer applied it, whoever led then.
+void ClockKeeper::begin_serving() {
+  note_stamps();
+  const Stamps newest = replica_.machine->stamps();
+  Downtime downtime = read_record(newest);
+  if (!PEERQ_PLANTED(lease_time_stands_still)) {
+    downtime.elapsed =
+        std::max(downtime.elapsed, std::chrono::duration_cast<Microseconds>(context_.now - applied_at_));
+  }
+  replica_.stamper.emplace(*context_.clock, newest, downtime);
+  catch_up();
+}
+
+/// If something has fallen due, reads wait for the entry that handles it.
+void ClockKeeper::catch_up() {
+  take_confirmation();
+  if (keeps_record()) write_record(slot(), replica_.stamper->plausible());
+  ticker_.stamped_at = context_.now;
+  ticker_.invalidate();
+  const engine::NextDue due = replica_.machine->next_due();
+  const Stamps now = replica_.stamper->peek();
+  if (due.lease > now.lease && due.wall > now.wall) return;
+  ticker_.wants_tick = true;
+  replica_.raft.read_barrier = std::max(replica_.raft.read_barrier, next(replica_.machine->applied()));
+}
+
+void ClockKeeper::poll() {
+  if (replica_.group != nullptr) note_stamps();
+  if (context_.clock_suspect) take_confirmation();
+  const Stamper::Observation seen = replica_.stamper->observe();
+  const bool has_changed = std::exchange(context_.clock_suspect, seen.is_suspect) != seen.is_suspect;
+  if (!has_changed && seen.jump.count() == 0) return;
+  // In a cluster, only the shards of this peer alone keep their stampers.
+  if (!context_.is_spread() && replica_.id == (context_.is_clustered() ? interval_shard : data_shard)) {
+    if (seen.jump.count() != 0) report(seen);
+    if (has_changed)
+      context_.observer->event(seen.is_suspect ? NodeEvent::clock_suspect : NodeEvent::clock_confirmed, "",
+                               1);
+  }
+  if (keeps_record()) write_record(slot(), replica_.stamper->plausible());
+  if (replica_.stamper->offset().is_lasting || replica_.stamper->stamped_offset().is_lasting)
+    resolver_.resume();
+  ticker_.invalidate();
+  if (has_changed) ticker_.wants_tick = true;  // the engine learns of it from the next entry
+}
+
+void ClockKeeper::confirm() {
+  const WallTime clock = context_.clock->wall();
+  replica_.stamper->confirm(clock);
+  if (context_.clock_records == nullptr) return;
+  if (replica_.id == catalog_shard) write_record(confirmation_slot, {LeaseTime(), clock});
+  if (keeps_record()) write_record(slot(), replica_.stamper->plausible());
+}
+
+/// A spread shard may not have been running when the clock was confirmed.
+void ClockKeeper::take_confirmation() {
+  if (!context_.is_spread() || context_.clock_records == nullptr) return;
+  const auto confirmed = context_.clock_records->read(confirmation_slot);
+  const auto passed = confirmed ? time_between(*confirmed, read_clocks()) : std::nullopt;
+  if (passed) replica_.stamper->confirm(later_by(confirmed->clock, *passed));
+}
+
+/// A record is of no use where other peers can stamp entries.
+bool ClockKeeper::keeps_record() const {
+  if (context_.clock_records == nullptr || replica_.queues == nullptr) return false;
+  if (replica_.group == nullptr) return replica_.persistence != Persistence::memory;
+  const auto is_voter = [](const port::Server& server) { return server.role == port::ServerRole::voter; };
+  return replica_.serves && std::ranges::count_if(replica_.group->members(), is_voter) == 1;
+}
+
+Downtime ClockKeeper::read_record(Stamps newest) const {
+  if (!keeps_record()) return {};
+  const port::ClockRecord now = read_clocks();
+  auto record = context_.clock_records->read(slot());
+  const bool had_other_leader =
+      record && now.term != record->term && now.term.value != record->term.value + 1;
+  if (had_other_leader) record.reset();
+  Downtime downtime = downtime_since(newest, record, now);
+  if (!downtime.wall) downtime.wall = root_wall();
+  if (PEERQ_PLANTED(lease_time_stands_still)) downtime.elapsed = {};
+  return downtime;
+}
+
+/// For a spread shard, which a short run may never open: the wall time that the root considers plausible.
+std::optional<WallTime> ClockKeeper::root_wall() const {
+  if (!context_.is_spread() || context_.clock_records == nullptr) return std::nullopt;
+  return downtime_since({}, context_.clock_records->read(interval_shard), read_clocks()).wall;
+}
+
+/// `stamps` is older than the uptime that is read here, so the record never shows too much lease time.
+void ClockKeeper::write_record(ShardId slot, Stamps stamps) const {
+  port::ClockRecord record = read_clocks();
+  record.stamps = stamps;
+  const auto written = context_.clock_records->write(slot, record);
+  if (written || slot != interval_shard) return;
+  context_.observer->log(LogLevel::warning,
+                         "leases may not count the time until the next start: " + written.error().text());
+}
+
+port::ClockRecord ClockKeeper::read_clocks() const {
+  const port::Boot boot = context_.clock_records->boot();
+  return {.machine = boot.machine,
+          .boot = boot.id,
+          .uptime = std::chrono::duration_cast<Microseconds>(context_.clock->steady() - boot.began),
+          .stamps = {},
+          .clock = context_.clock->wall(),
+          .term = replica_.group != nullptr ? replica_.group->term() : Term()};
+}
+
+void ClockKeeper::note_stamps() {
+  const LeaseTime newest = replica_.machine->stamps().lease;
+  if (std::exchange(applied_, newest) != newest) applied_at_ = context_.now;
+}
+
+void ClockKeeper::report(Stamper::Observation seen) const {
+  const auto size = std::chrono::round<std::chrono::seconds>(std::chrono::abs(seen.jump));
+  std::string text = "the wall clock has moved " + engine::duration_text(size) +
+                     (seen.jump.count() > 0 ? " forward" : " back") + " since this node last read it";
+  if (seen.is_suspect) {
+    text +=
+        ", which the boot clock contradicts, so nothing expires. Correct the clock; if it is right, call "
+        "confirm_clock, or delete the file CLOCK from the closed data directory";
+  }
+  context_.observer->log(LogLevel::warning, text);
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,116 @@
+#include "shard/time/clock_offset.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <variant>
+
+#include "peerq/engine/rows/layout.hpp"
+#include "peerq/port/protocol.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// A smaller lead comes from the delay of the other peers' reports, or is over in a moment.
+constexpr auto converted_lead_min = std::chrono::seconds(1);
+
+/// 0 stands for no time.
+void shift_back(WallTime& time, Milliseconds lead) {
+  if (time.ms != 0) time = std::max(time + -lead, WallTime{1});
+}
+
+void shift_back(engine::NoteRow& note, Milliseconds lead) {
+  shift_back(note.dead_lettered_at, lead);
+  for (engine::PastFailure& failure : note.history) shift_back(failure.at, lead);
+}
+
+void shift_back(engine::MessageInfo& message, Milliseconds lead) {
+  for (WallTime* time : {&message.first_sent, &message.arrived, &message.due, &message.expires})
+    shift_back(*time, lead);
+  shift_back(message.note, lead);
+}
+
+}  // namespace
+
+/// Slowed wall time is rounded down, so one more millisecond keeps a timer from being early.
+WallTime ClockOffset::wall_at(WallTime time) const noexcept {
+  if (is_lasting) return time + lead;
+  if (time <= clock) return time;
+  return std::max(time, clock + lead + (time - clock) / 2 + Milliseconds(1));
+}
+
+Milliseconds ClockOffset::wall_during(Milliseconds delay) const noexcept {
+  return wall_at(clock + delay) - (clock + lead);
+}
+
+void TimerConverter::convert(std::span<engine::Command> commands, const ClockOffset& offset) {
+  sends_.clear();
+  nacks_.clear();
+  parts_.clear();
+  if (offset.lead < converted_lead_min) return;
+  for (engine::Command& command : commands) {
+    if (auto* send = std::get_if<engine::Send>(&command.body)) {
+      send->items = converted(send->items, offset);
+    } else if (auto* transact = std::get_if<engine::Transact>(&command.body)) {
+      auto& parts = parts_.emplace_back(transact->parts.begin(), transact->parts.end());
+      for (engine::Transact::Part& part : parts) part.sends = converted(part.sends, offset);
+      transact->parts = parts;
+    } else if (auto* settle = std::get_if<engine::Settle>(&command.body);
+               settle != nullptr && settle->verb == engine::Verb::nack) {
+      auto& items = nacks_.emplace_back(settle->items.begin(), settle->items.end());
+      for (engine::SettleItem& item : items) {
+        if (item.value_ms > 0 && item.value_ms <= limits::delay_max.count())
+          item.value_ms = offset.wall_during(Milliseconds(item.value_ms)).count();
+      }
+      settle->items = items;
+    }
+  }
+}
+
+/// A time beyond the limit stays as it is, so that the engine refuses it.
+std::span<const engine::SendItem> TimerConverter::converted(std::span<const engine::SendItem> items,
+                                                            const ClockOffset& offset) {
+  auto& copies = sends_.emplace_back(items.begin(), items.end());
+  const WallTime latest = offset.clock + offset.lead + limits::delay_max;
+  for (engine::SendItem& item : copies) {
+    if (item.due.ms > 0 && item.due <= latest) {
+      item.due = offset.wall_at(item.due);
+    } else if (item.due.ms < 0 && item.due.ms >= -limits::delay_max.count()) {
+      item.due.ms = -offset.wall_during(Milliseconds(-item.due.ms)).count();
+    }
+  }
+  return copies;
+}
+
+void show_by_clock(port::Answer& answer, Milliseconds lead) {
+  if (lead.count() == 0) return;
+  if (answer.facts && answer.facts->oldest) shift_back(*answer.facts->oldest, lead);
+  if (answer.redrive) shift_back(answer.redrive->started, lead);
+  if (answer.page) {
+    for (engine::MessageInfo& message : answer.page->messages) shift_back(message, lead);
+  }
+  if (answer.explanation) {
+    for (engine::Hold& hold : answer.explanation->holds) shift_back(hold.until, lead);
+  }
+  if (answer.groups) {
+    for (engine::GroupInfo& group : answer.groups->groups) shift_back(group.held_until, lead);
+  }
+  for (engine::ScheduleInfo& schedule : answer.schedules) {
+    shift_back(schedule.row.anchor, lead);
+    shift_back(schedule.row.last, lead);
+    for (WallTime& run : schedule.row.runs) shift_back(run, lead);
+  }
+}
+
+void show_by_clock(std::span<engine::Grant> grants, Milliseconds lead) {
+  if (lead.count() == 0) return;
+  for (engine::Grant& grant : grants) {
+    shift_back(grant.first_sent, lead);
+    engine::NoteRow note;
+    if (grant.note.empty() || !engine::decode_row(as_bytes(grant.note), note)) continue;
+    shift_back(note, lead);
+    grant.note.clear();
+    engine::encode_row(note, grant.note);
+  }
+}
+
+}  // namespace peerq::node

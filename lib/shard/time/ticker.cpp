@@ -1,0 +1,41 @@
+#include "shard/time/ticker.hpp"
+
+#include <algorithm>
+#include <chrono>
+
+namespace peerq::node {
+namespace {
+
+/// The least time between an entry and a tick.
+constexpr auto tick_spacing = std::chrono::milliseconds(10);
+/// The wall clock can be set at any time, so it is read at least this often while something waits for it.
+constexpr auto wall_clock_poll = std::chrono::seconds(1);
+
+}  // namespace
+
+SteadyTime Ticker::due_at() {
+  if (context_.life.is_closing()) return SteadyTime::never();  // it is still due at the next open
+  if (due_at_) return *due_at_;
+  const SteadyTime now = context_.now;
+  const engine::NextDue due = replica_.machine->next_due();
+  SteadyTime at = SteadyTime::never();
+  if (due.lease != LeaseTime::never())
+    at = std::min(replica_.stamper->steady_at(due.lease), stamped_at + limits::stamp_interval);
+  if (due.wall != WallTime::never()) {
+    const bool is_halted = context_.clock_suspect && due.wall <= replica_.machine->stamps().wall;  // S64
+    const auto left = std::max(due.wall - replica_.stamper->peek().wall, Milliseconds(0));
+    at = std::min(at, is_halted || left > wall_clock_poll ? now + wall_clock_poll : now + left);
+  }
+  const bool waits_for_checkpoint = due.only_reclaims && replica_.reclaim_yields();
+  due_at_ =
+      (due.more && !waits_for_checkpoint) || has_more_due ? now : std::max(at, stamped_at + tick_spacing);
+  return *due_at_;
+}
+
+void Ticker::poll() {
+  if (!replica_.serves || replica_.is_stopped() || due_at() > context_.now) return;
+  invalidate();  // it may only have been time to read the wall clock
+  if (due_at() <= context_.now) wants_tick = true;
+}
+
+}  // namespace peerq::node

@@ -1,0 +1,251 @@
+#include "shard/waiting/blocked_senders.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <string_view>
+
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// A request of a session has one result, so all of it waits. Otherwise the part that fits may go first.
+bool goes_whole(const SendRequest& send) { return send.atomic || send.origin.session.value != 0; }
+
+/// The capacity that it needs at once.
+engine::Depth least_needed(const SendRequest& send) {
+  return goes_whole(send) ? send.needs : engine::Depth{1, send.first_bytes};
+}
+
+Error never_fits(const char* limit, std::uint64_t value, std::uint64_t wanted) {
+  return {errc::queue_full, "the send can never fit: it needs room for " + std::to_string(wanted) +
+                                " at once, but the queue's " + limit + " is " + std::to_string(value)};
+}
+
+/// The message of a request lives only until the request's deadline, however long it has waited (S77).
+void shorten_outcome_wait(SendRequest& send, SteadyTime now) {
+  const auto left = std::chrono::duration_cast<Milliseconds>(send.deadline - now).count();
+  for (auto& item : send.items) {
+    if (item.outcome_until.ms >= 0) continue;
+    const std::int64_t wait = std::clamp<std::int64_t>(left, 1, -item.outcome_until.ms);
+    item.outcome_until = WallTime{-wait};
+    if (item.time_to_live_ms > 0) item.time_to_live_ms = std::min(item.time_to_live_ms, wait);
+  }
+}
+
+}  // namespace
+
+void BlockedSenders::admit(Send send) {
+  send->wait_position = ++last_position_;  // in any case: the queue may block by the time of the reply
+  if (!blocks(send->queue)) return propose(std::move(send));
+  count_needs(*send);
+  if (send->needs.messages == 0) {
+    send->in_order = false;  // it stores nothing, so it may pass earlier sends that wait
+    return propose(std::move(send));
+  }
+  if (Error error = check_limits(*send); error != errc::ok) {
+    keep_duplicates(*send);
+    return context_.results.finish(send, std::move(error));
+  }
+  WaitQueue& queue = queues_[send->queue];
+  if (queue.waiting.empty() && fits(queue, *send)) return reserve_and_propose(queue, std::move(send));
+  if (by_deadline_.size() >= limits::waiters_max)
+    return context_.results.finish(send, engine::limit_reached(limits::waiters_max, "blocked sends"));
+  wait(std::move(send));
+}
+
+bool BlockedSenders::blocks(QueueId queue) const {
+  const engine::QueueConfig* config = replica_.queues->config(queue);
+  return config != nullptr && config->options.overflow == Overflow::block;
+}
+
+/// A deduplication id that occurs twice in a send counts once.
+void BlockedSenders::count_needs(SendRequest& send) const {
+  send.needs = {};
+  send.first_bytes = 0;
+  const WallTime now = replica_.stamper->peek().wall;
+  const QueueOptions& options = replica_.queues->config(send.queue)->options;
+  const bool deduplicates = options.deduplication_window.count() > 0;
+  const bool by_group = options.deduplication_scope == DeduplicationScope::group;
+  std::set<std::pair<std::string_view, std::string_view>> ids;
+  for (const auto& item : send.items) {
+    if (item.counted_bytes > options.max_message_size) continue;  // the engine refuses it
+    if (deduplicates && !item.deduplication_id.empty()) {
+      const Bytes group = by_group ? item.group_id : Bytes();
+      const bool is_new = ids.emplace(as_text(group), as_text(item.deduplication_id)).second;
+      if (!is_new || replica_.queues->sent_as(send.queue, item, now)) continue;
+    }
+    if (send.needs.messages++ == 0) send.first_bytes = item.counted_bytes;
+    send.needs.bytes += item.counted_bytes;
+  }
+}
+
+/// A send that can never fit would block all sends behind it. With `max_messages` 0 the queue is only closed
+/// temporarily, so its senders wait.
+Error BlockedSenders::check_limits(const SendRequest& send) const {
+  const QueueOptions& options = replica_.queues->config(send.queue)->options;
+  const engine::Depth least = least_needed(send);
+  const std::uint64_t messages = options.max_messages.value_or(0);
+  if (messages > 0 && least.messages > messages) return never_fits("max_messages", messages, least.messages);
+  if (options.max_bytes && least.bytes > *options.max_bytes)
+    return never_fits("max_bytes", *options.max_bytes, least.bytes);
+  return {};
+}
+
+bool BlockedSenders::fits(const WaitQueue& queue, const SendRequest& send) const {
+  const QueueOptions& options = replica_.queues->config(send.queue)->options;
+  if (options.overflow != Overflow::block || send.needs.messages == 0) return true;
+  const engine::Depth least = least_needed(send);
+  const engine::Depth depth = replica_.queues->depth(send.queue);
+  return (!options.max_messages ||
+          depth.messages + queue.reserved.messages + least.messages <= *options.max_messages) &&
+         (!options.max_bytes || depth.bytes + queue.reserved.bytes + least.bytes <= *options.max_bytes);
+}
+
+/// For the first waiting send. Since it was counted, its messages may have become duplicates or ceased to be.
+bool BlockedSenders::may_go(const WaitQueue& queue, SendRequest& send) const {
+  if (!fits(queue, send) && (queue.reserved.messages != 0 || std::exchange(send.counted_alone, true)))
+    return false;
+  count_needs(send);
+  return fits(queue, send);
+}
+
+void BlockedSenders::propose(Send send) {
+  const std::size_t bytes = send->payload_bytes + command_bytes + 32 * send->items.size();
+  intake_.push(std::move(send), bytes);
+}
+
+void BlockedSenders::reserve_and_propose(WaitQueue& queue, Send send) {
+  shorten_outcome_wait(*send, context_.now);
+  send->reserved = send->needs;
+  queue.reserved.messages += send->needs.messages;
+  queue.reserved.bytes += send->needs.bytes;
+  context_.note_deadline(send->deadline);
+  propose(std::move(send));
+}
+
+void BlockedSenders::wait(Send send) {
+  send->stage = Stage::waiting;
+  bytes_ += send->payload_bytes;
+  by_deadline_.emplace(std::pair(send->deadline, send->wait_position), send.get());
+  if (send->wait_observer != nullptr) {
+    // The observer must be called off the strand, like a completion handler.
+    const auto note = std::make_shared<TimerRequest>();
+    note->inline_done = true;
+    note->on_done = [observer = std::exchange(send->wait_observer, nullptr),
+                     number = send->call_number](Request&) { observer->waits(number, false); };
+    context_.results.finish(note);
+  }
+  WaitQueue& queue = queues_[send->queue];
+  queue.waiting.emplace(send->wait_position, std::move(send));
+}
+
+BlockedSenders::Send BlockedSenders::take(WaitQueue& queue, std::uint64_t position) {
+  Send send = std::move(queue.waiting.extract(position).mapped());
+  bytes_ -= send->payload_bytes;
+  by_deadline_.erase({send->deadline, position});
+  return send;
+}
+
+void BlockedSenders::release(SendRequest& send) {
+  const auto found = send.reserved.messages == 0 ? queues_.end() : queues_.find(send.queue);
+  if (found == queues_.end()) return;
+  const engine::Depth reserved = std::exchange(send.reserved, {});
+  found->second.reserved.messages -= reserved.messages;
+  found->second.reserved.bytes -= reserved.bytes;
+  wake(send.queue);
+}
+
+void BlockedSenders::poll() {
+  while (!woken_.empty() && !replica_.is_stopped()) {
+    const QueueId id = woken_.extract(woken_.begin()).value();
+    const auto found = queues_.find(id);
+    if (found == queues_.end()) continue;
+    WaitQueue& queue = found->second;
+    while (!queue.waiting.empty() && replica_.queues->config(id) != nullptr) {
+      SendRequest& first = *queue.waiting.begin()->second;
+      const bool goes = may_go(queue, first);
+      // The disk may have filled up since it was admitted (S54).
+      if (Error error = goes ? replica_.check_room(first.stored_size()) : check_limits(first);
+          error != errc::ok) {
+        end(first, std::move(error));
+      } else if (goes) {
+        reserve_and_propose(queue, take_first(queue));
+      } else {
+        break;
+      }
+    }
+    if (queue.waiting.empty() && queue.reserved.messages == 0) queues_.erase(found);
+  }
+}
+
+/// The part of a batch that was stored stays stored.
+bool BlockedSenders::wait_again(const Send& send) {
+  const engine::Reply& reply = send->reply;
+  const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
+  if (send->answered || !blocks(send->queue) || context_.life.is_closing()) return false;
+  if (send->deadline <= context_.now || send->cancelled || (!all_refused && goes_whole(*send))) return false;
+  if (reply.code != errc::queue_full && !all_refused)
+    send->parts.keep(send->items, reply.items, found_queue_full);
+  if (!replica_.serves) {
+    context_.results.hand_back(Results::Next::forward, send);  // it waits at the next leader (S81)
+    return true;
+  }
+  count_needs(*send);
+  send->counted_alone = false;
+  wake(send->queue);
+  wait(send);
+  return true;
+}
+
+/// For a send that ends with `queue_full`: its duplicates succeed nevertheless (S17).
+void BlockedSenders::keep_duplicates(SendRequest& send) const {
+  if (goes_whole(send)) return;
+  send.reply.items.assign(send.items.size(), {.code = errc::queue_full});
+  const WallTime now = replica_.stamper->peek().wall;
+  bool has_any = false;
+  for (std::size_t i = 0; i < send.items.size(); ++i) {
+    const auto first = replica_.queues->sent_as(send.queue, send.items[i], now);
+    if (first) send.reply.items[i] = {.code = errc::ok, .id = *first, .deduplicated = true};
+    has_any = has_any || first;
+  }
+  if (has_any) send.parts.keep(send.items, send.reply.items, found_queue_full);
+}
+
+void BlockedSenders::end(const SendRequest& send, Error error) {
+  const Send taken = take(queues_.at(send.queue), send.wait_position);
+  wake(taken->queue);
+  if (error == errc::queue_full) keep_duplicates(*taken);
+  context_.results.finish(taken, std::move(error));
+}
+
+void BlockedSenders::expire() {
+  while (!by_deadline_.empty() && next_deadline() <= context_.now)
+    end(*by_deadline_.begin()->second, errc::queue_full);
+}
+
+void BlockedSenders::queue_deleted(QueueId queue) {
+  if (queues_.contains(queue)) wake(queue);
+  while (has_waiting(queue)) end(*queues_.at(queue).waiting.begin()->second, errc::queue_deleted);
+}
+
+std::vector<BlockedSenders::Send> BlockedSenders::take_all() {
+  std::vector<Send> all;
+  for (auto& [id, queue] : queues_) {
+    while (!queue.waiting.empty()) all.push_back(take_first(queue));
+  }
+  return all;
+}
+
+void BlockedSenders::reset() {
+  queues_.clear();
+  woken_.clear();
+}
+
+bool BlockedSenders::has_waiting(QueueId queue) const {
+  const auto found = queues_.find(queue);
+  return found != queues_.end() && !found->second.waiting.empty();
+}
+
+}  // namespace peerq::node

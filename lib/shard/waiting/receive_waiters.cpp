@@ -1,0 +1,255 @@
+#include "shard/waiting/receive_waiters.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string_view>
+
+#include "peerq/engine/wording.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// The most waiters of one queue in one entry.
+constexpr std::size_t piggybacked_max = 1'000;
+
+/// How much of a send can be delivered in the same entry.
+Available deliverable_in(const std::vector<engine::SendItem>& items, const engine::QueueConfig* config) {
+  if (config == nullptr || config->paused || config->options.delay.count() > 0) return {};
+  Available out;
+  std::set<std::string_view> groups;
+  for (const auto& item : items) {
+    if (item.due.ms != 0) continue;
+    ++out.messages;
+    if (config->options.type == QueueType::fifo) groups.insert(as_text(item.group_id));
+  }
+  out.groups = groups.size();
+  return out;
+}
+
+std::uint64_t saturating_minus(std::uint64_t count, std::uint64_t by) { return count - std::min(count, by); }
+
+}  // namespace
+
+std::optional<Error> ReceiveWaiters::admit(const Receive& receive) {
+  const bool is_single = receive->several.empty();
+  if (is_single && waiters_.waiting_as(receive->queue, receive->attempt_id) != nullptr) {
+    wait(receive);
+    return std::nullopt;
+  }
+  const bool may_wait = receive->wait_until > context_.now;
+  bool are_known = true;
+  bool can_get_some = false;
+  receive->visit_queues([&](QueueId queue) {
+    are_known = are_known && (is_single || replica_.queues->config(queue) != nullptr);
+    can_get_some = can_get_some || (can_get(queue) && !(may_wait && waiters_.waiting(queue)));
+  });
+  if (!is_single && (!are_known || replica_.machine->damage() != errc::ok)) return Error(errc::queue_deleted);
+  const bool may_be_stale = !may_wait && !replica_.may_read_for(*receive);
+  if (can_get_some || may_be_stale || (is_single && is_repeated(receive->queue, receive->attempt_id))) {
+    propose(receive);
+  } else if (may_wait) {
+    receive->visit_queues([this](QueueId queue) { wake(queue); });
+    wait(receive);
+  } else {
+    return Error();
+  }
+  return std::nullopt;
+}
+
+/// Whether something is deliverable beyond what earlier receives get, or falls due now.
+bool ReceiveWaiters::can_get(QueueId queue) {
+  const std::size_t ahead = waiters_.count(queue);
+  if (ahead == 0 && ticker_.due_at() <= context_.now) return true;
+  if (replica_.queues->deliverable(queue) <= promised_on(queue).messages + ahead) return false;
+  return available(queue, {}, ahead + 1).groups > ahead;
+}
+
+std::uint64_t ReceiveWaiters::unclaimed(QueueId queue, bool counts_due) {
+  constexpr std::size_t groups_counted_max = 64;
+  const Available left = available(queue, {}, groups_counted_max);
+  const std::uint64_t count = is_fifo(queue) ? std::min(left.messages, left.groups) : left.messages;
+  return count == 0 && counts_due && ticker_.due_at() <= context_.now ? 1 : count;
+}
+
+bool ReceiveWaiters::is_repeated(QueueId queue, std::string_view attempt_id) const {
+  return !attempt_id.empty() && (replica_.queues->remembers(queue, attempt_id) ||
+                                 intake_.attempts.has(queue, std::string(attempt_id)));
+}
+
+void ReceiveWaiters::propose(const Receive& receive) {
+  intake_.push(receive, command_bytes + 16 * receive->several.size());
+}
+
+/// The number of waiters is limited (S83). A receive replaces a waiter with the same attempt id (S21).
+void ReceiveWaiters::wait(const Receive& receive) {
+  Results& results = context_.results;
+  if (!replica_.serves) return results.hand_back(Results::Next::forward, receive);
+  if (results.refuse(receive, access_.check(*replica_.queues, *receive))) return;  // revoked while proposed
+  if (ReceiveRequest* former = waiters_.waiting_as(receive->queue, receive->attempt_id)) {
+    receive->ticket = former->ticket;
+    cancel(*former);
+  }
+  if (receive->ticket == 0 && waiters_.count() >= limits::waiters_max)
+    return results.finish(receive, engine::limit_reached(limits::waiters_max, "waiting receives"));
+  waiters_.add(receive);
+}
+
+void ReceiveWaiters::wake(QueueId queue) {
+  if (waiters_.waiting(queue)) woken_.insert(queue);
+}
+
+void ReceiveWaiters::piggyback(std::vector<RequestPointer>& requests) {
+  if (waiters_.empty()) return woken_.clear();
+  arriving_.clear();
+  const auto note = [this](QueueId queue, const Outgoing& sent) {
+    if (sent.items.empty() || !waiters_.waiting(queue)) return;
+    woken_.insert(queue);
+    arriving_.emplace_back(queue, deliverable_in(sent.items, replica_.queues->config(queue)));
+  };
+  for (const auto& request : requests) {
+    if (const auto* send = request->as<SendRequest>()) note(send->queue, *send);
+    if (const auto* transact = request->as<TransactRequest>()) {
+      for (const auto& part : transact->parts) note(part.queue, part.sends);
+    }
+  }
+  if (woken_.empty()) return;
+
+  std::sort(arriving_.begin(), arriving_.end(),
+            [](const auto& a, const auto& b) { return a.first < b.first; });
+  std::vector<QueueId> queues(woken_.begin(), woken_.end());
+  std::sort(queues.begin(), queues.end());
+  auto sent = arriving_.begin();
+  for (const QueueId queue : queues) {
+    Available more;
+    for (; sent != arriving_.end() && sent->first == queue; ++sent) {
+      more.messages += sent->second.messages;
+      more.groups += sent->second.groups;
+    }
+    take_waiters(queue, available(queue, more, std::min(waiters_.count(queue), piggybacked_max)), requests);
+  }
+}
+
+void ReceiveWaiters::take_waiters(QueueId queue, Available left, std::vector<RequestPointer>& requests) {
+  woken_.erase(queue);
+  const bool has_groups = is_fifo(queue);
+  for (std::size_t taken = 0; left.messages > 0 && left.groups > 0 && waiters_.waiting(queue); ++taken) {
+    if (taken == piggybacked_max) return wake(queue);
+    Receive waiter = waiters_.remove(*waiters_.first(queue));
+    waiter->stage = Stage::proposed;
+    // A message that is deleted at once leaves its group open.
+    waiter->promised = {std::min<std::uint64_t>(waiter->max_messages, left.messages),
+                        has_groups && !waiter->erase ? 1U : 0U};
+    waiter->promised_on = queue;
+    Available& promised = promised_[queue];
+    promised.messages += waiter->promised.messages;
+    promised.groups += waiter->promised.groups;
+    left.messages -= waiter->promised.messages;
+    left.groups -= waiter->promised.groups;
+    requests.push_back(std::move(waiter));
+    intake_.attempts.add(requests.back());
+  }
+}
+
+bool ReceiveWaiters::is_fifo(QueueId queue) const {
+  const engine::QueueConfig* config = replica_.queues->config(queue);
+  return config != nullptr && config->options.type == QueueType::fifo;
+}
+
+Available ReceiveWaiters::promised_on(QueueId queue) const {
+  const auto promised = promised_.find(queue);
+  return promised == promised_.end() ? Available{} : promised->second;
+}
+
+/// What this many receivers can get beyond the promises, if `sent` arrives too. Groups limit only a FIFO
+/// queue: a long backlog in one group must not wake all receivers (S22).
+Available ReceiveWaiters::available(QueueId queue, Available sent, std::size_t receivers) const {
+  const Available promised = promised_on(queue);
+  const std::uint64_t messages =
+      saturating_minus(replica_.queues->deliverable(queue) + sent.messages, promised.messages);
+  if (messages == 0 || !is_fifo(queue)) return {messages, receivers};
+  const std::uint64_t open = replica_.queues->open_groups(queue, receivers + promised.groups);
+  return {messages, saturating_minus(open + sent.groups, promised.groups)};
+}
+
+void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
+  const Available had = std::exchange(receive.promised, {});
+  if (had.messages == 0) return;
+  const QueueId queue = receive.promised_on;
+  const auto promised = promised_.find(queue);
+  if (promised == promised_.end()) return;  // another peer was the leader meanwhile
+  promised->second.messages -= had.messages;
+  promised->second.groups -= had.groups;
+  if (promised->second.messages == 0) promised_.erase(promised);
+  if (!waiters_.waiting(queue)) return;
+  // It may have left messages or an open group, or taken from another queue. One that found nothing wakes
+  // nobody, or all waiters would take turns at finding nothing.
+  const bool has_ended = !receive.reply.grants.empty() || receive.reply.code != errc::ok;
+  const auto leaves_some = [&] {
+    return is_fifo(queue) || replica_.queues->deliverable(queue) > promised_on(queue).messages;
+  };
+  if (!receive.several.empty() || (has_ended && leaves_some())) woken_.insert(queue);
+}
+
+void ReceiveWaiters::found_nothing(const Receive& receive) {
+  const bool may_have_more = receive->reply.skipped;
+  if (may_have_more) receive->visit_queues([this](QueueId queue) { woken_.insert(queue); });
+  if (receive->answered || context_.life.is_closing()) return context_.results.finish(receive);
+  if (receive->wait_until > context_.now) return wait(receive);
+  // An empty answer is given only if the queue really has nothing.
+  may_have_more ? propose(receive) : context_.results.finish(receive);
+}
+
+/// The release may be forwarded to the next leader, which needs the epochs.
+void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
+  receive.visit_queues([&](QueueId queue) {
+    auto release = std::make_shared<SettleRequest>();
+    release->queue = queue;
+    release->shard = replica_.id;
+    release->verb = engine::Verb::release;
+    for (const auto& grant : receive.reply.grants) {
+      if (grant.queue == queue) release->items.push_back({.lease = grant.lease});
+    }
+    if (release->items.empty()) return;
+    release->epochs.assign(release->items.size(), replica_.queues->receipt_epoch(queue));
+    release->seals.assign(release->items.size(), 0);
+    intake_.push(std::move(release), 128);
+  });
+}
+
+void ReceiveWaiters::cancel(const ReceiveRequest& receive) {
+  const Receive waiter = waiters_.remove(receive);
+  PEERQ_ASSERT(waiter != nullptr);
+  context_.results.finish(waiter, errc::cancelled);
+}
+
+void ReceiveWaiters::expire() {
+  while (const auto waiter = waiters_.expired(context_.now)) context_.results.finish(waiter);
+}
+
+void ReceiveWaiters::queue_deleted(QueueId queue) {
+  for (const auto& waiter : waiters_.take_all(queue)) context_.results.finish(waiter, errc::queue_deleted);
+}
+
+void ReceiveWaiters::check_rights() {
+  const auto refusal = [this](const ReceiveRequest& waiter) {
+    return access_.check(*replica_.queues, waiter);
+  };
+  const auto is_refused = [&](const ReceiveRequest& waiter) { return refusal(waiter) != errc::ok; };
+  for (const auto& waiter : waiters_.take_if(is_refused)) context_.results.finish(waiter, refusal(*waiter));
+}
+
+std::vector<ReceiveWaiters::Receive> ReceiveWaiters::take_all() {
+  std::vector<Receive> all;
+  for (const QueueId queue : waiters_.queues()) {
+    for (auto& waiter : waiters_.take_all(queue)) all.push_back(std::move(waiter));
+  }
+  return all;
+}
+
+void ReceiveWaiters::reset() {
+  woken_.clear();
+  promised_.clear();
+}
+
+}  // namespace peerq::node

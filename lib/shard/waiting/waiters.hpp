@@ -1,0 +1,125 @@
+#pragma once
+// The receives that wait for a message (long poll, S22): one first-in-first-out wait queue per queue.
+//
+// A receive that was proposed and got nothing returns to its old position. One that waits for several queues
+// (S27) is in the wait queue of each, with one ticket.
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "call/request.hpp"
+
+namespace peerq::node {
+
+/// **Thread** the strand.
+class Waiters {
+ public:
+  using Waiter = std::shared_ptr<ReceiveRequest>;
+
+  /// Adds a waiter at the end or, if it has a ticket, at that position.
+  void add(Waiter waiter) {
+    if (waiter->ticket == 0) waiter->ticket = ++last_ticket_;
+    waiter->stage = Stage::waiting;
+    by_deadline_.emplace(std::pair(waiter->wait_until, waiter->ticket), waiter.get());
+    if (!waiter->attempt_id.empty()) by_attempt_[{waiter->queue, waiter->attempt_id}] = waiter.get();
+    waiter->visit_queues([&](QueueId queue) { queues_[queue].emplace(waiter->ticket, waiter); });
+    ++count_;
+  }
+
+  /// The first waiter, or null.
+  ReceiveRequest* first(QueueId queue) const {
+    const auto waiting = queues_.find(queue);
+    return waiting == queues_.end() ? nullptr : waiting->second.begin()->second.get();
+  }
+
+  /// Removes a waiter from all its wait queues. Null if it is not waiting.
+  Waiter remove(const ReceiveRequest& waiter) {
+    Waiter out;
+    waiter.visit_queues([&](QueueId queue) {
+      if (Waiter found = leave(queue, waiter)) out = std::move(found);
+    });
+    if (out == nullptr) return nullptr;
+    by_deadline_.erase(std::pair(out->wait_until, out->ticket));
+    if (!out->attempt_id.empty()) by_attempt_.erase({out->queue, out->attempt_id});
+    --count_;
+    return out;
+  }
+
+  /// Removes one waiter whose wait is over; null if there is none.
+  Waiter expired(SteadyTime now) {
+    if (by_deadline_.empty() || by_deadline_.begin()->first.first > now) return nullptr;
+    return remove(*by_deadline_.begin()->second);
+  }
+
+  SteadyTime next_deadline() const noexcept {
+    return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
+  }
+
+  /// The waiter with this attempt id, or null.
+  ReceiveRequest* waiting_as(QueueId queue, const std::string& attempt_id) const {
+    if (attempt_id.empty()) return nullptr;
+    const auto found = by_attempt_.find({queue, attempt_id});
+    return found == by_attempt_.end() ? nullptr : found->second;
+  }
+
+  /// Removes all waiters of `queue`.
+  std::vector<Waiter> take_all(QueueId queue) {
+    std::vector<Waiter> out;
+    while (ReceiveRequest* waiter = first(queue)) out.push_back(remove(*waiter));
+    return out;
+  }
+
+  /// Removes all waiters for which `is_it` holds.
+  template <class Predicate>
+  std::vector<Waiter> take_if(Predicate is_it) {
+    std::vector<const ReceiveRequest*> found;
+    for (const auto& [deadline, waiter] : by_deadline_) {
+      if (is_it(*waiter)) found.push_back(waiter);
+    }
+    std::vector<Waiter> out;
+    for (const ReceiveRequest* waiter : found) out.push_back(remove(*waiter));
+    return out;
+  }
+
+  std::vector<QueueId> queues() const {
+    std::vector<QueueId> out;
+    out.reserve(queues_.size());
+    for (const auto& [queue, waiting] : queues_) out.push_back(queue);
+    return out;
+  }
+
+  /// How many wait on `queue`.
+  std::size_t count(QueueId queue) const {
+    const auto waiting = queues_.find(queue);
+    return waiting == queues_.end() ? 0 : waiting->second.size();
+  }
+
+  bool waiting(QueueId queue) const { return queues_.contains(queue); }
+  std::size_t count() const noexcept { return count_; }
+  bool empty() const noexcept { return count_ == 0; }
+
+ private:
+  Waiter leave(QueueId queue, const ReceiveRequest& waiter) {
+    const auto waiting = queues_.find(queue);
+    if (waiting == queues_.end()) return nullptr;
+    const auto position = waiting->second.find(waiter.ticket);
+    if (position == waiting->second.end() || position->second.get() != &waiter) return nullptr;
+    Waiter out = std::move(position->second);
+    waiting->second.erase(position);
+    if (waiting->second.empty()) queues_.erase(waiting);
+    return out;
+  }
+
+  std::unordered_map<QueueId, std::map<std::uint64_t, Waiter>> queues_;
+  std::map<std::pair<SteadyTime, std::uint64_t>, ReceiveRequest*> by_deadline_;
+  std::map<std::pair<QueueId, std::string>, ReceiveRequest*> by_attempt_;
+  std::uint64_t last_ticket_ = 0;
+  std::size_t count_ = 0;
+};
+
+}  // namespace peerq::node
