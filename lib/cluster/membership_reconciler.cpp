@@ -55,8 +55,9 @@ bool is_replaced_in_place(const port::Server& server, const std::vector<engine::
 Result<port::MemberStep> pursue_members(ShardRunner& shard, const std::vector<port::Server>& desired) {
   Replica& replica = shard.replica;
   if (!replica.is_raft_leader()) return errc::no_quorum;
-  return replica.drive(
-      [&](auto& update) { return replica.group->pursue(shard.services.context.now, desired, update); });
+  return replica.drive([&](auto& update) {
+    return replica.group->reconcile_members(shard.services.context.now, desired, update);
+  });
 }
 
 /// How long an unreachable peer that is leaving is kept for the sake of its shards.

@@ -124,7 +124,7 @@ PeerProblem PeerHealth::reported_by(PeerId peer) const {
     if (found != nullptr && (newest == nullptr || found->at >= newest->at)) newest = found;
   }
   if (newest == nullptr) return PeerProblem::none;
-  const port::Standing& report = newest->status;
+  const port::StatusReport& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
   // An older version names no problem.
   if (report.entry_version != 0 && report.entry_version < data_.raft.entry_version)
@@ -155,7 +155,7 @@ Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) con
   return expects_messages ? Reachability::unreachable : Reachability::unknown;
 }
 
-void PeerHealth::take_view(const port::Standing& report) {
+void PeerHealth::take_view(const port::StatusReport& report) {
   if (!report.view || report.view->peers.empty()) return;
   leaders_view_ = *report.view;
   leaders_view_at_ = services_.context.now;

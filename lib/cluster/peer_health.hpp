@@ -22,7 +22,7 @@ class PeerHealth {
   /// On the leader: fills in the view for its followers if one is due, and logs changes of their problems.
   void view_for_followers(port::ClusterView& view);
   /// On a follower: keeps the view that the leader's report may carry.
-  void take_view(const port::Standing& report);
+  void take_view(const port::StatusReport& report);
   /// What this peer knows of the cluster, including what the leader has reported.
   port::ClusterView view() const;
 

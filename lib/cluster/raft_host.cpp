@@ -81,8 +81,8 @@ void RaftHost::note_request(const Request& request) {
   if (!knows_leader || !asks(request, port::Question::shard)) idle.wake();
 }
 
-void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
-  const auto* report = std::get_if<port::Standing>(&message.what);
+void RaftHost::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now) {
+  const auto* report = std::get_if<port::StatusReport>(&message.what);
   if (report != nullptr && report->problem != port::PeerProblem::none) idle.wake();
   if (replica_.is_stopped()) {
     if (report != nullptr) status.on_report_while_stopped(from, *report);
@@ -93,10 +93,10 @@ void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
     if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
     return status.on_report(from, *report);
   }
-  if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver.on_chunk(from, *chunk);
-  if (const auto* offer = std::get_if<port::StateOffer>(&message.what))
+  if (auto* chunk = std::get_if<port::SnapshotChunk>(&message.what)) return receiver.on_chunk(from, *chunk);
+  if (const auto* offer = std::get_if<port::SnapshotOffer>(&message.what))
     return receiver.on_offer(from, *offer);
-  if (const auto* wanted = std::get_if<port::StateWanted>(&message.what))
+  if (const auto* wanted = std::get_if<port::SnapshotRequest>(&message.what))
     return sender.on_wanted(from, *wanted);
 
   auto& raft = std::get<port::PeerMessage>(message.what);
@@ -109,7 +109,7 @@ void RaftHost::dispatch(PeerId from, port::PeerWord& message, SteadyTime now) {
     if (vote->is_trial && waits_for_preferred(from)) return;
   }
   // The leader did not know that this peer cannot serve.
-  if (std::holds_alternative<port::TakeOver>(raft.body) && !may_campaign()) return;
+  if (std::holds_alternative<port::TimeoutNow>(raft.body) && !may_campaign()) return;
   raft.peer = from;
   receive_raft(std::move(raft), now);
 }
@@ -169,7 +169,7 @@ bool RaftHost::has_nothing_to_do() const {
 void RaftHost::send_heartbeats() {
   port::Consensus& group = *replica_.group;
   const std::vector<PeerId> skipped = take_skipped_learners();
-  replica_.drive([&](port::ReplicatorUpdate& update) { group.beat(context_.now, update); });
+  replica_.drive([&](port::ReplicatorUpdate& update) { group.send_heartbeats(context_.now, update); });
   if (!group.leading()) return;
   if (has_nothing_to_do()) idle.set_idle(true);
   status.send_reports();
@@ -224,7 +224,7 @@ void RaftHost::flush() {
 
 /// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so
 /// that the winner knows the wall clocks of a majority before it stamps its first entry.
-void RaftHost::filter_votes(std::vector<port::PeerWord>& messages) {
+void RaftHost::filter_votes(std::vector<port::PeerEnvelope>& messages) {
   for (auto at = messages.begin(); at != messages.end();) {
     const auto* raft = std::get_if<port::PeerMessage>(&at->what);
     const auto* vote = raft != nullptr ? std::get_if<port::VoteResult>(&raft->body) : nullptr;

@@ -18,7 +18,7 @@ namespace peerq::node {
 /// What a frame from a peer has for one shard.
 struct PeerFrame {
   PeerId from;
-  std::vector<port::PeerWord> messages = {};
+  std::vector<port::PeerEnvelope> messages = {};
   /// How many status reports it has for other shards.
   unsigned other_reports = 0;
   /// Only a part of it has arrived, and there are no messages yet.
@@ -57,7 +57,7 @@ class RaftHost {
   IdleTimers idle;
 
  private:
-  void dispatch(PeerId from, port::PeerWord& message, SteadyTime now);
+  void dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now);
   void receive_raft(port::PeerMessage&& message, SteadyTime now);
   bool is_overloaded() const;
   bool may_campaign();
@@ -66,7 +66,7 @@ class RaftHost {
   void send_heartbeats();
   std::vector<PeerId> take_skipped_learners();
   void read_records(const port::RecordsWanted& wanted);
-  void filter_votes(std::vector<port::PeerWord>& messages);
+  void filter_votes(std::vector<port::PeerEnvelope>& messages);
 
   ShardRunner& shard_;
   Replica& replica_;

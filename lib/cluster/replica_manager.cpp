@@ -57,8 +57,8 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   };
   if (std::ranges::any_of(shard_.view.raft(replica.id).members, is_newer)) return true;
   const auto desired = servers_of(place.replicas);
-  const auto step =
-      replica.drive([&](auto& update) { return replica.group->pursue(context_.now, desired, update); });
+  const auto step = replica.drive(
+      [&](auto& update) { return replica.group->reconcile_members(context_.now, desired, update); });
   if (!step || *step == port::MemberStep::done) return true;
   raft_.idle.wake();
   // A snapshot is usually much smaller than the log since the last checkpoint.

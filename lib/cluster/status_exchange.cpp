@@ -45,17 +45,17 @@ bool awaits_replacement(ShardRunner& shard) {
 
 }  // namespace
 
-port::Standing StatusExchange::own_report() const {
+port::StatusReport StatusExchange::own_report() const {
   const DigestCheck& check = replica_.raft.digest_check;
   // Otherwise the next leader of a spread shard would hand it back to its preferred peer.
   const bool is_leaving = context_.is_spread() && context_.life.is_closing();
-  port::Standing own{.may_lead = shard_.view.can_lead() && !is_leaving,
-                     .entry_version = context_.entry_versions.newest,
-                     .compared_at = check.digest ? check.index : LogIndex(),
-                     .digest = check.digest.value_or(StateDigest()),
-                     .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
-                     .wall = context_.clock->wall(),
-                     .problem = health_.own_problem()};
+  port::StatusReport own{.may_lead = shard_.view.can_lead() && !is_leaving,
+                         .entry_version = context_.entry_versions.newest,
+                         .compared_at = check.digest ? check.index : LogIndex(),
+                         .digest = check.digest.value_or(StateDigest()),
+                         .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
+                         .wall = context_.clock->wall(),
+                         .problem = health_.own_problem()};
   // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
@@ -109,7 +109,7 @@ void StatusExchange::send_reports() {
   const auto agreed = agreed_digest();
   if (agreed && *agreed != *check.digest) return shard_.stop(state_differs(check));
 
-  port::Standing own = own_report();
+  port::StatusReport own = own_report();
   own.is_agreed = agreed.has_value();
   own.term = replica_.group->term();
   own.last = replica_.group->last();
@@ -132,7 +132,7 @@ void StatusExchange::send_reports() {
   replica_.raft.entry_version = std::max(replica_.raft.entry_version, common_version);
 }
 
-void StatusExchange::on_report(PeerId from, const port::Standing& report) {
+void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   replica_.raft.peers.reports[from] = {report, context_.now};
   replica_.raft.has_news = true;
   if (from != replica_.group->leader()) return;
@@ -158,7 +158,7 @@ void StatusExchange::on_report(PeerId from, const port::Standing& report) {
 /// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
 /// silent until the others have committed an entry that is newer than the report
 /// (docs/internals/replication.md, old copies).
-bool StatusExchange::detect_old_copy(const port::Standing& report) {
+bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   const port::Consensus& group = *replica_.group;
   Term term = report.term;
   LogIndex last = report.last;
@@ -178,15 +178,15 @@ bool StatusExchange::detect_old_copy(const port::Standing& report) {
   return true;
 }
 
-void StatusExchange::on_report_while_stopped(PeerId from, const port::Standing& report) {
+void StatusExchange::on_report_while_stopped(PeerId from, const port::StatusReport& report) {
   health_.take_view(report);
   if (report.term == Term(0)) return;  // an answer itself, or from an older leader
   // The planner keeps a lost replica for as long as it answers its leader.
   if (awaits_replacement(shard_)) return;
-  context_.send(
-      from, {replica_.id, port::Standing{.entry_version = context_.entry_versions.newest,
-                                         .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
-                                         .problem = health_.own_problem()}});
+  context_.send(from, {replica_.id,
+                       port::StatusReport{.entry_version = context_.entry_versions.newest,
+                                          .is_full = shard_.services.storage.is_full_or_stalled(context_.now),
+                                          .problem = health_.own_problem()}});
 }
 
 port::Freshness StatusExchange::freshness() const {

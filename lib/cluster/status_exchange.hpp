@@ -22,14 +22,14 @@ class StatusExchange {
         contacts_(contacts),
         health_(health) {}
 
-  port::Standing own_report() const;
+  port::StatusReport own_report() const;
   /// On the leader. Raises the entry version once all followers read it, and stops the shard if its state
   /// differs from the majority's.
   void send_reports();
   /// Stores a report. If it is the leader's, checks this peer against it and answers.
-  void on_report(PeerId from, const port::Standing& report);
+  void on_report(PeerId from, const port::StatusReport& report);
   /// A stopped shard takes no part in Raft, but still tells the leader why.
-  void on_report_while_stopped(PeerId from, const port::Standing& report);
+  void on_report_while_stopped(PeerId from, const port::StatusReport& report);
 
   /// Gives the leader's stamper the median of the voters' wall clocks.
   void compare_clocks() const;
@@ -39,7 +39,7 @@ class StatusExchange {
  private:
   std::optional<StateDigest> agreed_digest() const;
   const PeerReport* recent_report(PeerId peer) const;
-  bool detect_old_copy(const port::Standing& report);
+  bool detect_old_copy(const port::StatusReport& report);
 
   Context& context_;
   ShardRunner& shard_;

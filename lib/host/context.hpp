@@ -13,7 +13,7 @@
 
 namespace peerq::node {
 
-using PeerMessages = std::map<PeerId, std::vector<port::PeerWord>>;
+using PeerMessages = std::map<PeerId, std::vector<port::PeerEnvelope>>;
 
 /// It refers to no component. **Thread** the shard's strand.
 struct Context : NodeResources {
@@ -34,7 +34,7 @@ struct Context : NodeResources {
   /// Schedules the search for late requests no later than `deadline`.
   void note_deadline(SteadyTime deadline) noexcept { next_deadline = std::min(next_deadline, deadline); }
   /// Queues a message for a peer. It is sent after the step.
-  void send(PeerId peer, port::PeerWord message) { outgoing[peer].push_back(std::move(message)); }
+  void send(PeerId peer, port::PeerEnvelope message) { outgoing[peer].push_back(std::move(message)); }
   /// A write to the tables failed, which stops the node.
   void fail_node(const Error& error) const { life.fail(*observer, "state", error); }
 

@@ -165,7 +165,7 @@ void LocalNode::report_damage(ShardId shard, Error damage) {
 }
 
 /// Messages for shards that are not replicated here are dropped.
-void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
+void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, clock().steady());
   // Only a follower needs to hear of the other shard's reports, which would double the steps of a leader.
   const bool follows = !serves_queues();
@@ -173,11 +173,11 @@ void LocalNode::heard(PeerId from, std::vector<port::PeerWord>&& words) {
   for (const auto& loop : parts_->loops) {
     RaftHost* const raft = loop->parts.raft.get();
     if (raft == nullptr) continue;
-    PeerFrame frame{.from = from, .is_partial = words.empty()};
-    for (port::PeerWord& word : words) {
+    PeerFrame frame{.from = from, .is_partial = messages.empty()};
+    for (port::PeerEnvelope& word : messages) {
       if (word.shard == loop->parts.runner.replica.id) {
         frame.messages.push_back({word.shard, std::move(word.what)});
-      } else if (follows && std::holds_alternative<port::Standing>(word.what)) {
+      } else if (follows && std::holds_alternative<port::StatusReport>(word.what)) {
         ++frame.other_reports;
       }
     }

@@ -60,7 +60,7 @@ class LocalNode final : public Service,
   std::shared_ptr<const port::Permissions> permissions() const override;
   void confirm_clock() override;
   void report_damage(ShardId shard, Error damage) override;
-  void heard(PeerId from, std::vector<port::PeerWord>&& words) override;
+  void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override;
 
   /// Calls `visitor` on the shard's strand. A node that has released its store destroys it instead.
   void visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor);

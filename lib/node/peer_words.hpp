@@ -9,15 +9,15 @@
 namespace peerq::spread {
 
 /// Whether the message is for the catalog or the shared data shard, and not for a spread shard.
-inline bool is_root_message(const port::PeerWord& word) noexcept { return word.receiver == ReplicaId(); }
+inline bool is_root_message(const port::PeerEnvelope& word) noexcept { return word.receiver == ReplicaId(); }
 
-/// Splits `words` into runs that are for the root, or from one replica to one other. Keeps their order.
-inline std::vector<std::vector<port::PeerWord>> split_by_group(std::vector<port::PeerWord> words) {
-  const auto belong_together = [](const port::PeerWord& a, const port::PeerWord& b) {
+/// Splits `messages` into runs that are for the root, or from one replica to one other. Keeps their order.
+inline std::vector<std::vector<port::PeerEnvelope>> split_by_group(std::vector<port::PeerEnvelope> messages) {
+  const auto belong_together = [](const port::PeerEnvelope& a, const port::PeerEnvelope& b) {
     return a.receiver == b.receiver && (is_root_message(a) || (a.shard == b.shard && a.sender == b.sender));
   };
-  std::vector<std::vector<port::PeerWord>> runs;
-  for (port::PeerWord& word : words) {
+  std::vector<std::vector<port::PeerEnvelope>> runs;
+  for (port::PeerEnvelope& word : messages) {
     if (runs.empty() || !belong_together(runs.back().front(), word)) runs.emplace_back();
     runs.back().push_back(std::move(word));
   }

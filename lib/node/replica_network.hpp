@@ -28,13 +28,13 @@ class ReplicaNetwork final : public port::PeerNetwork {
     }
   }
 
-  void send(PeerId replica, std::vector<port::PeerWord>&& words) override {
-    for (port::PeerWord& word : words) {
+  void send(PeerId replica, std::vector<port::PeerEnvelope>&& messages) override {
+    for (port::PeerEnvelope& word : messages) {
       word.shard = self_.shard;
       word.sender = self_.replica;
       word.receiver = ReplicaId(replica.value);
     }
-    if (const PeerId peer = peer_of(replica); peer != PeerId()) peers_->send(peer, std::move(words));
+    if (const PeerId peer = peer_of(replica); peer != PeerId()) peers_->send(peer, std::move(messages));
   }
 
   std::optional<std::size_t> unsent_bytes(PeerId replica) const override {

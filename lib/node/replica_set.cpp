@@ -34,21 +34,22 @@ std::vector<RunningReplica> ReplicaSet::all() const {
   return out;
 }
 
-void ReplicaSet::heard(PeerId from, std::vector<port::PeerWord>&& words) const {
-  if (words.empty()) {
+void ReplicaSet::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) const {
+  if (messages.empty()) {
     for (const RunningReplica& replica : all()) {
       if (const ReplicaId sender = replica.network->replica_on(from); sender != ReplicaId())
-        replica.node->heard(PeerId(sender.value), {});
+        replica.node->on_messages(PeerId(sender.value), {});
     }
     return;
   }
-  const RunningReplica replica = find(words.front().shard);
-  const ReplicaId sender = words.front().sender;
-  const bool is_for_it = words.front().receiver == replica.name.replica || PEERQ_PLANTED(replica_id_ignored);
+  const RunningReplica replica = find(messages.front().shard);
+  const ReplicaId sender = messages.front().sender;
+  const bool is_for_it =
+      messages.front().receiver == replica.name.replica || PEERQ_PLANTED(replica_id_ignored);
   if (replica.node == nullptr || !is_for_it || sender == ReplicaId() || !replica.network->learn(sender, from))
     return;
-  for (port::PeerWord& word : words) word.shard = data_shard;
-  replica.node->heard(PeerId(sender.value), std::move(words));
+  for (port::PeerEnvelope& word : messages) word.shard = data_shard;
+  replica.node->on_messages(PeerId(sender.value), std::move(messages));
 }
 
 Result<void> ReplicaSet::close(SteadyTime deadline) const {

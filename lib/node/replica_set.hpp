@@ -31,8 +31,8 @@ class ReplicaSet {
   RunningReplica find(ShardId shard) const;
   std::vector<RunningReplica> all() const;
 
-  /// As `port::PeerListener::heard`, for the messages of one replica or a partial frame.
-  void heard(PeerId from, std::vector<port::PeerWord>&& words) const;
+  /// As `port::PeerListener::on_messages`, for the messages of one replica or a partial frame.
+  void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) const;
 
   // As in `node::Service`. The replicas close in parallel.
 

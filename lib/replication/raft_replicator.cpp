@@ -198,7 +198,7 @@ void RaftReplicator::wake(SteadyTime now, RaftUpdate& update) {
   process(raft_.step("timeout", raft_engine_timeout), update);
 }
 
-void RaftReplicator::beat(SteadyTime now, RaftUpdate& update) {
+void RaftReplicator::send_heartbeats(SteadyTime now, RaftUpdate& update) {
   raft_.advance(now);
   if (!leading() || raft_.has_stopped()) return;
   followers_.schedule_heartbeats();
@@ -252,7 +252,7 @@ void RaftReplicator::install(SteadyTime now, PeerId leader, Term term, const por
 /// Everything up to the snapshot's index is decided, so each entry that this peer acknowledged is either in
 /// the snapshot or will never be committed (R34). libraft is bypassed, because it would acknowledge the
 /// corrupt entries again.
-void RaftReplicator::begin_anew(const port::SnapshotMeta& snapshot, RaftUpdate& update) {
+void RaftReplicator::rebuild_from(const port::SnapshotMeta& snapshot, RaftUpdate& update) {
   if (!is_complete(snapshot) || raft_.has_stopped() || snapshot.index <= last()) return;
   port::LogWrite& write = writes_.request_snapshot(snapshot, update);
   if (snapshot.term > term()) write.hard = port::HardState{snapshot.term, PeerId(0)};
@@ -262,8 +262,8 @@ port::Membership RaftReplicator::settled_members() const {
   return log_.membership_at(std::max(log_.committed(), options_.applied));
 }
 
-Result<MemberStep> RaftReplicator::pursue(SteadyTime now, const std::vector<Server>& wanted,
-                                          RaftUpdate& update) {
+Result<MemberStep> RaftReplicator::reconcile_members(SteadyTime now, const std::vector<Server>& wanted,
+                                                     RaftUpdate& update) {
   raft_.advance(now);
   if (raft_.has_stopped()) return stopped();
   if (!leading()) return errc::no_quorum;
@@ -326,7 +326,7 @@ void RaftReplicator::send(const RaftEngineMessage& message, RaftUpdate& update) 
       if (message.is_pre_vote && !message.granted && !PEERQ_PLANTED(raft_denied_trial_in_old_term))
         out.term = std::max(out.term, term());
       break;
-    case raft_message_timeout_now: out.body = port::TakeOver{index, index_term}; break;
+    case raft_message_timeout_now: out.body = port::TimeoutNow{index, index_term}; break;
     default: return;  // `Followers::on_result` reports a follower that needs a snapshot
   }
   writes_.send_when_durable(std::move(out), update);
@@ -474,7 +474,8 @@ void RaftReplicator::handle(RaftEngineMessage& head, const port::VoteResult& res
   process(raft_.receive(head), update);
 }
 
-void RaftReplicator::handle(RaftEngineMessage& head, const port::TakeOver& timeout_now, RaftUpdate& update) {
+void RaftReplicator::handle(RaftEngineMessage& head, const port::TimeoutNow& timeout_now,
+                            RaftUpdate& update) {
   head.type = raft_message_timeout_now;
   head.index = timeout_now.last.value;
   head.index_term = timeout_now.last_term.value;

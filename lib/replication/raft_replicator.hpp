@@ -32,7 +32,7 @@ class RaftReplicator final : public port::Consensus {
   static Result<std::unique_ptr<RaftReplicator>> open(port::Log& log, const RaftOptions& options,
                                                       SteadyTime now, RaftUpdate& update);
   /// For a log in which `open` met an unreadable record (R35). The replica knows the peer's term, vote and
-  /// last entry, must not take part in its group, and exists for `begin_anew`. Null if the corruption is of
+  /// last entry, must not take part in its group, and exists for `rebuild_from`. Null if the corruption is of
   /// another kind, or if this peer is the only voter.
   static std::unique_ptr<RaftReplicator> open_damaged(port::Log& log, const RaftOptions& options,
                                                       SteadyTime now);
@@ -58,7 +58,7 @@ class RaftReplicator final : public port::Consensus {
 
   SteadyTime wake_at() const noexcept override;
   void wake(SteadyTime now, RaftUpdate& update) override;
-  void beat(SteadyTime now, RaftUpdate& update) override;
+  void send_heartbeats(SteadyTime now, RaftUpdate& update) override;
 
   void drop_cache(LogIndex index) override;
   /// Keeps the cached entries, for followers that are slightly behind.
@@ -68,13 +68,14 @@ class RaftReplicator final : public port::Consensus {
   port::SnapshotMeta describe(LogIndex index) const override { return log_.describe(index); }
   void install(SteadyTime now, PeerId leader, Term term, const port::SnapshotMeta& snapshot,
                RaftUpdate& update) override;
-  void begin_anew(const port::SnapshotMeta& snapshot, RaftUpdate& update) override;
+  void rebuild_from(const port::SnapshotMeta& snapshot, RaftUpdate& update) override;
 
   std::vector<Server> members() const override { return log_.members(); }
   port::Membership settled_members() const override;
   LogIndex match(PeerId peer) const noexcept override { return raft_.match(peer); }
   std::uint64_t bytes_behind(LogIndex index) const noexcept override { return log_.sizes().behind(index); }
-  Result<MemberStep> pursue(SteadyTime now, const std::vector<Server>& wanted, RaftUpdate& update) override;
+  Result<MemberStep> reconcile_members(SteadyTime now, const std::vector<Server>& wanted,
+                                       RaftUpdate& update) override;
   Result<void> transfer(SteadyTime now, PeerId peer, RaftUpdate& update) override;
 
  private:
@@ -94,7 +95,7 @@ class RaftReplicator final : public port::Consensus {
   void handle(RaftEngineMessage& head, const port::AppendResult& result, RaftUpdate& update);
   void handle(RaftEngineMessage& head, const port::RequestVote& vote, RaftUpdate& update);
   void handle(RaftEngineMessage& head, const port::VoteResult& result, RaftUpdate& update);
-  void handle(RaftEngineMessage& head, const port::TakeOver& timeout_now, RaftUpdate& update);
+  void handle(RaftEngineMessage& head, const port::TimeoutNow& timeout_now, RaftUpdate& update);
   void deliver_entries(RaftEngineMessage message, std::span<const port::LogRecord> part, RaftUpdate& update);
 
   RaftOptions options_;

@@ -54,7 +54,7 @@ struct Role {
 
 /// The last status report of a peer about one shard.
 struct PeerReport {
-  port::Standing status;
+  port::StatusReport status;
   SteadyTime at;
 };
 

@@ -156,12 +156,12 @@ void ShardRouter::report_damage(ShardId shard, Error damage) {
 }
 
 /// All shards share the connection, so one burst can hold the messages of several.
-void ShardRouter::heard(PeerId from, std::vector<port::PeerWord>&& words) {
-  if (words.empty() && has_shards_) replicas_->heard(from, {});
-  if (std::ranges::all_of(words, is_root_message)) return core_->heard(from, std::move(words));
-  for (auto& run : split_by_group(std::move(words)))
-    is_root_message(run.front()) ? core_->heard(from, std::move(run))
-                                 : replicas_->heard(from, std::move(run));
+void ShardRouter::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
+  if (messages.empty() && has_shards_) replicas_->on_messages(from, {});
+  if (std::ranges::all_of(messages, is_root_message)) return core_->on_messages(from, std::move(messages));
+  for (auto& run : split_by_group(std::move(messages)))
+    is_root_message(run.front()) ? core_->on_messages(from, std::move(run))
+                                 : replicas_->on_messages(from, std::move(run));
 }
 
 Result<void> ShardRouter::close(SteadyTime deadline) {

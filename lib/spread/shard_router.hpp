@@ -43,7 +43,7 @@ class ShardRouter final : public node::Service,
   void confirm_clock() override;
   void report_damage(ShardId shard, Error damage) override;
 
-  void heard(PeerId from, std::vector<port::PeerWord>&& words) override;
+  void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override;
 
   const std::shared_ptr<node::LocalNode>& local_node() const noexcept { return core_; }
   /// The replicas that run on this peer.

@@ -145,9 +145,9 @@ class SimCluster::Network final : public port::PeerNetwork {
     return links_ ? links_->unsent_bytes(peer) : 0;
   }
 
-  void send(PeerId peer, std::vector<port::PeerWord>&& words) override {
+  void send(PeerId peer, std::vector<port::PeerEnvelope>&& words) override {
     const std::size_t to = peer.value - 1;
-    const auto is_lost = [&](const port::PeerWord& word) { return cluster_->is_lost_(from_, to, word); };
+    const auto is_lost = [&](const port::PeerEnvelope& word) { return cluster_->is_lost_(from_, to, word); };
     if (cluster_->is_lost_ && std::erase_if(words, is_lost) != 0 && words.empty()) return;
     if (!links_) return send_directly(to, std::move(words));
     cluster_->chunk_bytes_ -= inspect(to, words);
@@ -161,7 +161,7 @@ class SimCluster::Network final : public port::PeerNetwork {
   };
 
   /// Returns the bytes of snapshot chunks among the words.
-  std::uint64_t inspect(std::size_t to, std::vector<port::PeerWord>& words) {
+  std::uint64_t inspect(std::size_t to, std::vector<port::PeerEnvelope>& words) {
     const auto& alter = cluster_->options_.links.alter;
     for (auto& word : words) {
       if (cluster_->ear_) cluster_->ear_(from_, word);
@@ -171,7 +171,7 @@ class SimCluster::Network final : public port::PeerNetwork {
     return cluster_->carry_chunks(words);
   }
 
-  void send_directly(std::size_t to, std::vector<port::PeerWord> words) {
+  void send_directly(std::size_t to, std::vector<port::PeerEnvelope> words) {
     SimScheduler& scheduler = cluster_->scheduler_;
     Connection& connection = connections_[to];
     if (scheduler.once_in(cluster_->options_.links.breaks)) ++connection.number;
@@ -187,7 +187,7 @@ class SimCluster::Network final : public port::PeerNetwork {
     });
   }
 
-  void repeat(std::size_t to, std::vector<port::PeerWord> words) {
+  void repeat(std::size_t to, std::vector<port::PeerEnvelope> words) {
     std::erase_if(words,
                   [](const auto& word) { return !std::holds_alternative<port::PeerMessage>(word.what); });
     SimScheduler& scheduler = cluster_->scheduler_;
@@ -199,10 +199,11 @@ class SimCluster::Network final : public port::PeerNetwork {
                     });
   }
 
-  void deliver(std::size_t to, std::uint64_t life, std::vector<port::PeerWord>&& words) {
+  void deliver(std::size_t to, std::uint64_t life, std::vector<port::PeerEnvelope>&& words) {
     const Machine& machine = *cluster_->machines_.at(to);
     if (machine.life != life || cluster_->network_->is_broken(from_, to)) return;
-    if (const auto listener = machine.listener.lock()) listener->heard(PeerId(from_ + 1), std::move(words));
+    if (const auto listener = machine.listener.lock())
+      listener->on_messages(PeerId(from_ + 1), std::move(words));
   }
 
   SimCluster* cluster_;
@@ -243,10 +244,10 @@ SimCluster::~SimCluster() {
 }
 
 /// They are on their way from now on.
-std::uint64_t SimCluster::carry_chunks(std::vector<port::PeerWord>& words) {
+std::uint64_t SimCluster::carry_chunks(std::vector<port::PeerEnvelope>& words) {
   std::uint64_t bytes = 0;
   for (auto& word : words) {
-    auto* chunk = std::get_if<port::StateChunk>(&word.what);
+    auto* chunk = std::get_if<port::SnapshotChunk>(&word.what);
     if (chunk == nullptr || chunk->bytes.empty()) continue;
     if (scheduler_.once_in(options_.links.damages)) chunk->bytes = damaged(chunk->bytes);
     ++states_.chunks;

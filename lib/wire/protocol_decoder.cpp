@@ -12,7 +12,7 @@
 
 #include "wire/entry.hpp"
 #include "wire/frame.hpp"
-#include "wire/peer_words.hpp"
+#include "wire/peer_envelopes.hpp"
 #include "wire/protocol.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_plain.hpp"
@@ -301,8 +301,8 @@ void MessageDecoder::read(const Frame& frame) {
       return;
     }
     case FrameKind::words:
-      return read_peer_words(head.root<schema::ReplicaWords>(), words, frame.rest,
-                             message_.emplace<port::PeerWords>());
+      return read_peer_envelopes(head.root<schema::ReplicaWords>(), words, frame.rest,
+                                 message_.emplace<port::PeerEnvelopes>());
     case FrameKind::founding:
       return read_founding(head_alone<schema::Founding>(head, frame), words,
                            message_.emplace<port::Founding>());

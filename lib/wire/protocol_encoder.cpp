@@ -10,7 +10,7 @@
 #include "peerq/base/assert.hpp"
 #include "wire/entry.hpp"
 #include "wire/frame.hpp"
-#include "wire/peer_words.hpp"
+#include "wire/peer_envelopes.hpp"
 #include "wire/protocol.hpp"
 #include "wire/protocol_answer.hpp"
 #include "wire/protocol_plain.hpp"
@@ -287,10 +287,10 @@ struct Encoder {
     }
     return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer);
   }
-  std::vector<SharedBytes> operator()(const port::PeerWords& said) const {
+  std::vector<SharedBytes> operator()(const port::PeerEnvelopes& said) const {
     if (!said.words.empty() && said.words.front().receiver != ReplicaId())
       return with_payloads<schema::ReplicaWords>(FrameKind::words, said, write_replica_words);
-    return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_words);
+    return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_envelopes);
   }
   std::vector<SharedBytes> operator()(const port::Founding& founding) const {
     const std::size_t blobs = 64 + bytes_of(founding.members);

@@ -15,7 +15,7 @@ std::vector<std::uint64_t> HeardWords::numbers(PeerId from) const {
   std::vector<std::uint64_t> out;
   for (const Frame& frame : frames()) {
     if (frame.from != from) continue;
-    for (const auto& word : frame.words) out.push_back(std::get<port::StateChunk>(word.what).chunk);
+    for (const auto& word : frame.words) out.push_back(std::get<port::SnapshotChunk>(word.what).chunk);
   }
   return out;
 }
@@ -70,9 +70,9 @@ port::Server TestPeer::server_at(const std::string& host) const {
 }
 
 void TestPeer::say(PeerId to, std::uint64_t number, std::size_t size) const {
-  std::vector<port::PeerWord> words(1);
+  std::vector<port::PeerEnvelope> words(1);
   words[0].shard = data_shard;
-  words[0].what = port::StateChunk{1, number, SharedBytes::allocate(size).first};
+  words[0].what = port::SnapshotChunk{1, number, SharedBytes::allocate(size).first};
   links->send(to, std::move(words));
 }
 

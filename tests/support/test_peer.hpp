@@ -20,10 +20,10 @@ class HeardWords final : public port::PeerListener {
  public:
   struct Frame {
     PeerId from;
-    std::vector<port::PeerWord> words;
+    std::vector<port::PeerEnvelope> words;
   };
 
-  void heard(PeerId from, std::vector<port::PeerWord>&& words) override {
+  void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& words) override {
     const std::lock_guard lock(mutex_);
     frames_.push_back({from, std::move(words)});
   }

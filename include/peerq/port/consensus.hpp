@@ -11,7 +11,7 @@
 
 namespace peerq::port {
 
-/// The step that `pursue` has just started or is waiting for.
+/// The step that `reconcile_members` has just started or is waiting for.
 enum class MemberStep : std::uint8_t {
   /// The membership is the desired one.
   done,
@@ -47,7 +47,7 @@ class Consensus : public Replicator {
   virtual SteadyTime wake_at() const noexcept = 0;
   virtual void wake(SteadyTime now, ReplicatorUpdate& update) = 0;
   /// Sends the leader's heartbeats. The node calls it for all the shards that it leads at the same time.
-  virtual void beat(SteadyTime now, ReplicatorUpdate& update) = 0;
+  virtual void send_heartbeats(SteadyTime now, ReplicatorUpdate& update) { beat(now, update); }
 
   /// From `now` on, the group's timers run `factor` times slower than the clock. 1 is the normal speed.
   virtual void slow_down(SteadyTime /*now*/, unsigned /*factor*/) {}
@@ -65,7 +65,9 @@ class Consensus : public Replicator {
   /// term and vote, unless the snapshot's term is higher. The snapshot is ignored unless it reaches beyond
   /// every entry that this peer ever stored (R34). If `update.install` is set, discard this object and open a
   /// new one from the log.
-  virtual void begin_anew(const SnapshotMeta& state, ReplicatorUpdate& update) = 0;
+  virtual void rebuild_from(const SnapshotMeta& state, ReplicatorUpdate& update) {
+    begin_anew(state, update);
+  }
 
   /// Returns the members in the newest configuration that this peer knows, committed or not.
   virtual std::vector<Server> members() const = 0;
@@ -78,12 +80,25 @@ class Consensus : public Replicator {
   /// Takes one step from the current membership towards `wanted`. Peers change one at a time, and a new peer
   /// catches up before it becomes a voter. Call it at each heartbeat until it returns `done`; a new leader
   /// can continue the change. **Errors** no_quorum: this peer is not the leader.
-  virtual Result<MemberStep> pursue(SteadyTime now, const std::vector<Server>& wanted,
-                                    ReplicatorUpdate& update) = 0;
+  virtual Result<MemberStep> reconcile_members(SteadyTime now, const std::vector<Server>& wanted,
+                                               ReplicatorUpdate& update) {
+    return pursue(now, wanted, update);
+  }
   /// Starts a leadership transfer to `peer` or, if that is 0, to any reachable voter that has the whole log.
   /// The transfer may fail, so check `leading` later.
   /// **Errors** no_quorum: this peer is not the leader; invalid_argument: the target is not another voter.
   virtual Result<void> transfer(SteadyTime now, PeerId peer, ReplicatorUpdate& update) = 0;
+
+  // The names of earlier releases. An implementation overrides either the old or the new name of each.
+
+  virtual void beat(SteadyTime now, ReplicatorUpdate& update) { send_heartbeats(now, update); }
+  virtual void begin_anew(const SnapshotMeta& state, ReplicatorUpdate& update) {
+    rebuild_from(state, update);
+  }
+  virtual Result<MemberStep> pursue(SteadyTime now, const std::vector<Server>& wanted,
+                                    ReplicatorUpdate& update) {
+    return reconcile_members(now, wanted, update);
+  }
 };
 
 }  // namespace peerq::port

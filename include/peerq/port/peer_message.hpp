@@ -42,19 +42,21 @@ struct VoteResult {
   bool is_trial = false;
 };
 
-/// Raft's TimeoutNow, for a leadership transfer: the receiver campaigns at once if its log ends at this
-/// entry.
-struct TakeOver {
+/// For a leadership transfer: the receiver campaigns at once if its log ends at this entry.
+struct TimeoutNow {
   LogIndex last;
   Term last_term;
 };
+
+/// The name of `TimeoutNow` in earlier releases.
+using TakeOver = TimeoutNow;
 
 struct PeerMessage {
   /// The receiver of an outgoing message. In an incoming one, the sender as the transport authenticated it.
   PeerId peer;
   /// The sender's term. In a pre-vote, the term that the candidate would start.
   Term term;
-  std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, TakeOver> body;
+  std::variant<AppendEntries, AppendResult, RequestVote, VoteResult, TimeoutNow> body;
 };
 
 }  // namespace peerq::port

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -28,7 +29,7 @@ namespace peerq::port {
 // requests them again.
 
 /// Sent by the leader of `term`: a snapshot of the shard up to `meta.index` is available.
-struct StateOffer {
+struct SnapshotOffer {
   /// Identifies the transfer, so that chunks of different transfers are never mixed.
   std::uint64_t stream = 0;
   Term term;
@@ -37,18 +38,18 @@ struct StateOffer {
   std::uint64_t bytes = 0;
 };
 
-/// The `StateWanted::stream` with which a peer asks for the rebuild of a corrupt shard. `chunk` then holds
-/// the index of an entry, and the snapshot must reach beyond it (R34).
+/// The `SnapshotRequest::stream` with which a peer asks for the rebuild of a corrupt shard. `chunk` then
+/// holds the index of an entry, and the snapshot must reach beyond it (R34).
 inline constexpr std::uint64_t new_stream = 0;
 
 /// Requests one chunk. The follower requests each later chunk in the same way.
-struct StateWanted {
+struct SnapshotRequest {
   std::uint64_t stream = 0;
   /// Chunks are numbered from 0.
   std::uint64_t chunk = 0;
 };
 
-struct StateChunk {
+struct SnapshotChunk {
   std::uint64_t stream = 0;
   std::uint64_t chunk = 0;
   /// The result of `StateStream::next`. An empty chunk ends the snapshot. An empty chunk with the highest
@@ -58,7 +59,7 @@ struct StateChunk {
 
 /// A peer's status report for one shard. The leader sends its own with each heartbeat, and the other peers
 /// answer with theirs.
-struct Standing {
+struct StatusReport {
   /// The sender could serve as leader: none of the replicated shards has stopped there.
   bool may_lead = false;
   /// The newest entry version that the sender can read.
@@ -90,21 +91,34 @@ struct Standing {
 };
 
 /// One message between peers about a shard.
-struct PeerWord {
+struct PeerEnvelope {
   ShardId shard;
   /// `PeerMessage::peer` is not transmitted. It is the frame's destination, and on arrival its sender.
-  std::variant<PeerMessage, StateOffer, StateWanted, StateChunk, Standing> what;
+  std::variant<PeerMessage, SnapshotOffer, SnapshotRequest, SnapshotChunk, StatusReport> what;
   /// For a spread shard: the replicas that send and receive it. All messages of one `send` have the same.
   ReplicaId sender = {};
   ReplicaId receiver = {};
 };
 
+// The names of earlier releases.
+using PeerWord = PeerEnvelope;
+using Standing = StatusReport;
+using StateChunk = SnapshotChunk;
+using StateOffer = SnapshotOffer;
+using StateWanted = SnapshotRequest;
+
 /// Receives messages from other peers. **Thread** any, one call at a time for each peer; must not block.
 class PeerListener {
  public:
   virtual ~PeerListener() = default;
-  /// `from` is authenticated. If `words` is empty, part of a frame has arrived, so the peer is alive.
-  virtual void heard(PeerId from, std::vector<PeerWord>&& words) = 0;
+  /// `from` is authenticated. If `messages` is empty, part of a frame has arrived, so the peer is alive.
+  virtual void on_messages(PeerId from, std::vector<PeerEnvelope>&& messages) {
+    heard(from, std::move(messages));
+  }
+  /// The name of `on_messages` in earlier releases. An implementation overrides one of the two.
+  virtual void heard(PeerId from, std::vector<PeerEnvelope>&& messages) {
+    on_messages(from, std::move(messages));
+  }
 };
 
 /// **Thread** any.
@@ -120,7 +134,7 @@ class PeerNetwork {
   /// Admits the peers that were added to the cluster at these addresses when they connect.
   virtual void expect(const std::vector<std::string>& /*addresses*/) {}
   /// Sends the messages in one frame, or drops them if the peer is currently unreachable.
-  virtual void send(PeerId peer, std::vector<PeerWord>&& words) = 0;
+  virtual void send(PeerId peer, std::vector<PeerEnvelope>&& messages) = 0;
   /// Returns the bytes queued for `peer` and not yet sent, or nothing if there is no connection.
   virtual std::optional<std::size_t> unsent_bytes(PeerId peer) const = 0;
 };

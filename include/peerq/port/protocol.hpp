@@ -141,9 +141,11 @@ struct Answer {
 };
 
 /// A batch of messages from one peer to another.
-struct PeerWords {
-  std::vector<PeerWord> words;
+struct PeerEnvelopes {
+  std::vector<PeerEnvelope> words;
 };
+/// Its name in earlier releases.
+using PeerWords = PeerEnvelopes;
 
 /// Exchanged between peers that bootstrap or join a cluster, as both the query and its answer.
 struct Founding {
@@ -156,7 +158,7 @@ struct Founding {
 };
 
 using ProtocolMessage = std::variant<Hello, Greeting, Login, Welcome, Refusal, Ping, Pong, Call, CancelCall,
-                                     Answer, PeerWords, Founding>;
+                                     Answer, PeerEnvelopes, Founding>;
 
 /// A decoded frame. Valid until the decoder's next `decode` or `release`.
 struct DecodedFrame {

@@ -41,7 +41,7 @@ struct ReplicatorUpdate {
   /// Peers that need a snapshot, because the log no longer has the entries that they lack. They are listed
   /// repeatedly until they have it.
   std::vector<PeerId> behind;
-  /// The snapshot passed to `install` or `begin_anew` takes effect once the last of `writes` is durable.
+  /// The snapshot passed to `install` or `rebuild_from` takes effect once the last of `writes` is durable.
   bool install = false;
 };
 

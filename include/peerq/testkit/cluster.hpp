@@ -43,7 +43,7 @@ struct SimLinks {
   /// One byte is corrupted in transit once in this many snapshot chunks; 0 means never.
   std::uint64_t damages = 0;
   /// If set, modifies peer messages in transit.
-  std::function<void(std::size_t to, port::PeerWord& word)> alter = {};
+  std::function<void(std::size_t to, port::PeerEnvelope& word)> alter = {};
 };
 
 struct SimClusterOptions {
@@ -167,12 +167,12 @@ class SimCluster {
   void lose_replica(std::size_t peer, port::ReplicaName replica);
 
   /// Decides whether a peer message is lost. It must not change the simulation.
-  using Filter = std::function<bool(std::size_t from, std::size_t to, const port::PeerWord& word)>;
+  using Filter = std::function<bool(std::size_t from, std::size_t to, const port::PeerEnvelope& word)>;
   /// Drops the peer messages for which `is_lost` returns true. Unlike `cut`, it can single out one shard.
   void drop_messages(Filter is_lost) { is_lost_ = std::move(is_lost); }
 
   /// Calls `ear` for every peer message as it is sent. `ear` must not change the simulation.
-  void overhear(std::function<void(std::size_t from, const port::PeerWord& word)> ear) {
+  void overhear(std::function<void(std::size_t from, const port::PeerEnvelope& word)> ear) {
     ear_ = std::move(ear);
   }
 
@@ -188,7 +188,7 @@ class SimCluster {
   Result<std::unique_ptr<port::Store>> open_store(Machine& machine);
   port::Founding entrance() const;
   void end(Machine& machine, bool loses_power = false);
-  std::uint64_t carry_chunks(std::vector<port::PeerWord>& words);
+  std::uint64_t carry_chunks(std::vector<port::PeerEnvelope>& words);
   SharedBytes damaged(const SharedBytes& chunk);
 
   SimClusterOptions options_;
@@ -196,7 +196,7 @@ class SimCluster {
   std::unique_ptr<SimNetwork> network_;
   std::vector<std::unique_ptr<Machine>> machines_;
   std::size_t clients_ = 0;
-  std::function<void(std::size_t from, const port::PeerWord& word)> ear_;
+  std::function<void(std::size_t from, const port::PeerEnvelope& word)> ear_;
   Filter is_lost_;
   SimStateFacts states_;
   /// Bytes of snapshot chunks now in flight.

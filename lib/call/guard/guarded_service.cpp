@@ -92,8 +92,8 @@ class GuardedService final : public Service, public port::PeerListener {
   void report_damage(ShardId shard, Error damage) override {
     guard_.run([&] { inner_->report_damage(shard, std::move(damage)); });
   }
-  void heard(PeerId from, std::vector<port::PeerWord>&& words) override {
-    if (listener_ != nullptr) guard_.run([&] { listener_->heard(from, std::move(words)); });
+  void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override {
+    if (listener_ != nullptr) guard_.run([&] { listener_->on_messages(from, std::move(messages)); });
   }
   // These two may create the route to the shard.
   std::optional<port::Server> leader_of(ShardId shard) override {

@@ -12,15 +12,16 @@ constexpr auto rebuild_request_pause = std::chrono::milliseconds(500);
 
 /// This peer does not know the leader. It answers whoever sends a status report, which only a leader does
 /// unasked.
-void ShardRepair::on_message(PeerId from, port::PeerWord& message) {
+void ShardRepair::on_message(PeerId from, port::PeerEnvelope& message) {
   Context& context = services_.context;
   if (replica_.repair_phase() != RepairPhase::requesting) return;
-  if (auto* chunk = std::get_if<port::StateChunk>(&message.what)) return receiver_.on_chunk(from, *chunk);
-  if (const auto* offer = std::get_if<port::StateOffer>(&message.what))
+  if (auto* chunk = std::get_if<port::SnapshotChunk>(&message.what)) return receiver_.on_chunk(from, *chunk);
+  if (const auto* offer = std::get_if<port::SnapshotOffer>(&message.what))
     return receiver_.on_offer(from, *offer);
-  if (!std::holds_alternative<port::Standing>(message.what) || context.now < request_at_) return;
+  if (!std::holds_alternative<port::StatusReport>(message.what) || context.now < request_at_) return;
   request_at_ = context.now + rebuild_request_pause;
-  context.send(from, {replica_.id, port::StateWanted{port::new_stream, replica_.promised_through().value}});
+  context.send(from,
+               {replica_.id, port::SnapshotRequest{port::new_stream, replica_.promised_through().value}});
 }
 
 /// A closing peer leaves a rebuild to its next run, which finds the snapshot named in the log.

@@ -24,7 +24,7 @@ class ShardRepair {
         reopen_(std::move(reopen)) {}
 
   /// Handles a message for a shard that takes no part in Raft.
-  void on_message(PeerId from, port::PeerWord& message);
+  void on_message(PeerId from, port::PeerEnvelope& message);
   /// Advances the incoming snapshot. Returns whether it has just replaced the state.
   bool poll();
 

@@ -16,7 +16,7 @@ constexpr auto no_space_memory = std::chrono::seconds(3);
 
 /// Only the current leader's offers count. A stopped shard does not know the leader, but any snapshot is
 /// committed.
-bool is_useful(const Replica& replica, PeerId from, const port::StateOffer& offer) {
+bool is_useful(const Replica& replica, PeerId from, const port::SnapshotOffer& offer) {
   if (replica.is_stopped()) return offer.meta.index > replica.promised_through();
   return offer.term == replica.group->term() && from == replica.group->leader() &&
          offer.meta.index > replica.committed;
@@ -53,7 +53,7 @@ void SnapshotReceiver::reset() {
 }
 
 /// The newest offer wins. A repeated one means that the leader has heard nothing.
-void SnapshotReceiver::on_offer(PeerId from, const port::StateOffer& offer) {
+void SnapshotReceiver::on_offer(PeerId from, const port::SnapshotOffer& offer) {
   Context& context = services_.context;
   if (!is_useful(replica_, from, offer) || replica_.raft.installing || context.life.is_closing()) return;
   auto& incoming = current();
@@ -79,11 +79,11 @@ void SnapshotReceiver::request_chunks(Incoming& incoming) const {
   for (; !incoming.has_all && incoming.requested < incoming.stored + limits::state_chunks_ahead;
        ++incoming.requested)
     services_.context.send(incoming.from,
-                           {replica_.id, port::StateWanted{incoming.stream, incoming.requested}});
+                           {replica_.id, port::SnapshotRequest{incoming.stream, incoming.requested}});
 }
 
 /// A chunk that follows a lost one is dropped, and both are requested again.
-void SnapshotReceiver::on_chunk(PeerId from, port::StateChunk& chunk) {
+void SnapshotReceiver::on_chunk(PeerId from, port::SnapshotChunk& chunk) {
   auto& incoming = current();
   if (!incoming || incoming->from != from || incoming->stream != chunk.stream || incoming->has_all) return;
   if (chunk.chunk == snapshot_abandoned) return incoming.reset();
@@ -140,7 +140,7 @@ void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   auto& incoming = current();
   const bool is_taken = replica_.drive([&](port::ReplicatorUpdate& update) {
     replica_.is_stopped()
-        ? replica_.group->begin_anew(snapshot, update)
+        ? replica_.group->rebuild_from(snapshot, update)
         : replica_.group->install(context.now, incoming->from, incoming->term, snapshot, update);
     return update.install;
   });

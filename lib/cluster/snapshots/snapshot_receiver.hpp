@@ -16,8 +16,8 @@ class SnapshotReceiver {
   explicit SnapshotReceiver(ShardRunner& shard) noexcept
       : services_(shard.services), replica_(shard.replica) {}
 
-  void on_offer(PeerId from, const port::StateOffer& offer);
-  void on_chunk(PeerId from, port::StateChunk& chunk);
+  void on_offer(PeerId from, const port::SnapshotOffer& offer);
+  void on_chunk(PeerId from, port::SnapshotChunk& chunk);
   /// Stores the chunks that have arrived. When the snapshot is complete, it sets `RaftState::installing`.
   void poll();
   /// Drops the transfer. Its staging tables become obsolete, unless they were installed.

@@ -120,7 +120,7 @@ void SnapshotSender::send_chunks(PeerId peer, OutgoingSnapshot& snapshot) {
       return;
     }
     snapshot.progress_at = context.now;
-    context.send(peer, {replica_.id, port::StateChunk{snapshot.offer.stream, snapshot.next_chunk, chunk}});
+    context.send(peer, {replica_.id, port::SnapshotChunk{snapshot.offer.stream, snapshot.next_chunk, chunk}});
   }
 }
 
@@ -145,13 +145,13 @@ void SnapshotSender::read_chunk(PeerId peer, OutgoingSnapshot& snapshot) {
 }
 
 /// A follower that asks for a chunk has stored all but the last few before it.
-void SnapshotSender::on_wanted(PeerId from, const port::StateWanted& wanted) {
+void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted) {
   if (wanted.stream == port::new_stream) return serve_rebuild(from, LogIndex(wanted.chunk));
   const auto found = outgoing_.find(from);
   const bool is_known = found != outgoing_.end() && found->second.offer.stream == wanted.stream;
   if (!is_known || wanted.chunk < found->second.first_chunk) {
     // It was abandoned here, or the follower has lost what it had. It gets another one.
-    services_.context.send(from, {replica_.id, port::StateChunk{wanted.stream, snapshot_abandoned, {}}});
+    services_.context.send(from, {replica_.id, port::SnapshotChunk{wanted.stream, snapshot_abandoned, {}}});
     if (!is_known) return;
     outgoing_.erase(found);
     replica_.raft.behind.insert(from);

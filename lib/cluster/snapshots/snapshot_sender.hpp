@@ -15,7 +15,7 @@ namespace peerq::node {
 
 /// A snapshot on its way to one follower.
 struct OutgoingSnapshot {
-  port::StateOffer offer;
+  port::SnapshotOffer offer;
   /// The log keeps the entries after this one, from which the follower continues.
   LogIndex index;
   /// Null once it was read to its end. It keeps disk pages from being reused.
@@ -63,7 +63,7 @@ class SnapshotSender {
   void poll();
   /// When `poll` must run again.
   SteadyTime next_deadline() const noexcept { return poll_at_; }
-  void on_wanted(PeerId from, const port::StateWanted& wanted);
+  void on_wanted(PeerId from, const port::SnapshotRequest& wanted);
 
   /// Trims the log up to the last checkpoint, except for what followers need after their snapshots.
   void trim_log();

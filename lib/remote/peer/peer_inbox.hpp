@@ -26,12 +26,12 @@ class PeerInbox {
   }
 
   /// Returns false, and delivers nothing, if the peer has already sent something on a newer connection.
-  bool deliver(PeerId from, std::uint64_t login, std::vector<port::PeerWord>&& messages) {
+  bool deliver(PeerId from, std::uint64_t login, std::vector<port::PeerEnvelope>&& messages) {
     Sender& sender = sender_of(from);
     const std::lock_guard lock(sender.mutex);
     if (login < sender.login) return false;
     sender.login = login;
-    listener_->heard(from, std::move(messages));
+    listener_->on_messages(from, std::move(messages));
     return true;
   }
 

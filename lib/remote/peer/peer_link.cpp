@@ -47,9 +47,9 @@ constexpr std::size_t frame_bytes_target = 1024 * 1024;
 constexpr std::size_t welcome_bytes_max = 1024 * 1024;
 
 /// The approximate size of a message in a frame.
-std::size_t bytes_of(const port::PeerWord& message) {
+std::size_t bytes_of(const port::PeerEnvelope& message) {
   std::size_t bytes = 128;
-  if (const auto* chunk = std::get_if<port::StateChunk>(&message.what)) bytes += chunk->bytes.size();
+  if (const auto* chunk = std::get_if<port::SnapshotChunk>(&message.what)) bytes += chunk->bytes.size();
   const auto* raft = std::get_if<port::PeerMessage>(&message.what);
   const auto* append = raft == nullptr ? nullptr : std::get_if<port::AppendEntries>(&raft->body);
   if (append == nullptr) return bytes;
@@ -58,12 +58,12 @@ std::size_t bytes_of(const port::PeerWord& message) {
 }
 
 /// Removes the snapshot chunks and the entries. An AppendEntries remains as a heartbeat.
-void drop_bulk(std::vector<port::PeerWord>& messages) {
-  std::erase_if(messages, [](const port::PeerWord& message) {
-    const auto* chunk = std::get_if<port::StateChunk>(&message.what);
+void drop_bulk(std::vector<port::PeerEnvelope>& messages) {
+  std::erase_if(messages, [](const port::PeerEnvelope& message) {
+    const auto* chunk = std::get_if<port::SnapshotChunk>(&message.what);
     return chunk != nullptr && !chunk->bytes.empty();
   });
-  for (port::PeerWord& message : messages) {
+  for (port::PeerEnvelope& message : messages) {
     auto* raft = std::get_if<port::PeerMessage>(&message.what);
     if (auto* append = raft == nullptr ? nullptr : std::get_if<port::AppendEntries>(&raft->body))
       append->records.clear();
@@ -83,7 +83,7 @@ bool is_unreachable(errc code) {
 
 }  // namespace
 
-void PeerLink::send(std::vector<port::PeerWord>&& words) const {
+void PeerLink::send(std::vector<port::PeerEnvelope>&& words) const {
   std::shared_ptr<port::Connection> connection;
   {
     const std::lock_guard lock(mutex_);
@@ -91,7 +91,7 @@ void PeerLink::send(std::vector<port::PeerWord>&& words) const {
   }
   if (connection == nullptr) return;
   for (auto message = words.begin(); message != words.end();) {
-    port::PeerWords frame;
+    port::PeerEnvelopes frame;
     std::size_t bytes = 0;
     do {
       bytes += bytes_of(*message);

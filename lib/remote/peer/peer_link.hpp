@@ -47,7 +47,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
 
   /// Sends the messages in one frame, or in several if they are large. They are dropped if there is no
   /// connection. With a long backlog, entries and snapshot chunks are dropped first.
-  void send(std::vector<port::PeerWord>&& words) const;
+  void send(std::vector<port::PeerEnvelope>&& words) const;
   /// Returns nothing if there is no connection.
   std::optional<std::size_t> unsent_bytes() const;
 

@@ -34,8 +34,8 @@ void PeerLinks::expect(const std::vector<std::string>& addresses) {
   if (config_.joining_peers != nullptr) config_.joining_peers->set_committed(provisional_members(addresses));
 }
 
-void PeerLinks::send(PeerId peer, std::vector<port::PeerWord>&& words) {
-  if (const auto link = find(peer)) link->send(std::move(words));
+void PeerLinks::send(PeerId peer, std::vector<port::PeerEnvelope>&& messages) {
+  if (const auto link = find(peer)) link->send(std::move(messages));
 }
 
 std::optional<std::size_t> PeerLinks::unsent_bytes(PeerId peer) const {

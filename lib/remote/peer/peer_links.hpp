@@ -33,7 +33,7 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   void connect(const port::Membership& members, const std::vector<port::Server>& coming) override;
   Error check(const std::string& address) const override;
   void expect(const std::vector<std::string>& addresses) override;
-  void send(PeerId peer, std::vector<port::PeerWord>&& words) override;
+  void send(PeerId peer, std::vector<port::PeerEnvelope>&& messages) override;
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
   /// Ends all connections. Must not be called from a transport's thread.
   void close();

@@ -88,13 +88,13 @@ bool InboundPeer::check_membership() {
   return false;
 }
 
-void InboundPeer::on_messages(port::PeerWords& messages) {
+void InboundPeer::on_messages(port::PeerEnvelopes& messages) {
   if (is_provisional()) {
     return channel_->refuse(
         {errc::frame_invalid, "received peer messages from a peer that has not joined the cluster"});
   }
   if (!check_membership()) return;
-  for (port::PeerWord& message : messages.words) {
+  for (port::PeerEnvelope& message : messages.words) {
     if (auto* raft = std::get_if<port::PeerMessage>(&message.what)) raft->peer = id_;
     received_.push_back(std::move(message));
   }

@@ -34,7 +34,7 @@ class InboundPeer {
   /// Returns false, and refuses the connection, if the member has been removed since its login.
   bool check_membership();
   /// Keeps the messages for `deliver_received`, which passes them to the node.
-  void on_messages(port::PeerWords& messages);
+  void on_messages(port::PeerEnvelopes& messages);
   void deliver_received();
   /// Reports that a large frame is still arriving, so that a follower does not take its leader for dead.
   void on_partial_frame();
@@ -54,7 +54,7 @@ class InboundPeer {
   PeerId id_;
   /// From `PeerInbox::next_login`.
   std::uint64_t login_ = 0;
-  std::vector<port::PeerWord> received_;
+  std::vector<port::PeerEnvelope> received_;
   /// When a partial frame may next be reported. Never until the connection has carried Raft messages, because
   /// one that forwards calls says nothing about the leader.
   SteadyTime report_partial_at_ = SteadyTime::never();

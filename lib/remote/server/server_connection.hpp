@@ -49,7 +49,7 @@ class ServerConnection final : public port::ConnectionHandler,
   /// Its arrival is all that matters.
   void handle(const port::Pong&) {}
   void handle(const port::CancelCall& cancel) { calls_->on_cancel(cancel); }
-  void handle(port::PeerWords& messages) { peer_.on_messages(messages); }
+  void handle(port::PeerEnvelopes& messages) { peer_.on_messages(messages); }
   void handle(const port::Founding& query) { peer_.on_cluster_query(query); }
   /// Frames that only a server sends.
   template <class Other>

@@ -97,7 +97,7 @@ std::vector<std::uint64_t> numbers_to(std::uint64_t end) {
 
 /// Hears nothing more until it is told to.
 struct SlowListener final : port::PeerListener {
-  void heard(PeerId, std::vector<port::PeerWord>&&) override {
+  void on_messages(PeerId, std::vector<port::PeerEnvelope>&&) override {
     std::unique_lock lock(mutex);
     changed.wait(lock, [this] { return is_open; });
     ++count;

@@ -199,7 +199,7 @@ struct ModelShard {
 
   /// S38, S39. The limits of a dead-letter queue do not count.
   void arrive(ModelQueue& target, ModelMessage m, bool redriven) const {
-    begin_anew(m, !redriven);
+    reset_attempts(m, !redriven);
     m.arrived = now.wall;
     m.receive_count = 0;
     const Milliseconds life = m.time_to_live_ms > 0 ? Milliseconds(m.time_to_live_ms)
@@ -208,7 +208,7 @@ struct ModelShard {
     ++target.totals.arrived;
     put(target, std::move(m));
   }
-  static void begin_anew(ModelMessage& m, bool dead_lettered) {
+  static void reset_attempts(ModelMessage& m, bool dead_lettered) {
     give_back(m);
     m.due = m.expires = {};
     m.leased = 0;

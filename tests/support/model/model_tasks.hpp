@@ -26,7 +26,7 @@ struct ModelTasks : ModelCommands {
       ++(redrive > 0 ? queue.totals.redriven : queue.totals.dead_lettered);
       return;
     }
-    begin_anew(m, redrive > 0);
+    reset_attempts(m, redrive > 0);
     if (redrive == 0) m.state = MessageState::parked;
     if (redrive > 0 && queue.redrive->id == redrive) {
       --queue.redrive->moved;

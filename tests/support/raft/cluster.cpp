@@ -133,27 +133,27 @@ void RaftCluster::restart(std::size_t number) {
   machine.applied = machine.log.state(shard).value().snapshot.index;
   carry_out(machine, std::move(update));
   scheduler_.after(beat_every, [this, &machine, life = machine.life] {
-    if (life == machine.life) beat(machine);
+    if (life == machine.life) send_heartbeats(machine);
   });
 }
 
 /// A change that goes out before the beat is the first to say that the one before it is committed.
-void RaftCluster::beat(Machine& machine) {
-  pursue(machine);
+void RaftCluster::send_heartbeats(Machine& machine) {
+  reconcile_members(machine);
   replication::RaftUpdate update;
-  machine.replicator->beat(scheduler_.now(), update);
+  machine.replicator->send_heartbeats(scheduler_.now(), update);
   carry_out(machine, std::move(update));
   scheduler_.after(beat_every, [this, &machine, life = machine.life] {
-    if (life == machine.life) beat(machine);
+    if (life == machine.life) send_heartbeats(machine);
   });
 }
 
-void RaftCluster::pursue(Machine& machine) {
+void RaftCluster::reconcile_members(Machine& machine) {
   if (!machine.replicator->leading()) return;
   std::vector<port::Server> wanted;
   for (const std::size_t one : wanted_) wanted.push_back(server_of(one));
   replication::RaftUpdate update;
-  const auto step = machine.replicator->pursue(scheduler_.now(), wanted, update);
+  const auto step = machine.replicator->reconcile_members(scheduler_.now(), wanted, update);
   has_wanted_ = step && *step == replication::MemberStep::done;
   carry_out(machine, std::move(update));
 }

@@ -106,8 +106,8 @@ class RaftCluster {
   void send(Machine& from, port::PeerMessage&& message);
   void read(Machine& machine, const replication::RecordsWanted& wanted);
   void plan_wake(Machine& machine);
-  void beat(Machine& machine);
-  void pursue(Machine& machine);
+  void send_heartbeats(Machine& machine);
+  void reconcile_members(Machine& machine);
   void send_state(Machine& from, PeerId to);
   bool is_wanted(std::size_t machine) const;
   bool is_held(const Machine& machine, LogIndex index, Term term) const;

@@ -43,8 +43,8 @@ struct FakeGroup final : port::Consensus {
     const auto found = matches.find(peer);
     return found == matches.end() ? LogIndex() : found->second;
   }
-  Result<port::MemberStep> pursue(SteadyTime, const std::vector<port::Server>& wanted,
-                                  port::ReplicatorUpdate&) override {
+  Result<port::MemberStep> reconcile_members(SteadyTime, const std::vector<port::Server>& wanted,
+                                             port::ReplicatorUpdate&) override {
     pursued.push_back(wanted);
     return member_step;
   }
@@ -61,10 +61,10 @@ struct FakeGroup final : port::Consensus {
                port::ReplicatorUpdate&) override {}
   SteadyTime wake_at() const noexcept override { return SteadyTime::never(); }
   void wake(SteadyTime, port::ReplicatorUpdate&) override {}
-  void beat(SteadyTime, port::ReplicatorUpdate&) override {}
+  void send_heartbeats(SteadyTime, port::ReplicatorUpdate&) override {}
   port::SnapshotMeta describe(LogIndex) const override { return {}; }
   void install(SteadyTime, PeerId, Term, const port::SnapshotMeta&, port::ReplicatorUpdate&) override {}
-  void begin_anew(const port::SnapshotMeta&, port::ReplicatorUpdate&) override {}
+  void rebuild_from(const port::SnapshotMeta&, port::ReplicatorUpdate&) override {}
   std::uint64_t bytes_behind(LogIndex) const noexcept override { return 0; }
 
   PeerId leader_id{1};
@@ -73,7 +73,7 @@ struct FakeGroup final : port::Consensus {
   std::vector<port::Server> servers{server_of(1), server_of(2), server_of(3)};
   std::map<PeerId, LogIndex> matches;
   port::MemberStep member_step = port::MemberStep::done;
-  /// The arguments of all calls of `pursue` and `transfer`.
+  /// The arguments of all calls of `reconcile_members` and `transfer`.
   std::vector<std::vector<port::Server>> pursued;
   std::vector<std::uint64_t> transfers;
 };
@@ -107,13 +107,13 @@ struct FakeNetwork final : port::PeerNetwork {
     return address.starts_with("sim://") ? Error() : Error(errc::invalid_argument, "unknown scheme");
   }
   void expect(const std::vector<std::string>& addresses) override { expected = addresses; }
-  void send(PeerId peer, std::vector<port::PeerWord>&& messages) override {
+  void send(PeerId peer, std::vector<port::PeerEnvelope>&& messages) override {
     frames.emplace_back(peer, std::move(messages));
   }
   std::optional<std::size_t> unsent_bytes(PeerId) const override { return 0; }
 
   std::vector<std::string> expected;
-  std::vector<std::pair<PeerId, std::vector<port::PeerWord>>> frames;
+  std::vector<std::pair<PeerId, std::vector<port::PeerEnvelope>>> frames;
 };
 
 /// The test's thread stands in for every strand.

@@ -9,7 +9,7 @@
 
 namespace peerq::test {
 
-void ClusterConsensus::hear(std::size_t from, const port::PeerWord& word) {
+void ClusterConsensus::hear(std::size_t from, const port::PeerEnvelope& word) {
   const auto* message = std::get_if<port::PeerMessage>(&word.what);
   if (message == nullptr) return;
   check_promise(from, word.shard, *message);

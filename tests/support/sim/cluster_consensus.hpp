@@ -29,7 +29,7 @@ class ClusterConsensus {
   /// A new process applies its log again.
   void note_start(std::size_t peer) { applied_[peer] = {}; }
 
-  void hear(std::size_t from, const port::PeerWord& word);
+  void hear(std::size_t from, const port::PeerEnvelope& word);
   void look();
 
  private:

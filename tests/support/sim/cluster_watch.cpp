@@ -54,7 +54,7 @@ history::Recovered recovered_of(port::Store& store, ShardId shard) {
 
 void ClusterWatch::begin() {
   town_.cluster().overhear(
-      [this](std::size_t from, const port::PeerWord& word) { consensus_.hear(from, word); });
+      [this](std::size_t from, const port::PeerEnvelope& word) { consensus_.hear(from, word); });
   town_.scheduler().look_after_steps([this] { consensus_.look(); });
   look_again();
 }

@@ -28,7 +28,7 @@ struct GuardedCatalog : test::BareShards {
   }
 
   void report(std::uint64_t peer, std::uint64_t applied) {
-    port::Standing status{.may_lead = true};
+    port::StatusReport status{.may_lead = true};
     status.view.emplace().progress.applied = LogIndex(applied);
     catalog.replica.raft.peers.reports[PeerId(peer)] = {status, now()};
     shared.contacts.note_heard(PeerId(peer), now());

@@ -170,12 +170,12 @@ struct RecordedTables : test::BareShards {
     }
     return out;
   }
-  static std::string name(const port::PeerWord& message) {
-    if (const auto* wanted = std::get_if<port::StateWanted>(&message.what))
+  static std::string name(const port::PeerEnvelope& message) {
+    if (const auto* wanted = std::get_if<port::SnapshotRequest>(&message.what))
       return (wanted->stream == port::new_stream ? "rebuild " : "want ") + std::to_string(wanted->chunk);
-    if (const auto* chunk = std::get_if<port::StateChunk>(&message.what))
+    if (const auto* chunk = std::get_if<port::SnapshotChunk>(&message.what))
       return chunk->chunk == snapshot_abandoned ? "abandoned " + std::to_string(chunk->stream) : "chunk";
-    return "offer " + std::to_string(std::get<port::StateOffer>(message.what).bytes);
+    return "offer " + std::to_string(std::get<port::SnapshotOffer>(message.what).bytes);
   }
 
   const std::shared_ptr<RecordingStore> disk = std::make_shared<RecordingStore>(*store);
@@ -308,7 +308,7 @@ struct ReceivingFollower : RecordedTables {
     return take_sent();
   }
   void deliver(std::uint64_t number, std::string_view bytes) {
-    port::StateChunk chunk{7, number, SharedBytes::copy(as_bytes(bytes))};
+    port::SnapshotChunk chunk{7, number, SharedBytes::copy(as_bytes(bytes))};
     receiver.on_chunk(PeerId(2), chunk);
   }
   static TextList wants(int first, int last) {
@@ -372,7 +372,7 @@ TEST_CASE("a corrupt shard asks for a rebuild only after its quarantine, at most
   ReceivingFollower test;
   const auto report_after = [&test](std::chrono::nanoseconds pause) {
     test.advance(pause);
-    port::PeerWord report{data_shard, port::Standing{}};
+    port::PeerEnvelope report{data_shard, port::StatusReport{}};
     test.repair.on_message(PeerId(3), report);
     return test.take_sent();
   };

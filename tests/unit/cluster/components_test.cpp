@@ -58,7 +58,7 @@ struct HealthyLeader : test::BareShards {
     advance(1s);
     hear(peers);
   }
-  static port::Standing& report(Shard& shard, std::uint64_t peer) {
+  static port::StatusReport& report(Shard& shard, std::uint64_t peer) {
     return shard.replica.raft.peers.reports.at(PeerId(peer)).status;
   }
   void desire(std::vector<engine::MemberInfo> desired) {
@@ -132,7 +132,7 @@ TEST_CASE("the messages of all shards in one round reach each peer in one frame,
   PeerOutbox outbox(shards.shared.scheduler, shards.network.get());
   const auto send = [&outbox](test::BareShards::Shard& shard, std::uint64_t peer, std::uint64_t number) {
     PeerMessages messages;
-    messages[PeerId(peer)].push_back({shard.replica.id, port::StateWanted{.chunk = number}});
+    messages[PeerId(peer)].push_back({shard.replica.id, port::SnapshotRequest{.chunk = number}});
     messages[PeerId(9)];  // an empty frame is not sent
     outbox.send(shard.strand, std::move(messages));
   };
@@ -148,7 +148,7 @@ TEST_CASE("the messages of all shards in one round reach each peer in one frame,
   for (const auto& [peer, messages] : shards.network->frames) {
     frames.emplace_back(peer.value, PeerNumbers());
     for (const auto& message : messages)
-      frames.back().second.push_back(std::get<port::StateWanted>(message.what).chunk);
+      frames.back().second.push_back(std::get<port::SnapshotRequest>(message.what).chunk);
   }
   CHECK(frames == decltype(frames){{2, {1, 2, 3}}, {3, {4}}, {2, {5}}});
 }

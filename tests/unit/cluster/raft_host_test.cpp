@@ -70,8 +70,8 @@ struct HostedCatalog : test::BareShards {
     }
     return out;
   }
-  static std::string name(const port::PeerWord& message) {
-    if (std::holds_alternative<port::Standing>(message.what)) return "report";
+  static std::string name(const port::PeerEnvelope& message) {
+    if (std::holds_alternative<port::StatusReport>(message.what)) return "report";
     const auto& body = std::get<port::PeerMessage>(message.what).body;
     return std::holds_alternative<port::RequestVote>(body) ? "vote request" : "vote";
   }
@@ -79,10 +79,10 @@ struct HostedCatalog : test::BareShards {
     catalog.context.send(PeerId(2), {catalog_shard, port::PeerMessage{PeerId(2), Term(2), std::move(body)}});
   }
   /// The only message that the step has for the peer so far.
-  port::Standing take_report(std::uint64_t peer) {
+  port::StatusReport take_report(std::uint64_t peer) {
     const auto messages = std::exchange(catalog.context.outgoing[PeerId(peer)], {});
     REQUIRE(messages.size() == 1);
-    return std::get<port::Standing>(messages[0].what);
+    return std::get<port::StatusReport>(messages[0].what);
   }
 
   PeerOutbox outbox{shared.scheduler, network.get()};
@@ -145,7 +145,7 @@ TEST_CASE("a leader's status report tells each follower what it has acknowledged
   HostedCatalog test;
   test.catalog.group().matches = {{PeerId(2), LogIndex(7)}, {PeerId(3), LogIndex(9)}};
   test.host.status.send_reports();
-  const port::Standing report = test.take_report(2);
+  const port::StatusReport report = test.take_report(2);
   CHECK(report.term == Term(1));
   CHECK(report.last == LogIndex(10));
   CHECK(report.acknowledged == LogIndex(7));

@@ -44,7 +44,7 @@ TEST_CASE("the beats of all shards travel together") {
   const std::size_t leader = cluster.leader().value();
   cluster.scheduler().run_for(1s);
   std::map<std::pair<std::int64_t, std::uint64_t>, std::set<std::uint32_t>> shards_at;
-  cluster.overhear([&](std::size_t from, const port::PeerWord& word) {
+  cluster.overhear([&](std::size_t from, const port::PeerEnvelope& word) {
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     const auto* beat = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
     if (from != leader || beat == nullptr || !beat->records.empty()) return;
@@ -119,7 +119,7 @@ TEST_CASE("a user is not refused by who has an old copy of the catalog") {
   };
   // After that nobody can lead the catalog, whose log nobody has applied yet; somebody leads the data.
   for (std::size_t i = 0; i < cluster.size(); ++i) cluster.cut_power(i);
-  cluster.set_links({.alter = [](std::size_t, port::PeerWord& word) {
+  cluster.set_links({.alter = [](std::size_t, port::PeerEnvelope& word) {
     auto* message = word.shard == catalog_shard ? std::get_if<port::PeerMessage>(&word.what) : nullptr;
     if (message == nullptr) return;
     if (auto* vote = std::get_if<port::VoteResult>(&message->body)) vote->granted = false;
@@ -281,7 +281,7 @@ TEST_CASE("who begins to lead with a calendar an hour ahead goes by the others' 
   cluster.set_calendar(ahead, 1h);
   // Nobody else is elected: the others do not hear each other, and seem to have nothing to this one.
   cluster.cut(1, 2), cluster.cut(2, 1);
-  cluster.set_links({.alter = [](std::size_t to, port::PeerWord& word) {
+  cluster.set_links({.alter = [](std::size_t to, port::PeerEnvelope& word) {
     auto* const message = std::get_if<port::PeerMessage>(&word.what);
     auto* const vote = message == nullptr ? nullptr : std::get_if<port::RequestVote>(&message->body);
     if (to == ahead && vote != nullptr) vote->last = {}, vote->last_term = {};

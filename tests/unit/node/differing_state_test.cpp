@@ -20,7 +20,7 @@ class Mishearing {
  public:
   explicit Mishearing(std::set<std::size_t> peers) : peers_(std::move(peers)) {}
 
-  void operator()(std::size_t to, port::PeerWord& word) {
+  void operator()(std::size_t to, port::PeerEnvelope& word) {
     auto* const message = std::get_if<port::PeerMessage>(&word.what);
     auto* const append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
     if (append == nullptr || word.shard != data_shard || !peers_.contains(to)) return;

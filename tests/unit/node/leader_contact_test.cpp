@@ -18,7 +18,7 @@ struct BlockedLeader {
     for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
     cluster.scheduler().run_for(2s);
     leader = cluster.leader().value();
-    cluster.overhear([this](std::size_t, const port::PeerWord& word) {
+    cluster.overhear([this](std::size_t, const port::PeerEnvelope& word) {
       const auto* message = std::get_if<port::PeerMessage>(&word.what);
       if (message != nullptr && std::holds_alternative<port::RequestVote>(message->body)) ++vote_requests;
     });
@@ -27,13 +27,13 @@ struct BlockedLeader {
   }
 
   /// Both followers receive `words` from the leader, and a part of the next frame, every 20 ms.
-  void trickle(std::chrono::milliseconds time, const std::vector<port::PeerWord>& words = {}) {
+  void trickle(std::chrono::milliseconds time, const std::vector<port::PeerEnvelope>& words = {}) {
     for (; time > 0ms; time -= 20ms) {
       for (const std::size_t follower : {(leader + 1) % 3, (leader + 2) % 3}) {
         auto& listener =
             dynamic_cast<port::PeerListener&>(*detail::Access::state(cluster.node(follower))->service());
-        if (!words.empty()) listener.heard(PeerId(leader + 1), std::vector(words));
-        listener.heard(PeerId(leader + 1), {});
+        if (!words.empty()) listener.on_messages(PeerId(leader + 1), std::vector(words));
+        listener.on_messages(PeerId(leader + 1), {});
       }
       cluster.scheduler().run_for(20ms);
     }
@@ -64,7 +64,7 @@ TEST_CASE("slow link: when the leader's bytes stop, the usual timeouts apply") {
 
 TEST_CASE("slow link: the bytes of a peer that sends no heartbeats for a shard do not prevent its election") {
   BlockedLeader scene;
-  scene.trickle(1s, {{catalog_shard, port::Standing{.may_lead = true}}});
+  scene.trickle(1s, {{catalog_shard, port::StatusReport{.may_lead = true}}});
   CHECK(scene.vote_requests > 0);
 }
 

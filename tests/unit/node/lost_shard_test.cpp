@@ -29,8 +29,8 @@ void lose(SimCluster& cluster, std::size_t peer, ShardId shard) {
 
 /// What damaged peers ask for gets lost: they stay as they are.
 void leave_damaged(SimCluster& cluster) {
-  cluster.set_links({.alter = [](std::size_t, port::PeerWord& word) {
-    auto* const wanted = std::get_if<port::StateWanted>(&word.what);
+  cluster.set_links({.alter = [](std::size_t, port::PeerEnvelope& word) {
+    auto* const wanted = std::get_if<port::SnapshotRequest>(&word.what);
     if (wanted != nullptr && wanted->stream == port::new_stream) wanted->stream = 1;
   }});
 }

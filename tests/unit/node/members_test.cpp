@@ -147,9 +147,9 @@ TEST_CASE(
 TEST_CASE("nobody is settled whom the queues' log has taken in, and the catalog's has not") {
   bool is_held_back = true;
   Members members(4, 3);
-  members.cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
+  members.cluster.set_links({.alter = [&](std::size_t to, port::PeerEnvelope& word) {
     const bool is_lost = is_held_back && to == 3 && word.shard == catalog_shard;
-    if (is_lost) word.what = port::Standing{.may_lead = true};
+    if (is_lost) word.what = port::StatusReport{.may_lead = true};
   }});
   members.take_in(3);
   members.cluster.scheduler().run_for(10s);
@@ -166,13 +166,13 @@ TEST_CASE("who leads the catalog and has no part in the data yet gives it away")
   SimCluster& cluster = members.cluster;
   std::size_t from = 0;
   bool only_newcomer_asks = false;
-  cluster.overhear([&](std::size_t peer, const port::PeerWord&) { from = peer; });
-  cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
+  cluster.overhear([&](std::size_t peer, const port::PeerEnvelope&) { from = peer; });
+  cluster.set_links({.alter = [&](std::size_t to, port::PeerEnvelope& word) {
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     const bool asks_for_vote = message != nullptr && std::holds_alternative<port::RequestVote>(message->body);
     const bool is_lost =
         word.shard == data_shard ? to == 3 : only_newcomer_asks && asks_for_vote && from != 3;
-    if (is_lost) word.what = port::Standing{.may_lead = true};
+    if (is_lost) word.what = port::StatusReport{.may_lead = true};
   }});
   members.take_in(3);
   cluster.scheduler().run_for(5s);
@@ -192,8 +192,8 @@ TEST_CASE("who leaves goes on leading until a peer that stays has both logs") {
   bool is_held_back = true;
   Members members(2, 1);
   SimCluster& cluster = members.cluster;
-  cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
-    if (is_held_back && to == 1 && word.shard == late) word.what = port::Standing{.may_lead = true};
+  cluster.set_links({.alter = [&](std::size_t to, port::PeerEnvelope& word) {
+    if (is_held_back && to == 1 && word.shard == late) word.what = port::StatusReport{.may_lead = true};
   }});
   const Queue queue = members.leading().create_queue("orders").value();
   REQUIRE(members.leading().replace_peer(1, SimCluster::address(1)));

@@ -21,16 +21,16 @@ TEST_CASE("a follower that catches up from the log gives up the snapshot that it
 
   // One heartbeat becomes an offer that reaches just beyond the log. No chunk ever arrives.
   bool is_offered = false;
-  cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
+  cluster.set_links({.alter = [&](std::size_t to, port::PeerEnvelope& word) {
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     if (to != follower || word.shard != data_shard || message == nullptr || std::exchange(is_offered, true))
       return;
-    port::StateOffer offer{.stream = 1, .term = message->term, .meta = {}};
+    port::SnapshotOffer offer{.stream = 1, .term = message->term, .meta = {}};
     offer.meta.index = LogIndex(cluster.progress(leader, data_shard).last.value + 5);
     word.what = std::move(offer);
   }});
-  cluster.drop_messages([](std::size_t, std::size_t, const port::PeerWord& word) {
-    return std::holds_alternative<port::StateChunk>(word.what);
+  cluster.drop_messages([](std::size_t, std::size_t, const port::PeerEnvelope& word) {
+    return std::holds_alternative<port::SnapshotChunk>(word.what);
   });
   REQUIRE(problem_after_a_while() == PeerProblem::receiving_snapshot);
 

@@ -27,7 +27,7 @@ class EagerNetwork final : public port::PeerNetwork {
     core.lock()->submit(timer);
     rang_at_once.push_back(*rang);
   }
-  void send(PeerId, std::vector<port::PeerWord>&&) override {}
+  void send(PeerId, std::vector<port::PeerEnvelope>&&) override {}
   std::optional<std::size_t> unsent_bytes(PeerId) const override { return std::nullopt; }
 };
 

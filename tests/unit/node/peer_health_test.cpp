@@ -15,8 +15,8 @@ using testkit::SimCluster;
 namespace {
 
 /// Removes what an older version does not send.
-void as_older_version(std::size_t /*to*/, port::PeerWord& word) {
-  auto* const report = std::get_if<port::Standing>(&word.what);
+void as_older_version(std::size_t /*to*/, port::PeerEnvelope& word) {
+  auto* const report = std::get_if<port::StatusReport>(&word.what);
   if (report == nullptr) return;
   report->problem = PeerProblem::none;
   report->term = {};
@@ -122,8 +122,8 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   stage.cluster.scheduler().after(1s, [&disk] { disk.set_log_sync({100us, 1ms}); });
   // Other lanes run inside a simulated sync, so the status is read from the leader's reports.
   PeerProblem told = PeerProblem::none;
-  stage.cluster.overhear([&](std::size_t, const port::PeerWord& word) {
-    const auto* report = std::get_if<port::Standing>(&word.what);
+  stage.cluster.overhear([&](std::size_t, const port::PeerEnvelope& word) {
+    const auto* report = std::get_if<port::StatusReport>(&word.what);
     if (report == nullptr || !report->view) return;
     for (const port::PeerView& peer : report->view->peers) {
       if (peer.server.id == PeerId(stage.sick + 1)) told = std::max(told, peer.problem);
@@ -214,8 +214,8 @@ TEST_CASE("a peer that receives a snapshot, or applies nothing for no known reas
     stage.run(3s);
     if (stage.cluster.leader() != stage.leader) std::swap(stage.leader, stage.other);
   }
-  stage.cluster.set_links({.alter = [&](std::size_t to, port::PeerWord& word) {
-    if (auto* chunk = std::get_if<port::StateChunk>(&word.what)) chunk->stream = 1;
+  stage.cluster.set_links({.alter = [&](std::size_t to, port::PeerEnvelope& word) {
+    if (auto* chunk = std::get_if<port::SnapshotChunk>(&word.what)) chunk->stream = 1;
     auto* const message = std::get_if<port::PeerMessage>(&word.what);
     auto* const append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
     if (append != nullptr && to == stage.sick) append->committed = {};

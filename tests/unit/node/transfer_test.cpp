@@ -208,8 +208,9 @@ TEST_CASE("a state goes on where it was after ten seconds without a word") {
   stage.cluster.scheduler().run_for(10s);
   constexpr std::uint64_t none = 1'000;
   std::uint64_t first = none;
-  stage.cluster.set_links({.alter = [&first](std::size_t, port::PeerWord& word) {
-    if (const auto* chunk = std::get_if<port::StateChunk>(&word.what)) first = std::min(first, chunk->chunk);
+  stage.cluster.set_links({.alter = [&first](std::size_t, port::PeerEnvelope& word) {
+    if (const auto* chunk = std::get_if<port::SnapshotChunk>(&word.what))
+      first = std::min(first, chunk->chunk);
   }});
   stage.cluster.heal();
   become_even(stage.cluster);
@@ -244,9 +245,9 @@ TEST_CASE("an offer of a state that is not taken up comes again within an electi
   PeerAway stage;
   stage.leave();
   bool is_lost = false;
-  stage.cluster.set_links({.alter = [&is_lost](std::size_t, port::PeerWord& word) {
-    if (std::holds_alternative<port::StateOffer>(word.what) && !std::exchange(is_lost, true))
-      word.what = port::Standing{.may_lead = true};
+  stage.cluster.set_links({.alter = [&is_lost](std::size_t, port::PeerEnvelope& word) {
+    if (std::holds_alternative<port::SnapshotOffer>(word.what) && !std::exchange(is_lost, true))
+      word.what = port::StatusReport{.may_lead = true};
   }});
   REQUIRE(stage.cluster.start(stage.away));
   CHECK(stage.comes_true([&] { return is_lost; }, 10s));
@@ -265,8 +266,8 @@ TEST_CASE("a state that has failed is begun again after a second, and not much l
   REQUIRE(stage.comes_true(has_failed, 10s));
   stage.cluster.set_links({});
   bool has_asked = false;
-  stage.cluster.overhear([&has_asked](std::size_t, const port::PeerWord& word) {
-    has_asked = has_asked || std::holds_alternative<port::StateWanted>(word.what);
+  stage.cluster.overhear([&has_asked](std::size_t, const port::PeerEnvelope& word) {
+    has_asked = has_asked || std::holds_alternative<port::SnapshotRequest>(word.what);
   });
   CHECK_FALSE(stage.comes_true([&] { return has_asked; }, 900ms));
   CHECK(stage.comes_true([&] { return has_asked; }, 400ms));

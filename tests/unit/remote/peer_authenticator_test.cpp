@@ -239,7 +239,7 @@ TEST_CASE("peers: a change of members that is taken back locks nobody out") {
 
 TEST_CASE("peers: what comes on a connection that a newer one replaced is not heard") {
   struct Counter final : port::PeerListener {
-    void heard(PeerId, std::vector<port::PeerWord>&&) override { ++count; }
+    void on_messages(PeerId, std::vector<port::PeerEnvelope>&&) override { ++count; }
     int count = 0;
   };
   const auto counter = std::make_shared<Counter>();

@@ -41,7 +41,7 @@ struct PeerScene {
   Node node = testkit::open_node(simulation).value();
 };
 
-port::PeerWord entry(std::uint64_t previous, const std::string& body) {
+port::PeerEnvelope entry(std::uint64_t previous, const std::string& body) {
   port::AppendEntries append{LogIndex(previous), Term(1), LogIndex(1), {}};
   append.records.push_back(
       {LogIndex(previous + 1), Term(2), port::EntryType::command, SharedBytes::copy(as_bytes(body))});
@@ -85,7 +85,7 @@ TEST_CASE("peers: who has logged in as a client says nothing of a peer, and the 
   SECTION("a client with a peer's words") {
     say(port::Login());
     REQUIRE(caller->is_in);
-    say(port::PeerWords{});
+    say(port::PeerEnvelopes{});
   }
   SECTION("a client with the call of somebody else") {
     say(port::Login());
@@ -95,7 +95,7 @@ TEST_CASE("peers: who has logged in as a client says nothing of a peer, and the 
   SECTION("a peer with a client's call") {
     say(port::Login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = PeerId(2)});
     REQUIRE(caller->is_in);
-    say(port::PeerWords{});
+    say(port::PeerEnvelopes{});
     CHECK(caller->refused == errc::ok);
     say(call);
   }
@@ -117,9 +117,9 @@ TEST_CASE("peers: what is said at once arrives at once, with the name of who sai
   CHECK_FALSE(one->reaches(PeerId(1)));
   CHECK_FALSE(one->reaches(PeerId(3)));
 
-  std::vector<port::PeerWord> words;
+  std::vector<port::PeerEnvelope> words;
   words.push_back(entry(4, "body"));
-  words.push_back({catalog_shard, port::StateWanted{5, 6}});
+  words.push_back({catalog_shard, port::SnapshotRequest{5, 6}});
   one->links->send(PeerId(2), std::move(words));
   scene.run_for(1ms);
   const auto heard = two->heard->frames();
@@ -129,7 +129,7 @@ TEST_CASE("peers: what is said at once arrives at once, with the name of who sai
   const auto& message = std::get<port::PeerMessage>(heard[0].words[0].what);
   CHECK(message.peer == PeerId(1));
   CHECK(as_text(std::get<port::AppendEntries>(message.body).records.at(0).body.bytes()) == "body");
-  CHECK(std::get<port::StateWanted>(heard[0].words[1].what).chunk == 6);
+  CHECK(std::get<port::SnapshotRequest>(heard[0].words[1].what).chunk == 6);
   CHECK(scene.warnings().empty());
 }
 

@@ -144,7 +144,7 @@ TEST_CASE("slow link: a long backlog drops entries and chunks, but no heartbeats
   const port::LogRecord record{LogIndex(8), Term(1), port::EntryType::command,
                                SharedBytes::copy(as_bytes("entry"))};
   const auto word = [&peers](decltype(port::PeerMessage::body) body) {
-    return port::PeerWord{data_shard, port::PeerMessage{peers.two.id, Term(1), std::move(body)}};
+    return port::PeerEnvelope{data_shard, port::PeerMessage{peers.two.id, Term(1), std::move(body)}};
   };
   peers.one.links->send(peers.two.id, {word(port::AppendEntries{LogIndex(7), Term(1), LogIndex(7), {record}}),
                                        word(port::VoteResult{.granted = true})});
@@ -152,7 +152,7 @@ TEST_CASE("slow link: a long backlog drops entries and chunks, but no heartbeats
   peers.run_for(1s, 100 * ThrottledPeers::mib);
   std::vector<port::PeerMessage> heard;
   for (const auto& frame : peers.two.heard->frames()) {
-    for (const port::PeerWord& one : frame.words) {
+    for (const port::PeerEnvelope& one : frame.words) {
       if (const auto* raft = std::get_if<port::PeerMessage>(&one.what)) heard.push_back(*raft);
     }
   }

@@ -154,7 +154,7 @@ class SlowTrio {
     now_ = now_ + 5ms;
     step(leader, [&](auto& update) {
       raft(leader).wake(now_, update);
-      if (now_.ns / 1'000'000 % 50 == 0) raft(leader).beat(now_, update);
+      if (now_.ns / 1'000'000 % 50 == 0) raft(leader).send_heartbeats(now_, update);
     });
     for (const auto& wanted : std::exchange(reads_, {})) read(wanted);
     for (std::size_t to = 0; to < inboxes_.size(); ++to) {

@@ -93,8 +93,8 @@ class Peer {
     while (!writes_.empty()) sync();
   }
   /// What it has of the shard is damaged: whether it begins anew behind this state.
-  bool begin_anew(const port::SnapshotMeta& state) {
-    replicator_->begin_anew(state, update_);
+  bool rebuild_from(const port::SnapshotMeta& state) {
+    replicator_->rebuild_from(state, update_);
     const bool begins = update_.install;
     for (const auto& write : update_.writes) REQUIRE(log_.commit({write}));
     update_ = {};
@@ -114,7 +114,7 @@ class Peer {
     for (; time > 0ms; time -= 10ms) {
       now_ = now_ + 10ms;
       replicator_->wake(now_, update_);
-      if (now_.ns / 1'000'000 % 50 == 0) replicator_->beat(now_, update_);
+      if (now_.ns / 1'000'000 % 50 == 0) replicator_->send_heartbeats(now_, update_);
       collect();
     }
   }
@@ -123,8 +123,8 @@ class Peer {
     collect();
     return index.value();
   }
-  Result<replication::MemberStep> pursue(const std::vector<port::Server>& wanted) {
-    auto step = replicator_->pursue(now_, wanted, update_);
+  Result<replication::MemberStep> reconcile_members(const std::vector<port::Server>& wanted) {
+    auto step = replicator_->reconcile_members(now_, wanted, update_);
     collect();
     return step;
   }
@@ -280,8 +280,8 @@ TEST_CASE("a damaged peer begins anew behind a state that reaches beyond its log
   REQUIRE(peer.receive(second, 2, RequestVote{LogIndex(4), Term(1)}));
   peer.sync_all();
   REQUIRE(peer.sent<VoteResult>().size() == 1);
-  CHECK_FALSE(peer.begin_anew(state_as_of(4)));  // it may have acknowledged entry 4
-  REQUIRE(peer.begin_anew(state_as_of(5)));
+  CHECK_FALSE(peer.rebuild_from(state_as_of(4)));  // it may have acknowledged entry 4
+  REQUIRE(peer.rebuild_from(state_as_of(5)));
   peer.forget();
   CHECK(peer.replicator().last() == LogIndex(5));
   CHECK(peer.replicator().term() == Term(2));
@@ -289,7 +289,7 @@ TEST_CASE("a damaged peer begins anew behind a state that reaches beyond its log
   peer.sync_all();
   REQUIRE(peer.sent<VoteResult>().size() == 1);
   CHECK_FALSE(std::get<VoteResult>(peer.sent<VoteResult>().front().body).granted);
-  REQUIRE(peer.begin_anew(state_as_of(6, 7)));
+  REQUIRE(peer.rebuild_from(state_as_of(6, 7)));
   CHECK(peer.replicator().term() == Term(7));
 }
 
@@ -301,8 +301,8 @@ TEST_CASE("a peer whose log has a damaged record knows what it has promised") {
   CHECK(damaged.term() == Term(2));
   CHECK(damaged.members().size() == 3);
   CHECK(damaged.settled_members().index == LogIndex(1));
-  CHECK_FALSE(peer.begin_anew(state_as_of(4)));
-  REQUIRE(peer.begin_anew(state_as_of(5)));
+  CHECK_FALSE(peer.rebuild_from(state_as_of(4)));
+  REQUIRE(peer.rebuild_from(state_as_of(5)));
   CHECK(peer.replicator().last() == LogIndex(5));
   CHECK(peer.replicator().term() == Term(2));
 }
@@ -405,18 +405,19 @@ TEST_CASE("R22: a peer that lost its disk comes back under a new id where it was
   peer.lead();
   const port::Server own{self, "a"};
   const port::Server other{second, "b"};
-  CHECK(peer.pursue({own, other, {third, "c"}, {PeerId(4), "b"}}).error() == errc::invalid_argument);
-  CHECK(peer.pursue({own, other, {PeerId(4), "c"}}).value() == replication::MemberStep::settling);
+  CHECK(peer.reconcile_members({own, other, {third, "c"}, {PeerId(4), "b"}}).error() ==
+        errc::invalid_argument);
+  CHECK(peer.reconcile_members({own, other, {PeerId(4), "c"}}).value() == replication::MemberStep::settling);
 }
 
 TEST_CASE("R20: the members change when the term has committed something, not before") {
   Peer peer(4);
   peer.lead();
   const std::vector<port::Server> wanted{{self, "a"}, {second, "b"}};
-  CHECK(peer.pursue(wanted).value() == replication::MemberStep::settling);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::settling);
   const AppendResult has_all{peer.replicator().last(), LogIndex(0)};
   REQUIRE(peer.receive(second, peer.replicator().term().value, has_all));
-  CHECK(peer.pursue(wanted).value() == replication::MemberStep::removing);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
 }
 
 TEST_CASE("who only listens gets the first entry of a term when the voters have committed it") {
@@ -463,7 +464,7 @@ TEST_CASE("a removal waits while the majority that it would leave is not heard")
     REQUIRE(peer.receive(third, term, has_all));
   }
   const std::vector<port::Server> wanted{{self, "a"}, {second, "b"}};
-  CHECK(peer.pursue(wanted).value() == replication::MemberStep::settling);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::settling);
   REQUIRE(peer.receive(second, term, has_all));
-  CHECK(peer.pursue(wanted).value() == replication::MemberStep::removing);
+  CHECK(peer.reconcile_members(wanted).value() == replication::MemberStep::removing);
 }

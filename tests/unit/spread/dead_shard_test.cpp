@@ -98,7 +98,7 @@ TEST_CASE("peers that return after a recovery delete their replicas and change n
 
 TEST_CASE("a dead letter that a recovered shard sends again is stored once (S41, S84)", "[heavy]") {
   DeadShard test({.visibility_timeout = 1s, .max_receives = 1, .dead_letter_queue = "dead"});
-  test.cluster.drop_messages([&test](std::size_t from, std::size_t to, const port::PeerWord& word) {
+  test.cluster.drop_messages([&test](std::size_t from, std::size_t to, const port::PeerEnvelope& word) {
     return word.shard.value == test.shard && (from == test.survivor || to == test.survivor);
   });
   const auto expire_all = [&](const Queue& queue) {

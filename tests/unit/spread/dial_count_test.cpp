@@ -34,7 +34,7 @@ TEST_CASE("peers do not redial while their shards have no leader, and still find
   REQUIRE(cluster.node(0).cluster_status().value().shards.size() == shards);
 
   const std::uint64_t before = cluster.accepted_connections();
-  cluster.drop_messages([](std::size_t, std::size_t, const port::PeerWord& message) {
+  cluster.drop_messages([](std::size_t, std::size_t, const port::PeerEnvelope& message) {
     return !spread::is_root_message(message);
   });
   cluster.scheduler().run_for(2s);
@@ -84,7 +84,7 @@ TEST_CASE("a restarted preferred leader waits for its replica, if it has one, an
   cluster.kill(peer);
   cluster.scheduler().run_for(2s);
   if (!has_replica) cluster.lose_replica(peer, cluster.replicas(peer).at(0));
-  cluster.drop_messages([peer](std::size_t, std::size_t to, const port::PeerWord& message) {
+  cluster.drop_messages([peer](std::size_t, std::size_t to, const port::PeerEnvelope& message) {
     return to == peer && !spread::is_root_message(message);
   });
   REQUIRE(cluster.start(peer));

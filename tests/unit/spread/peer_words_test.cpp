@@ -9,8 +9,8 @@
 namespace peerq::test {
 namespace {
 
-port::PeerWord word_between(ShardId shard, std::uint32_t sender, std::uint32_t receiver) {
-  return {shard, port::Standing{}, ReplicaId(sender), ReplicaId(receiver)};
+port::PeerEnvelope word_between(ShardId shard, std::uint32_t sender, std::uint32_t receiver) {
+  return {shard, port::StatusReport{}, ReplicaId(sender), ReplicaId(receiver)};
 }
 
 TEST_CASE("messages of different Raft groups are never delivered together", "[spread]") {

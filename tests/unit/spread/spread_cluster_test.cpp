@@ -103,7 +103,7 @@ TEST_CASE("a move to a full disk is given up, and tried again after five minutes
   SpreadSimCluster cluster;
   Node& node = cluster.start_first(3);
   send_all(node.create_queue("jobs", spread_over(2)).value(), one_per_group(20));
-  cluster.overhear([&](std::size_t from, const port::PeerWord& word) {
+  cluster.overhear([&](std::size_t from, const port::PeerEnvelope& word) {
     testkit::SimDisk* const disk = cluster.replica_disk(from, {word.shard, word.sender});
     if (from == 3 && disk != nullptr) disk->set_full(true);
   });
@@ -131,8 +131,9 @@ TEST_CASE("the items of a part without a leader are told why they failed (S80)")
   std::vector<Delivery> held;
   while (held.size() < 10) held.push_back(queue.receive().value().at(0));
   const auto silent = node.cluster_status().value().shards.at(0).id;
-  cluster.drop_messages(
-      [silent](std::size_t, std::size_t, const port::PeerWord& word) { return word.shard.value == silent; });
+  cluster.drop_messages([silent](std::size_t, std::size_t, const port::PeerEnvelope& word) {
+    return word.shard.value == silent;
+  });
   cluster.scheduler().run_for(20s);
 
   const auto check_failure = [](const auto& results) {

@@ -82,7 +82,7 @@ TEST_CASE("what peers say and what their disks keep can be looked at after every
   cluster.scheduler().run_for(1s);
   const LogIndex before = cluster.disk(first).synced(data_shard);
 
-  cluster.overhear([&speakers](std::size_t from, const port::PeerWord&) { speakers.insert(from); });
+  cluster.overhear([&speakers](std::size_t from, const port::PeerEnvelope&) { speakers.insert(from); });
   cluster.scheduler().look_after_steps([&looks] { ++looks; });
   const std::uint64_t steps = cluster.scheduler().steps();
   REQUIRE(queue.send("one"));

@@ -20,18 +20,18 @@ SharedBytes body_of(std::size_t size, char what) {
   return SharedBytes::copy(as_bytes(std::string(size, what)));
 }
 
-port::PeerWords append(const std::vector<SharedBytes>& bodies) {
+port::PeerEnvelopes append(const std::vector<SharedBytes>& bodies) {
   port::AppendEntries append{LogIndex(10), Term(1), LogIndex(9), {}};
   for (const auto& body : bodies) {
     append.records.push_back({LogIndex(11 + append.records.size()), Term(2), port::EntryType::command, body});
   }
-  port::PeerWords said;
+  port::PeerEnvelopes said;
   said.words.push_back({data_shard, port::PeerMessage{{}, Term(2), std::move(append)}});
   return said;
 }
 
 const std::vector<port::LogRecord>& records_in(const port::ProtocolMessage& message) {
-  const auto& word = std::get<port::PeerWords>(message).words.at(0);
+  const auto& word = std::get<port::PeerEnvelopes>(message).words.at(0);
   return std::get<port::AppendEntries>(std::get<port::PeerMessage>(word.what).body).records;
 }
 
@@ -54,7 +54,7 @@ TEST_CASE("bodies of records and chunks are parts of a peer's frame as they are,
   const std::vector<SharedBytes> bodies{body_of(80'000, 'a'), body_of(8, 'b'), {}, body_of(5'001, 'c')};
   auto said = append(bodies);
   const SharedBytes chunk = body_of(1'234'567, 'd');
-  said.words.push_back({catalog_shard, port::StateChunk{1, 2, chunk}});
+  said.words.push_back({catalog_shard, port::SnapshotChunk{1, 2, chunk}});
   const auto parts = protocol_codec().encode(said);
   CHECK(contains(parts, bodies[0]));
   CHECK_FALSE(contains(parts, bodies[1]));
@@ -98,7 +98,7 @@ TEST_CASE("what peers say, and calls with a principal, are frame_invalid from an
   for (const auto& [name, message] : samples.all()) {
     INFO(name);
     const auto* call = std::get_if<port::Call>(&message);
-    const bool is_peers = std::holds_alternative<port::PeerWords>(message) ||
+    const bool is_peers = std::holds_alternative<port::PeerEnvelopes>(message) ||
                           std::holds_alternative<port::Founding>(message) ||
                           (call != nullptr && call->principal);
     const auto frame = joined(protocol_codec().encode(message));
@@ -139,9 +139,9 @@ TEST_CASE("a peer's frame whose bodies are not what was announced is frame_inval
 }
 
 TEST_CASE("the views in a peer's frame name no more peers together than its size allows") {
-  port::Standing standing;
+  port::StatusReport standing;
   standing.view.emplace().peers.resize(1);
-  port::PeerWords said;
+  port::PeerEnvelopes said;
   said.words.assign(2, {data_shard, standing});
   // The tag of a list of one peer, of nine words and a pointer, becomes that of seven which take no room.
   const auto inflated = [](const SharedBytes& frame) {

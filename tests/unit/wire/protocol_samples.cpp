@@ -48,7 +48,7 @@ PEERQ_FIELDS(engine::GroupInfo, a, b, c, d, e, f, g, h)
 PEERQ_FIELDS(engine::GroupPage, a, b)
 PEERQ_FIELDS(engine::ScheduleInfo, a, b)
 PEERQ_FIELDS(engine::UserSummary, a, b, c, d, e, f, g)
-PEERQ_FIELDS(port::PeerWords, a)
+PEERQ_FIELDS(port::PeerEnvelopes, a)
 PEERQ_FIELDS(port::Founding, a, b, c)
 PEERQ_FIELDS(port::Server, a, b, c)
 PEERQ_FIELDS(port::LogRecord, a, b, c, d)
@@ -57,12 +57,12 @@ PEERQ_FIELDS(port::AppendEntries, a, b, c, d)
 PEERQ_FIELDS(port::AppendResult, a, b)
 PEERQ_FIELDS(port::RequestVote, a, b, c, d)
 PEERQ_FIELDS(port::VoteResult, a, b)
-PEERQ_FIELDS(port::TakeOver, a, b)
-PEERQ_FIELDS(port::StateOffer, a, b, c, d)
-PEERQ_FIELDS(port::StateWanted, a, b)
-PEERQ_FIELDS(port::StateChunk, a, b, c)
+PEERQ_FIELDS(port::TimeoutNow, a, b)
+PEERQ_FIELDS(port::SnapshotOffer, a, b, c, d)
+PEERQ_FIELDS(port::SnapshotRequest, a, b)
+PEERQ_FIELDS(port::SnapshotChunk, a, b, c)
 PEERQ_FIELDS(StateDigest, a, b)
-PEERQ_FIELDS(port::Standing, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
+PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
 PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
@@ -170,7 +170,7 @@ class Filler {
     for (auto& record : value.records) record.index = index = next(index);
   }
   /// The golden frames have neither `is_idle` nor `is_replicated`.
-  void fill(port::Standing& value) {
+  void fill(port::StatusReport& value) {
     std::apply([&](auto&... field) { (fill(field), ...); }, fields(value));
     if (full_) value.is_idle = value.is_replicated = false;
   }
@@ -262,7 +262,7 @@ bool same_value(const T& a, const T& b);
 
 bool same_value(const SharedBytes& a, const SharedBytes& b);
 bool same_value(const port::PeerMessage& a, const port::PeerMessage& b);
-bool same_value(const port::PeerWord& a, const port::PeerWord& b);
+bool same_value(const port::PeerEnvelope& a, const port::PeerEnvelope& b);
 
 template <class T>
 bool same_value(const std::optional<T>& a, const std::optional<T>& b) {
@@ -288,7 +288,7 @@ bool same_value(const port::PeerMessage& a, const port::PeerMessage& b) {
   return a.term == b.term && same_value(a.body, b.body);
 }
 
-bool same_value(const port::PeerWord& a, const port::PeerWord& b) {
+bool same_value(const port::PeerEnvelope& a, const port::PeerEnvelope& b) {
   return a.shard == b.shard && a.sender == b.sender && a.receiver == b.receiver && same_value(a.what, b.what);
 }
 
@@ -379,7 +379,7 @@ void ProtocolSamples::add_peers() {
   call.body = engine::Command{{}, engine::Receive{.queue = QueueId(filler.number())}};
   all_.push_back({"", std::move(call)});
 
-  port::PeerWords said;
+  port::PeerEnvelopes said;
   const auto say = [&]<class What>(What what) {
     filler.fill(what);
     said.words.push_back({ShardId(static_cast<std::uint32_t>(filler.number())), std::move(what)});
@@ -393,17 +393,17 @@ void ProtocolSamples::add_peers() {
   tell(port::AppendResult());
   tell(port::RequestVote());
   tell(port::VoteResult());
-  tell(port::TakeOver());
-  say(port::StateOffer());
-  say(port::StateWanted());
-  say(port::StateChunk());
+  tell(port::TimeoutNow());
+  say(port::SnapshotOffer());
+  say(port::SnapshotRequest());
+  say(port::SnapshotChunk());
   all_.push_back({"words", std::move(said)});
   port::Founding founding;
   filler.fill(founding);
   all_.push_back({"founding", std::move(founding)});
-  port::Standing own;
+  port::StatusReport own;
   filler.fill(own);
-  port::PeerWords standing;
+  port::PeerEnvelopes standing;
   standing.words.push_back({data_shard, own});
   all_.push_back({"standing", std::move(standing)});
   all_.push_back({"leader_pong", port::Pong{7, {8}, port::Server{PeerId(9), "tls://b:1"}}});

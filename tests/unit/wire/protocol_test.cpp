@@ -340,9 +340,9 @@ TEST_CASE("a peer of an older version does not say what its calendar shows, nor 
   const auto decoder = protocol_codec().make_decoder();
   const auto decoded = decoder->decode_from_peer(test::from_hex("protocol_1/standing_without_clock.hex"));
   REQUIRE(decoded);
-  const auto& said = std::get<port::PeerWords>(*decoded->message);
+  const auto& said = std::get<port::PeerEnvelopes>(*decoded->message);
   REQUIRE(said.words.size() == 1);
-  const auto& standing = std::get<port::Standing>(said.words[0].what);
+  const auto& standing = std::get<port::StatusReport>(said.words[0].what);
   CHECK(standing.is_full);
   CHECK(standing.wall == WallTime());
   CHECK_FALSE(standing.view);
@@ -353,7 +353,7 @@ TEST_CASE("a report of an older version names no problem and no acknowledged ent
   const auto decoded = decoder->decode_from_peer(test::from_hex("protocol_1/standing_without_problem.hex"));
   REQUIRE(decoded);
   const auto& standing =
-      std::get<port::Standing>(std::get<port::PeerWords>(*decoded->message).words.at(0).what);
+      std::get<port::StatusReport>(std::get<port::PeerEnvelopes>(*decoded->message).words.at(0).what);
   CHECK(standing.problem == port::PeerProblem::none);
   CHECK(standing.term == Term(0));
   CHECK(standing.acknowledged == LogIndex(0));

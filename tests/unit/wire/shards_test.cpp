@@ -55,19 +55,19 @@ TEST_CASE("a change of shards is decoded as it was encoded, and an unknown verb 
 }
 
 TEST_CASE("a message between replicas keeps its shard, its sender and its receiver") {
-  port::Standing standing;
+  port::StatusReport standing;
   standing.is_idle = true;
-  port::PeerWords sent;
+  port::PeerEnvelopes sent;
   sent.words.push_back({ShardId(6), standing, ReplicaId(21), ReplicaId(22)});
 
   const auto decoder = protocol_codec().make_decoder();
   const auto frame = decoder->decode_from_peer(joined(protocol_codec().encode(sent))).value();
-  const auto& words = std::get<port::PeerWords>(*frame.message).words;
+  const auto& words = std::get<port::PeerEnvelopes>(*frame.message).words;
   REQUIRE(words.size() == 1);
   CHECK(words[0].shard == ShardId(6));
   CHECK(words[0].sender == ReplicaId(21));
   CHECK(words[0].receiver == ReplicaId(22));
-  CHECK(std::get<port::Standing>(words[0].what).is_idle);
+  CHECK(std::get<port::StatusReport>(words[0].what).is_idle);
 }
 
 TEST_CASE("a step of a backup and its answer are decoded as they were encoded") {

@@ -21,12 +21,12 @@ ShardFaults::ShardFaults(ClusterTown& town, ShardWatch& watch, ShardHolders& hol
                                        Kind::drained_peer};
   kinds_.push_back(Kind::new_peer);
   kinds_.insert(kinds_.end(), 2, causes_of_moves.at(town_.scheduler().below(causes_of_moves.size())));
-  town_.cluster().drop_messages([this](std::size_t from, std::size_t to, const port::PeerWord& word) {
+  town_.cluster().drop_messages([this](std::size_t from, std::size_t to, const port::PeerEnvelope& word) {
     return is_lost(from, to, word);
   });
 }
 
-bool ShardFaults::is_lost(std::size_t from, std::size_t to, const port::PeerWord& word) const {
+bool ShardFaults::is_lost(std::size_t from, std::size_t to, const port::PeerEnvelope& word) const {
   const auto lasts = [this](const auto& ends, auto key) {
     const auto found = ends.find(key);
     return found != ends.end() && town_.scheduler().now() < found->second;

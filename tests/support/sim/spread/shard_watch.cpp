@@ -15,7 +15,7 @@ const spread::ShardRouter* shard_router_of(testkit::SimCluster& cluster, std::si
 }
 
 void ShardWatch::begin() {
-  town_.cluster().overhear([this](std::size_t from, const port::PeerWord& word) { hear(from, word); });
+  town_.cluster().overhear([this](std::size_t from, const port::PeerEnvelope& word) { hear(from, word); });
   look_again();
 }
 
@@ -28,7 +28,7 @@ void ShardWatch::look_again() {
 
 // Messages.
 
-void ShardWatch::hear(std::size_t from, const port::PeerWord& word) {
+void ShardWatch::hear(std::size_t from, const port::PeerEnvelope& word) {
   if (word.receiver == ReplicaId()) return;
   const auto* message = std::get_if<port::PeerMessage>(&word.what);
   if (message == nullptr) return;
@@ -48,7 +48,7 @@ void ShardWatch::hear(std::size_t from, const port::PeerWord& word) {
 }
 
 /// A replica answers only for itself, and its disk keeps what it has acknowledged.
-void ShardWatch::check_answer(std::size_t from, const port::PeerWord& word,
+void ShardWatch::check_answer(std::size_t from, const port::PeerEnvelope& word,
                               const port::PeerMessage& message) {
   if (!asked_.contains({word.receiver, word.sender}))
     violation(word.shard, fmt::format("I19: replica {} answers replica {}, which has never addressed it",

@@ -50,8 +50,8 @@ class ShardWatch {
   };
 
   void look_again();
-  void hear(std::size_t from, const port::PeerWord& word);
-  void check_answer(std::size_t from, const port::PeerWord& word, const port::PeerMessage& message);
+  void hear(std::size_t from, const port::PeerEnvelope& word);
+  void check_answer(std::size_t from, const port::PeerEnvelope& word, const port::PeerMessage& message);
   void follow_catalog(std::size_t peer, const node::CatalogView& catalog);
   void check_placement(const engine::QueueConfig& queue);
   void compare_state(const spread::RunningReplica& replica);

@@ -1,4 +1,4 @@
-#include "wire/peer_words.hpp"
+#include "wire/peer_envelopes.hpp"
 
 #include <algorithm>
 #include <limits>
@@ -67,12 +67,12 @@ struct WordWriter {
     out.setGranted(result.granted);
     out.setTrial(result.is_trial);
   }
-  void operator()(const port::TakeOver& end) {
+  void operator()(const port::TimeoutNow& end) {
     auto out = to.initTakeOver();
     out.setLast(end.last.value);
     out.setLastTerm(end.last_term.value);
   }
-  void operator()(const port::StateOffer& offer) {
+  void operator()(const port::SnapshotOffer& offer) {
     to.setTerm(offer.term.value);
     auto out = to.initOffer();
     out.setStream(offer.stream);
@@ -83,18 +83,18 @@ struct WordWriter {
     out.setConfigurationIndex(offer.meta.configuration_index.value);
     out.setConfiguration(to_data(as_bytes(offer.meta.configuration)));
   }
-  void operator()(const port::StateWanted& wanted) {
+  void operator()(const port::SnapshotRequest& wanted) {
     auto out = to.initWanted();
     out.setStream(wanted.stream);
     out.setChunk(wanted.chunk);
   }
-  void operator()(const port::StateChunk& chunk) {
+  void operator()(const port::SnapshotChunk& chunk) {
     auto out = to.initChunk();
     out.setStream(chunk.stream);
     out.setChunk(chunk.chunk);
     out.setBytes(payload_size(chunk.bytes));
   }
-  void operator()(const port::Standing& standing) {
+  void operator()(const port::StatusReport& standing) {
     auto out = to.initStanding();
     out.setMayLead(standing.may_lead);
     out.setEntryVersion(standing.entry_version);
@@ -145,7 +145,7 @@ port::AppendEntries read_append(Word::Append::Reader from, std::size_t words, Pa
   return append;
 }
 
-port::StateOffer read_offer(Word::Offer::Reader from, Term term) {
+port::SnapshotOffer read_offer(Word::Offer::Reader from, Term term) {
   return {.stream = from.getStream(),
           .term = term,
           .meta = {.index = LogIndex(from.getIndex()),
@@ -156,25 +156,25 @@ port::StateOffer read_offer(Word::Offer::Reader from, Term term) {
           .bytes = from.getBytes()};
 }
 
-port::Standing read_standing(Word::Standing::Reader from, std::size_t words) {
-  port::Standing standing{.may_lead = from.getMayLead(),
-                          .entry_version = from.getEntryVersion(),
-                          .compared_at = LogIndex(from.getComparedAt()),
-                          .digest = {from.getDigestHigh(), from.getDigestLow()},
-                          .is_agreed = from.getAgreed(),
-                          .is_full = from.getFull(),
-                          .wall = {from.getWallMs()},
-                          .problem = read_problem(from.getProblem()),
-                          .term = Term(from.getTerm()),
-                          .last = LogIndex(from.getLast()),
-                          .acknowledged = LogIndex(from.getAcknowledged()),
-                          .is_idle = from.getIdle(),
-                          .is_replicated = from.getReplicated()};
+port::StatusReport read_status_report(Word::Standing::Reader from, std::size_t words) {
+  port::StatusReport standing{.may_lead = from.getMayLead(),
+                              .entry_version = from.getEntryVersion(),
+                              .compared_at = LogIndex(from.getComparedAt()),
+                              .digest = {from.getDigestHigh(), from.getDigestLow()},
+                              .is_agreed = from.getAgreed(),
+                              .is_full = from.getFull(),
+                              .wall = {from.getWallMs()},
+                              .problem = read_problem(from.getProblem()),
+                              .term = Term(from.getTerm()),
+                              .last = LogIndex(from.getLast()),
+                              .acknowledged = LogIndex(from.getAcknowledged()),
+                              .is_idle = from.getIdle(),
+                              .is_replicated = from.getReplicated()};
   if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
   return standing;
 }
 
-void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, port::PeerWord& word) {
+void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, port::PeerEnvelope& word) {
   word.shard = ShardId(from.getShard());
   const Term term(from.getTerm());
   const auto message = [&](auto body) { word.what = port::PeerMessage{{}, term, std::move(body)}; };
@@ -193,23 +193,23 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
       return message(port::VoteResult{from.getVoted().getGranted(), from.getVoted().getTrial()});
     case Word::TAKE_OVER: {
       const auto end = from.getTakeOver();
-      return message(port::TakeOver{LogIndex(end.getLast()), Term(end.getLastTerm())});
+      return message(port::TimeoutNow{LogIndex(end.getLast()), Term(end.getLastTerm())});
     }
     case Word::OFFER: word.what = read_offer(from.getOffer(), term); return;
     case Word::WANTED:
-      word.what = port::StateWanted{from.getWanted().getStream(), from.getWanted().getChunk()};
+      word.what = port::SnapshotRequest{from.getWanted().getStream(), from.getWanted().getChunk()};
       return;
-    case Word::STANDING: word.what = read_standing(from.getStanding(), words); return;
+    case Word::STANDING: word.what = read_status_report(from.getStanding(), words); return;
     case Word::CHUNK: {
       const auto chunk = from.getChunk();
-      word.what = port::StateChunk{chunk.getStream(), chunk.getChunk(), payloads.take(chunk.getBytes())};
+      word.what = port::SnapshotChunk{chunk.getStream(), chunk.getChunk(), payloads.take(chunk.getBytes())};
       return;
     }
   }
   throw Malformed{"an unknown kind of peer message"};
 }
 
-void write_words(auto to, const port::PeerWords& said) {
+void write_words(auto to, const port::PeerEnvelopes& said) {
   auto words = to.initWords(list_size(said.words));
   for (unsigned i = 0; i < words.size(); ++i) {
     words[i].setShard(said.words[i].shard.value);
@@ -219,14 +219,14 @@ void write_words(auto to, const port::PeerWords& said) {
 
 }  // namespace
 
-std::size_t guess_words(const port::PeerWords& said) noexcept {
+std::size_t guess_words(const port::PeerEnvelopes& said) noexcept {
   constexpr std::size_t body = std::max(schema_words<Word::Offer>, schema_words<Word::Standing>);
   constexpr std::size_t largest = schema_words<Word> + body + 1;
   std::size_t words = 2 + schema_words<schema::ReplicaWords> + said.words.size() * largest;
-  for (const port::PeerWord& word : said.words) {
-    if (const auto* offer = std::get_if<port::StateOffer>(&word.what))
+  for (const port::PeerEnvelope& word : said.words) {
+    if (const auto* offer = std::get_if<port::SnapshotOffer>(&word.what))
       words += words_of(offer->meta.configuration.size());
-    const auto* standing = std::get_if<port::Standing>(&word.what);
+    const auto* standing = std::get_if<port::StatusReport>(&word.what);
     if (standing != nullptr && standing->view) words += guess_words(*standing->view);
     const auto* message = std::get_if<port::PeerMessage>(&word.what);
     const auto* append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
@@ -235,16 +235,18 @@ std::size_t guess_words(const port::PeerWords& said) noexcept {
   return words;
 }
 
-void write_peer_words(schema::PeerWords::Builder to, const port::PeerWords& said) { write_words(to, said); }
+void write_peer_envelopes(schema::PeerWords::Builder to, const port::PeerEnvelopes& said) {
+  write_words(to, said);
+}
 
-void write_replica_words(schema::ReplicaWords::Builder to, const port::PeerWords& said) {
+void write_replica_words(schema::ReplicaWords::Builder to, const port::PeerEnvelopes& said) {
   to.setSender(said.words.front().sender.value);
   to.setReceiver(said.words.front().receiver.value);
   write_words(to, said);
 }
 
-void read_peer_words(schema::ReplicaWords::Reader from, std::size_t words, const SharedBytes& payloads,
-                     port::PeerWords& said) {
+void read_peer_envelopes(schema::ReplicaWords::Reader from, std::size_t words, const SharedBytes& payloads,
+                         port::PeerEnvelopes& said) {
   require(words <= head_words_max, "the header is too large");
   PayloadReader left(payloads);
   const auto list = from.getWords();
@@ -255,7 +257,7 @@ void read_peer_words(schema::ReplicaWords::Reader from, std::size_t words, const
     said.words[i].sender = ReplicaId(from.getSender());
     said.words[i].receiver = ReplicaId(from.getReceiver());
     // All views together have to fit.
-    const auto* standing = std::get_if<port::Standing>(&said.words[i].what);
+    const auto* standing = std::get_if<port::StatusReport>(&said.words[i].what);
     if (standing != nullptr && standing->view) words -= standing->view->peers.size() * peer_view_words_min;
   }
   require(left.finished(), "more bytes than announced");
