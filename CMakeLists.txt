@@ -81,6 +81,7 @@ if(PEERQ_BUILD_BENCHMARKS AND NOT PEERQ_WITH_HTTP)
 endif()
 
 include(PeerqDependencies)
+include(PeerqForwardingHeaders)
 
 add_subdirectory(lib)
 add_subdirectory(transports)

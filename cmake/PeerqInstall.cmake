@@ -3,8 +3,8 @@
 include(CMakePackageConfigHelpers)
 
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/peerq")
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/peerq" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
-  COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp")
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/peerq" "${PEERQ_GENERATED_INCLUDE_DIR}/peerq"
+  DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp")
 install(TARGETS peerq_core ${PEERQ_TRANSPORTS} peerq_all peerq_testkit EXPORT peerqTargets
   LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT library NAMELINK_COMPONENT development
   ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT development

@@ -41,6 +41,7 @@ if(type STREQUAL "SHARED_LIBRARY")
   target_link_options(peerq_core PRIVATE LINKER:--no-undefined)
 endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
+target_include_directories(peerq_core INTERFACE $<BUILD_INTERFACE:${PEERQ_GENERATED_INCLUDE_DIR}>)
 
 foreach(folder checksum wire storage replication security calendar runtime
     call host shard cluster catalog node remote routing spread api)

@@ -1,4 +1,0 @@
-#pragma once
-// Forwarding header, kept for source compatibility.
-
-#include "peerq/engine/commands/validate_users.hpp"  // IWYU pragma: export
