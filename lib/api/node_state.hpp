@@ -5,16 +5,19 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <cstddef>
+#include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <new>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
-#include "api/queue/issued_receipts.hpp"
 #include "api/queue/receive_shares.hpp"
 #include "call/request.hpp"
 #include "call/send_pool.hpp"
@@ -30,6 +33,37 @@
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
+
+struct DeliveryState;
+
+/// Finds the live delivery that a receipt was taken from, so that a consumer learns of its handler's attempt
+/// to settle by receipt even if the attempt fails.
+/// **Thread** any.
+class IssuedReceipts {
+ public:
+  void add(const std::string& receipt, const std::shared_ptr<DeliveryState>& delivery) {
+    const std::lock_guard lock(mutex_);
+    if (deliveries_.size() >= prune_at_) {
+      std::erase_if(deliveries_, [](const auto& entry) { return entry.second.expired(); });
+      prune_at_ = 2 * deliveries_.size() + prune_at_min;
+    }
+    deliveries_.insert_or_assign(receipt, delivery);
+  }
+
+  /// Null if the receipt comes from elsewhere or its delivery is gone.
+  std::shared_ptr<DeliveryState> find(std::string_view receipt) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = deliveries_.find(receipt);
+    return found == deliveries_.end() ? nullptr : found->second.lock();
+  }
+
+ private:
+  static constexpr std::size_t prune_at_min = 16;
+
+  mutable std::mutex mutex_;
+  std::map<std::string, std::weak_ptr<DeliveryState>, std::less<>> deliveries_;
+  std::size_t prune_at_ = prune_at_min;
+};
 
 class NodeMonitor;
 

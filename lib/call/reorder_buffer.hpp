@@ -3,6 +3,7 @@
 // One that returns from another peer, or turns out not to have been applied, gets its old position back.
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <vector>
@@ -11,6 +12,13 @@
 #include "call/request.hpp"
 
 namespace peerq::node {
+
+/// The next value for `Request::arrival`; never 0. The process has one counter, because a request keeps its
+/// number when it passes from a client or a former replica to a new replica.
+inline std::uint64_t next_arrival() noexcept {
+  static std::atomic<std::uint64_t> last{0};
+  return last.fetch_add(1, std::memory_order_relaxed) + 1;
+}
 
 /// Whether the request stores messages. Only those must keep their order.
 inline bool sends_messages(const Request& request) {

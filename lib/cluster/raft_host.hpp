@@ -2,18 +2,102 @@
 // One replicated shard's part in the cluster: passes peer messages to its Raft group and to the components
 // for snapshots and status reports, and sends its heartbeats (docs/internals/replication.md).
 
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "cluster/heartbeat_timer.hpp"
-#include "cluster/idle_timers.hpp"
 #include "cluster/leader_contact.hpp"
 #include "cluster/peer_outbox.hpp"
-#include "cluster/quiet_trimmer.hpp"
 #include "cluster/snapshots/shard_repair.hpp"
 #include "cluster/snapshots/snapshot_sender.hpp"
 #include "cluster/status_exchange.hpp"
+#include "shard/replica.hpp"
 
 namespace peerq::node {
+
+/// Slows the timers of a spread shard that has no requests (docs/internals/sharding.md, idle shards). They
+/// are never stopped, so a group that has lost its leader always recovers by itself.
+/// **Thread** the shard's strand.
+class IdleTimers {
+ public:
+  IdleTimers(Context& context, Replica& replica, HeartbeatTimer& heartbeat) noexcept
+      : context_(context),
+        replica_(replica),
+        heartbeat_(heartbeat),
+        election_timeout_(context.election_timeout) {}
+
+  /// Something has happened that needs the normal timers.
+  void wake() {
+    active_at_ = context_.now;
+    set_idle(false);
+  }
+  /// Whether nothing has woken the shard for a while.
+  bool may_idle() const noexcept { return context_.is_spread() && context_.now - active_at_ >= quiet_time; }
+
+  void set_idle(bool is_idle) {
+    if (std::exchange(replica_.raft.is_idle, is_idle) == is_idle) return;
+    const auto factor =
+        is_idle ? std::max(static_cast<unsigned>(idle_election_timeout / election_timeout_), 1U) : 1U;
+    context_.election_timeout = election_timeout_ * factor;
+    replica_.group->slow_down(context_.now, factor);
+    heartbeat_.slow_down(context_.now, factor);
+    // A follower that a request has woken may have been elected long before this peer would notice.
+    replica_.raft.read_barrier = next(replica_.group->last());
+  }
+
+ private:
+  static constexpr auto quiet_time = std::chrono::seconds(3);
+  static constexpr Milliseconds idle_election_timeout{6'000};
+
+  Context& context_;
+  Replica& replica_;
+  HeartbeatTimer& heartbeat_;
+  const Milliseconds election_timeout_;
+  SteadyTime active_at_;
+};
+
+/// Lets a quiet shard give up the entries that it keeps for slow followers, once every member has them. They
+/// would otherwise stay in memory and in the log until newer ones replace them.
+/// It needs no timer, because every heartbeat causes a step on each peer. **Thread** the shard's strand.
+class QuietTrimmer {
+ public:
+  QuietTrimmer(ShardRunner& shard, SnapshotSender& sender) noexcept
+      : services_(shard.services), replica_(shard.replica), sender_(sender) {}
+
+  void poll() {
+    if (services_.context.now < check_at_ || !replica_.takes_part() || replica_.raft.installing) return;
+    check_at_ = services_.context.now + period;
+    port::Consensus& group = *replica_.group;
+    const LogIndex replicated = replica_.raft.replicated;
+    const bool is_quiet = group.bytes_behind(std::exchange(last_, group.last())) <= quiet_bytes_max;
+    const std::uint64_t unneeded = group.bytes_behind(LogIndex()) - group.bytes_behind(replicated);
+    // After a restart, the checkpoint may be ahead of what is known to be committed.
+    if (!is_quiet || unneeded < unneeded_bytes_min || replica_.committed < replica_.saved.index) return;
+    if (!replica_.raft.peers.receiving.empty()) return;  // a trim on a full disk restarts snapshot transfers
+    group.drop_cache(replicated);
+    if (replica_.saved.index < replicated)
+      replica_.unsaved.is_pressed = true;  // the checkpoint trims the rest
+    sender_.trim_log();
+    services_.writer.hurry();
+  }
+
+ private:
+  /// A shard is quiet if its log has grown by at most `quiet_bytes_max` in this time.
+  static constexpr auto period = std::chrono::seconds(3);
+  static constexpr std::uint64_t quiet_bytes_max = 32 * 1024;
+  /// Less than this is not worth a checkpoint.
+  static constexpr std::uint64_t unneeded_bytes_min = 256 * 1024;
+
+  const ShardServices& services_;
+  Replica& replica_;
+  SnapshotSender& sender_;
+  SteadyTime check_at_;
+  /// The end of the log at the last check.
+  LogIndex last_;
+};
 
 /// What a frame from a peer has for one shard.
 struct PeerFrame {

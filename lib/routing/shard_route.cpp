@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "call/arrival.hpp"
+#include "call/reorder_buffer.hpp"
 
 namespace peerq::spread {
 namespace {

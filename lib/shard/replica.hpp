@@ -4,6 +4,7 @@
 // Entries are applied in the order of their indices, each once, and only when committed.
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -14,13 +15,41 @@
 #include "host/context.hpp"
 #include "host/storage_monitor.hpp"
 #include "host/strand.hpp"
+#include "peerq/engine/commands/config.hpp"
 #include "shard/in_flight_log.hpp"
 #include "shard/restart_horizon.hpp"
 #include "shard/shard_status.hpp"
-#include "shard/sync_intervals.hpp"
 #include "shard/time/stamper.hpp"
 
 namespace peerq::node {
+
+/// How often an interval shard must be written: as often as its most demanding queue asks.
+/// **Thread** the strand.
+class SyncIntervals {
+ public:
+  void set(QueueId queue, Milliseconds interval) {
+    erase(queue);
+    by_queue_.emplace(queue, interval);
+    in_order_.insert(interval);
+  }
+  /// `config` is null for a queue that was deleted.
+  void update(QueueId queue, const engine::QueueConfig* config) {
+    config != nullptr ? set(queue, config->options.sync_interval) : erase(queue);
+  }
+
+  void erase(QueueId queue) {
+    const auto known = by_queue_.extract(queue);
+    if (!known.empty()) in_order_.erase(in_order_.find(known.mapped()));
+  }
+  /// The maximum if there are no queues.
+  Milliseconds shortest() const {
+    return in_order_.empty() ? Milliseconds(limits::sync_interval_max) : *in_order_.begin();
+  }
+
+ private:
+  std::map<QueueId, Milliseconds> by_queue_;
+  std::multiset<Milliseconds> in_order_;
+};
 
 /// What the components of a shard use: its own context and strand, and the thread-safe parts that all shards
 /// share. None of them knows a shard.

@@ -12,7 +12,7 @@
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
 #include "calendar/system_calendar.hpp"
-#include "call/guard/guarded_service.hpp"
+#include "call/guard/adapters.hpp"
 #include "peerq/base/input.hpp"
 #include "remote/client/client.hpp"
 #include "remote/transport_for.hpp"

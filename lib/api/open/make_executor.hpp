@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "call/guard/guarded_executor.hpp"
+#include "call/guard/adapters.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/host_executor.hpp"
 #include "peerq/port/executor.hpp"

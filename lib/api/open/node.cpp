@@ -16,7 +16,7 @@
 #include "api/open/peer.hpp"
 #include "api/open/shards.hpp"
 #include "calendar/system_calendar.hpp"
-#include "call/guard/guarded_service.hpp"
+#include "call/guard/adapters.hpp"
 #include "call/meters.hpp"
 #include "node/local_node.hpp"
 #include "os/memory.hpp"

@@ -2,12 +2,56 @@
 // Decides where each request of a shard goes: to one of its components, to the leader or to the queue's home.
 // Of other shards it knows only their statuses, and of queues only the `CatalogView`.
 
+#include <memory>
+
+#include "catalog/access_barrier.hpp"
+#include "catalog/catalog_host.hpp"
+#include "catalog/catalog_publisher.hpp"
+#include "catalog/queue_configurator.hpp"
+#include "cluster/cluster_manager.hpp"
 #include "cluster/raft_host.hpp"
+#include "cluster/replica_manager.hpp"
+#include "cluster/shard_reporter.hpp"
 #include "node/admission/admission.hpp"
-#include "node/catalog_services.hpp"
-#include "node/spread_services.hpp"
+#include "node/admission/session_mirror.hpp"
+#include "node/disk/table_collector.hpp"
 
 namespace peerq::node {
+
+/// The components that only a spread shard has.
+struct SpreadServices {
+  /// `raft` is null on a single node, and then so is `manager`.
+  SpreadServices(ShardRunner& shard, RaftHost* raft)
+      : sessions(shard),
+        manager(raft != nullptr ? std::make_unique<ReplicaManager>(shard, *raft) : nullptr),
+        reporter(shard, raft),
+        collector(shard.services, shard.replica.id) {}
+
+  SessionMirror sessions;
+  const std::unique_ptr<ReplicaManager> manager;
+  ShardReporter reporter;
+  TableCollector collector;
+};
+
+/// The components that only the catalog's strand has. Each refers only to those above it.
+struct CatalogServices {
+  CatalogServices(ShardRunner& catalog, ChangeGuard& change_guard, const PeerContacts& contacts)
+      : guard(change_guard),
+        publisher(catalog.services.context, catalog.view),
+        configurator(catalog),
+        host(catalog, configurator),
+        barrier(catalog, contacts),
+        cluster(catalog, contacts),
+        collector(catalog.services) {}
+
+  ChangeGuard& guard;
+  CatalogPublisher publisher;
+  QueueConfigurator configurator;
+  CatalogHost host;
+  AccessBarrier barrier;
+  ClusterManager cluster;
+  TableCollector collector;
+};
 
 class BackupSource;
 

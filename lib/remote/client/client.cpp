@@ -7,7 +7,7 @@
 #include <variant>
 
 #include "call/completion.hpp"
-#include "call/guard/guarded_handler.hpp"
+#include "call/guard/adapters.hpp"
 #include "remote/client/calls.hpp"
 #include "remote/forwarding.hpp"
 #include "remote/frame_limits.hpp"

@@ -2,22 +2,68 @@
 // The configuration of a server, and the state that its connections share.
 
 #include <atomic>
+#include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <utility>
+#include <vector>
 
 #include "call/send_pool.hpp"
 #include "call/service.hpp"
 #include "peerq/port/entropy.hpp"
+#include "peerq/port/peer_network.hpp"
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/receipt.hpp"
 #include "remote/login.hpp"
 #include "remote/peer/bootstrap.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_authenticator.hpp"
-#include "remote/peer/peer_inbox.hpp"
 #include "remote/server/refusal_log.hpp"
 
 namespace peerq::remote {
+
+/// Passes incoming peer messages to the node.
+/// Delivers each peer's messages in order, one batch at a time. Only a peer's newest connection counts:
+/// messages on an older one were sent before a reconnect. **Thread** any.
+class PeerInbox {
+ public:
+  explicit PeerInbox(std::shared_ptr<port::PeerListener> listener) noexcept
+      : listener_(std::move(listener)) {}
+
+  /// Returns the number for a connection on which a peer has just logged in. The numbers increase.
+  std::uint64_t next_login() {
+    const std::lock_guard lock(mutex_);
+    return ++logins_;
+  }
+
+  /// Returns false, and delivers nothing, if the peer has already sent something on a newer connection.
+  bool deliver(PeerId from, std::uint64_t login, std::vector<port::PeerEnvelope>&& messages) {
+    Sender& sender = sender_of(from);
+    const std::lock_guard lock(sender.mutex);
+    if (login < sender.login) return false;
+    sender.login = login;
+    listener_->on_messages(from, std::move(messages));
+    return true;
+  }
+
+ private:
+  struct Sender {
+    /// Held during delivery.
+    std::mutex mutex;
+    std::uint64_t login = 0;
+  };
+
+  Sender& sender_of(PeerId peer) {
+    const std::lock_guard lock(mutex_);
+    return senders_[peer];
+  }
+
+  const std::shared_ptr<port::PeerListener> listener_;
+  std::mutex mutex_;
+  std::uint64_t logins_ = 0;
+  std::map<PeerId, Sender> senders_;
+};
 
 /// Decides which user a client is. **Thread** any.
 class ClientAuthenticator {

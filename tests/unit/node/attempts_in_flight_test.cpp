@@ -1,4 +1,4 @@
-#include "shard/attempts_in_flight.hpp"
+#include "shard/intake.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -10,7 +10,7 @@
 
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
-#include "shard/move_chains.hpp"
+#include "shard/message_mover.hpp"
 
 namespace peerq::testkit {
 namespace {

@@ -1,4 +1,4 @@
-#include "shard/pending.hpp"
+#include "shard/intake.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <vector>

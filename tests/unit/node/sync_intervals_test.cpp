@@ -1,4 +1,4 @@
-#include "shard/sync_intervals.hpp"
+#include "shard/replica.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "remote/peer/peer_authenticator.hpp"
-#include "remote/peer/peer_inbox.hpp"
+#include "remote/server/server_context.hpp"
 #include "security/credentials.hpp"
 #include "security/login_key.hpp"
 

@@ -12,7 +12,7 @@
 #include "call/request.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "served_node.hpp"
-#include "shard/applied_changes.hpp"
+#include "shard/change_guard.hpp"
 
 namespace peerq::test {
 namespace {

@@ -13,7 +13,7 @@
 #include "node/admission/dispatcher.hpp"
 #include "node/admission/send_sequencer.hpp"
 #include "node/admission/session_keeper.hpp"
-#include "shard/send_fence.hpp"
+#include "shard/batcher.hpp"
 #include "support/sim/bare_shards.hpp"
 
 namespace peerq::node {

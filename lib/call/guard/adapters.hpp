@@ -1,13 +1,24 @@
 #pragma once
-// Where a transport's thread enters the `ExceptionGuard`.
+// Where threads enter the `ExceptionGuard`: callers and peers, an executor's lanes, and a transport.
 
 #include <memory>
 #include <utility>
 
 #include "call/guard/exception_guard.hpp"
+#include "call/service.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::node {
+
+/// Calls `inner` inside the guard of its environment. After a failure every call ends with node_failed, and
+/// `shut` discards the node. The result is also a `port::PeerListener`, which passes peer messages on if
+/// `inner` is one. Returns `inner` itself if it has no guard.
+std::shared_ptr<Service> make_guarded_service(std::shared_ptr<Service> inner);
+
+/// Runs the tasks of `inner` inside the guard, and drops them after a failure. Only the callback lane goes
+/// on: it runs user code outside the guard, and an exception there is reported. `discard` stops `inner`.
+std::shared_ptr<port::Executor> make_guarded_executor(std::shared_ptr<ExceptionGuard> guard,
+                                                      std::shared_ptr<port::Executor> inner);
 
 /// Passes the events of a connection on inside the guard, and drops them after a failure.
 class GuardedHandler final : public port::ConnectionHandler {
