@@ -8,8 +8,8 @@ include(Catch)
 include(PeerqTests)
 
 # Each sanitizer has the node and one transport. The transports' own tests cover all of them under both.
-set(ways node inproc shm tcp tls)
-set(usual_ways node tcp)
+set(ways node spread inproc shm tcp tls)
+set(usual_ways node spread tcp)
 if(PEERQ_SANITIZE MATCHES "address")
   set(ways node tcp)
   set(usual_ways tcp) # the server has a node too

@@ -23,7 +23,7 @@ std::vector<std::uint64_t> seals_for_user(PrincipalId user, const port::ReceiptS
 }  // namespace
 
 void act_as(PrincipalId user, const port::ReceiptSealer& sealer, node::Request& request) {
-  if (request.kind == node::Kind::timer) return;
+  if (request.kind == node::Kind::notification) return;
   request.origin.principal = user;
   if (auto* receive = request.as<node::ReceiveRequest>()) {
     receive->attempt_id = node::scoped_attempt_id(user, receive->attempt_id);

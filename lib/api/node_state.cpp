@@ -64,7 +64,7 @@ void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds time
       auto on_done = std::move(request->on_done);
       on_done(*request);
     };
-    return call_at(SteadyTime{}, std::move(answer), where);
+    return notify(std::move(answer), where);
   }
   prepare(*request, timeout);
   core().submit(std::move(request));
@@ -81,7 +81,7 @@ void NodeState::prepare(node::Request& request, Milliseconds timeout) const {
 /// and a call with an invalid session request number.
 Error NodeState::check_request(const node::Request& request) const {
   if (forked()) return errc::forked;
-  if (user_ != PrincipalId() && request.kind != node::Kind::timer && !ended() && core().is_outsider())
+  if (user_ != PrincipalId() && request.kind != node::Kind::notification && !ended() && core().is_outsider())
     return not_a_member();
   const auto& origin = request.origin;
   if (origin.session.value == 0 && origin.sequence == 0) return {};
@@ -115,9 +115,12 @@ void NodeState::cancel(std::shared_ptr<node::Request> request) {
   if (!forked()) core().cancel({.target = std::move(request)});
 }
 
-void NodeState::call_at(SteadyTime at, UniqueFunction<void(node::Request&)> task, RunOn where) {
-  auto request = std::make_shared<node::TimerRequest>();
-  request->at = at;
+void NodeState::call_at(SteadyTime at, Task task) {
+  if (!forked()) contain([&] { core().executor().set_timer(nullptr, at, std::move(task)); });
+}
+
+void NodeState::notify(UniqueFunction<void(node::Request&)> task, RunOn where) {
+  auto request = std::make_shared<node::Notification>();
   request->on_done = std::move(task);
   submit(std::move(request), Milliseconds::max(), where);
 }

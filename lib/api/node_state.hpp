@@ -113,9 +113,10 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// Submits the request without blocking; its `on_done` runs exactly once.
   void submit(std::shared_ptr<node::Request> request, Milliseconds timeout, RunOn where);
   void cancel(std::shared_ptr<node::Request> request);
-  /// Runs `task` at `at`, or now if that has passed, where completion handlers run. Dropped when the node
-  /// ends before that.
-  void call_at(SteadyTime at, UniqueFunction<void(node::Request&)> task, RunOn where);
+  /// Runs `task`, which must not block, on the core lane at `at`. Dropped when the node ends before that.
+  void call_at(SteadyTime at, Task task);
+  /// Runs `task` where completion handlers run, also if the node has ended.
+  void notify(UniqueFunction<void(node::Request&)> task, RunOn where);
   /// Answers an asynchronous call without a request, on the thread where a request's result would have
   /// arrived.
   template <class T>
@@ -123,7 +124,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
     auto answer_now = [answer = std::move(answer), result = std::move(result)](node::Request&) mutable {
       answer(std::move(result));
     };
-    call_at(SteadyTime{}, std::move(answer_now), where);
+    notify(std::move(answer_now), where);
   }
   void confirm_clock();
 

@@ -139,6 +139,7 @@ void complete(port::Executor& executor, Done& done, SteadyTime now) {
   FirstException thrown;
   CompletionBatch batch;
   for (RequestPointer& request : done) {
+    PEERQ_ASSERT(!request->finished());  // a request is completed once
     if (needs_callback_lane(request)) {
       callbacks.push_back(std::move(request));
     } else {

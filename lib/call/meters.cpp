@@ -96,7 +96,7 @@ std::vector<std::pair<PrincipalId, const UserMeter*>> Meters::users() const {
 }
 
 void start_metering(Request& request, UserMeter* meter, SteadyTime now) noexcept {
-  if (request.kind == Kind::timer || request.kind == Kind::session) return;
+  if (request.kind == Kind::notification || request.kind == Kind::session) return;
   request.meter = meter;
   request.arrived_at = now;
 }

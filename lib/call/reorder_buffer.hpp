@@ -33,7 +33,7 @@ class ReorderBuffer {
  public:
   /// `request->arrival` must be set and unique.
   void add(RequestPointer request) {
-    request->stage = Stage::held;
+    request->move_to(Stage::held);
     bytes_ += bytes_of(*request);
     const std::uint64_t position = request->arrival;
     const bool is_free = held_.emplace(position, std::move(request)).second;
@@ -87,7 +87,7 @@ class ReorderBuffer {
 
   RequestPointer take(Held::iterator at) {
     auto out = std::move(held_.extract(at).mapped());
-    out->stage = Stage::fresh;
+    out->move_to(Stage::fresh);
     bytes_ -= bytes_of(*out);
     return out;
   }

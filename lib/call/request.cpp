@@ -150,8 +150,8 @@ bool is_answered_by_state(const Request& request) noexcept {
 
 bool involves_spread(const Request& request) {
   if (request.scope != Scope::queue) return false;
-  if (engine::is_spread(request.queue) || request.spread_shard.load(std::memory_order_relaxed) != ShardId())
-    return true;
+  // The shard comes first: the router changes the queues only after it has set that.
+  if (engine::is_spread(request.shard.load()) || engine::is_spread(request.queue)) return true;
   const auto names_spread = [](const auto& one) { return engine::is_spread(one.queue); };
   if (const auto* receive = request.as<ReceiveRequest>())
     return std::ranges::any_of(receive->several, names_spread);
@@ -194,6 +194,9 @@ const QueueOptions* options_of(const Request& request) noexcept {
 }
 
 engine::Origin origin_of(const Request& request) {
+  // Entries and calls have no field for a change id. It takes the place of the number of a session.
+  if (const std::uint64_t id = request.condition.change_id; id != 0)
+    return {{}, id, request.origin.principal};
   const auto* session = request.as<SessionRequest>();
   if (session == nullptr) return request.origin;
   const bool keeps = session->verb == SessionRequest::Verb::keep;

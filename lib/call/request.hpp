@@ -12,13 +12,24 @@
 #include <vector>
 
 #include "call/batch_parts.hpp"
+#include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/port/digest.hpp"
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::node {
 
 /// The class of a request: each value belongs to exactly one struct below.
-enum class Kind : std::uint8_t { send, receive, settle, transact, session, command, query, backup, timer };
+enum class Kind : std::uint8_t {
+  send,
+  receive,
+  settle,
+  transact,
+  session,
+  command,
+  query,
+  backup,
+  notification
+};
 
 /// What a request is about. It decides which component admits the request.
 enum class Scope : std::uint8_t {
@@ -42,10 +53,25 @@ enum class Stage : std::uint8_t {
   finished,   ///< Its result is set.
   forwarded,  ///< The `Forwarder` has it.
   held,       ///< Waits in a `ReorderBuffer`.
+  unopened,   ///< Waits in the `SessionCopier` until its session is open on the shard.
 };
 
-/// The answer to `Question::available` from a part that has the result of an earlier attempt.
-inline constexpr std::uint64_t receive_is_remembered = ~std::uint64_t{0};
+/// Whether a request can go from one stage to the other, apart from `Request::renew`.
+constexpr bool may_follow(Stage from, Stage to) noexcept {
+  switch (from) {
+    case Stage::finished: return false;
+    case Stage::fetching: return to == Stage::finished;
+    case Stage::forwarded:
+    case Stage::held:
+    case Stage::unopened: return to == Stage::fresh || to == Stage::finished;
+    case Stage::fresh: return to != Stage::proposed;
+    default: return true;
+  }
+}
+
+/// `Routing::shard` of a request for spread queues until the router has chosen one shard for it. A request
+/// that is split keeps this value.
+inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
 
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
@@ -75,8 +101,8 @@ struct ChangeCondition {
   bool repeated = false;
   /// No attempt was sent before this time; 0 = unknown.
   SteadyTime first_sent_at;
-  /// Set by the leader: the request's entry has a tick instead of its command.
-  bool skipped = false;
+  /// A random number that is the same for all attempts; 0 = none yet.
+  std::uint64_t change_id = 0;
 };
 
 class ExceptionGuard;
@@ -100,7 +126,113 @@ struct Tracking {
   Request* newer = nullptr;
 };
 
-struct Request {
+/// What the caller asks for besides the operation itself. The parts of a split request get a copy.
+struct CallOptions {
+  engine::Origin origin;
+  SteadyTime deadline = SteadyTime::never();
+  /// For a query: this peer answers from its own state, however old that is (S28).
+  bool stale_ok = false;
+  /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
+  bool in_order = false;
+  /// Its caller is blocked until it ends.
+  bool holds_caller = false;
+  /// The node made it for work that it resumes after a restart, so closing does not wait for it.
+  bool is_background = false;
+  /// At a server: the number of the call in which it arrived.
+  std::uint64_t call_number = 0;
+  std::shared_ptr<WaitObserver> wait_observer;
+};
+
+/// How the caller learns of the end. The caller sets it, and `complete` uses it.
+struct Completion {
+  static constexpr std::uint32_t open = 0;
+  static constexpr std::uint32_t awaited = 1;
+  static constexpr std::uint32_t ended = 2;
+
+  bool finished() const noexcept { return done.load(std::memory_order_acquire) == ended; }
+
+  /// One of the values above. Blocked callers wait on it.
+  std::atomic<std::uint32_t> done{open};
+  /// `on_done` is short and never blocks, so it may run on the thread that finished the request.
+  bool inline_done = false;
+  /// Runs once, when the result is set.
+  UniqueFunction<void(Request&)> on_done;
+  /// The pool that receives the request after `on_done`, or null. `on_done` must keep it alive.
+  SendPool* pool = nullptr;
+  /// The user for whom it counts when it ends, and when it reached this peer. Null for a forwarded request
+  /// and for those that the node makes itself.
+  UserMeter* meter = nullptr;
+  SteadyTime arrived_at;
+  Tracking tracking;
+};
+
+/// Where the request goes and where it has been. It belongs to the component that has the request now: a
+/// server, the router, a strand or a client. Only the atomic fields are shared with a cancellation.
+struct Routing {
+  /// The router replaces the id of a spread queue by that of a part.
+  QueueId queue;
+  /// A caller names a shard of the root, and `data_shard` for a spread queue. The router replaces that.
+  std::atomic<ShardId> shard{ShardId()};
+  /// It was cancelled while proposed or in transit. The component that gets it next ends it, and what a
+  /// receive was granted is released (S23).
+  std::atomic<bool> cancelled{false};
+  /// The caller may ask for the same messages again (S21), so they are not released.
+  bool keeps_leases = false;
+  /// Another peer forwarded it, so it is not forwarded again. Not set if this peer relays for that one.
+  bool is_forwarded = false;
+  /// It came back unanswered from another peer, which may have applied it.
+  bool may_have_happened = false;
+  /// It is forwarded to this peer, which stores its queue; 0 = to the leader.
+  PeerId home;
+  ChangeCondition condition;
+  /// Of a send that another peer forwarded.
+  std::shared_ptr<ForwardingConnection> forwarded_on;
+  /// The frame that its views point into.
+  SharedBytes source;
+  /// The number of the call in which a client has sent it.
+  std::uint64_t sent_number = 0;
+  /// Its position among all requests that came to this peer, kept wherever it goes; 0 = none yet.
+  std::uint64_t arrival = 0;
+  Mail mail;
+};
+
+/// How far the request is on its shard. Only that shard's strand uses it, and `Request::renew` resets it.
+struct ShardProgress {
+  void move_to(Stage next) noexcept {
+    PEERQ_ASSERT(may_follow(stage, next));
+    stage = next;
+  }
+
+  Stage stage = Stage::fresh;
+  /// Its session already has its reply, which the engine only repeats.
+  bool answered = false;
+  /// The `ChangeGuard` has put a tick into its entry instead of its command.
+  bool is_skipped = false;
+  /// Its approximate size in an entry, and its position in `Pending`.
+  std::size_t pending_bytes = 0;
+  std::uint64_t pending_position = 0;
+  /// Its position among the blocked senders or the outcome waiters of its shard.
+  std::uint64_t wait_position = 0;
+};
+
+/// The result. The component that ends the request sets it.
+struct CallResult {
+  /// `reply` is valid if this is ok.
+  Error error;
+  engine::Reply reply;
+  /// If only some parts of a split batch have failed: for each item, the detail of its error code.
+  std::vector<std::string> item_details;
+  /// The stamps of the entry that carried it. Leases count from here (S65).
+  SteadyTime stamped_at;
+  LeaseTime stamped_lease;
+
+  /// Empty if the item has none.
+  std::string_view detail_of_item(std::size_t item) const noexcept {
+    return item < item_details.size() ? std::string_view(item_details[item]) : std::string_view();
+  }
+};
+
+struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
   explicit Request(Kind own_kind, Scope own_scope = Scope::queue) noexcept
       : kind(own_kind), scope(own_scope) {}
   virtual ~Request() = default;
@@ -132,102 +264,13 @@ struct Request {
   virtual engine::CommandBody command() const { return engine::Tick{}; }
   /// Undoes admission, so that another peer can admit the request. None of it may have been applied.
   virtual void renew() {
-    stage = Stage::fresh;
-    answered = guard.skipped = false;
+    PEERQ_ASSERT(stage != Stage::finished);
+    static_cast<ShardProgress&>(*this) = {};
     reply = {};
   }
-  bool finished() const noexcept { return done.load(std::memory_order_acquire) == ended; }
 
   const Kind kind;
   const Scope scope;
-
-  // Set by the caller.
-
-  QueueId queue;
-  /// A shard of the root. It is `data_shard` for a spread queue, as that is its id in its replica's store.
-  ShardId shard;
-  engine::Origin origin;
-  SteadyTime deadline = SteadyTime::never();
-  ChangeCondition guard;
-  /// For a query: this peer answers from its own state, however old that is (S28).
-  bool stale_ok = false;
-  /// The client library numbered it, so its session numbers rise in call order (`SendFence`).
-  bool in_order = false;
-  /// Its caller is blocked until it ends.
-  bool holds_caller = false;
-  /// The node made it for work that it resumes after a restart, so closing does not wait for it.
-  bool is_background = false;
-  /// `on_done` is short and never blocks, so it may run on the thread that finished the request.
-  bool inline_done = false;
-  /// Runs once, when the result is set.
-  UniqueFunction<void(Request&)> on_done;
-  /// The pool that receives the request after `on_done`, or null. `on_done` must keep it alive.
-  SendPool* pool = nullptr;
-  /// The user for whom it counts when it ends, and when it reached this peer. Null for a forwarded request
-  /// and for those that the node makes itself.
-  UserMeter* meter = nullptr;
-  SteadyTime arrived_at;
-
-  // Set by the `ShardRouter`, or by a caller inside the node.
-
-  /// The spread shard that the request is for; 0 = none. `queue` is then the id of a part.
-  std::atomic<ShardId> spread_shard{ShardId()};
-  /// The router has the request, and may change `queue`.
-  std::atomic<bool> is_routed{false};
-
-  // Set by a server or a client.
-
-  /// Another peer forwarded it, so it is not forwarded again. Not set if this peer relays for that one.
-  bool is_forwarded = false;
-  /// It came back unanswered from another peer, which may have applied it.
-  bool may_have_happened = false;
-  /// Of a send that another peer forwarded.
-  std::shared_ptr<ForwardingConnection> forwarded_on;
-  /// The frame that its views point into.
-  SharedBytes source;
-  /// The number of the call in which it arrived, and of the call in which it was sent on.
-  std::uint64_t call_number = 0;
-  std::uint64_t sent_number = 0;
-  std::shared_ptr<WaitObserver> wait_observer;
-
-  // Set by the node.
-
-  Stage stage = Stage::fresh;
-  /// It was cancelled while proposed or in transit. Whoever handles it next ends it, and what a receive was
-  /// granted is released (S23).
-  std::atomic<bool> cancelled{false};
-  /// The caller may ask for the same messages again (S21), so they are not released.
-  bool keeps_leases = false;
-  /// Its session already has its reply, which the engine only repeats.
-  bool answered = false;
-  /// It is forwarded to this peer, which stores its queue; 0 = to the leader.
-  PeerId home;
-  /// Until when a home waits to learn of its session; 0 = it has not waited yet.
-  SteadyTime session_known_by;
-  /// Its approximate size in an entry, and its position in `Pending`.
-  std::size_t pending_bytes = 0;
-  std::uint64_t pending_position = 0;
-  /// Its position among the blocked senders or the outcome waiters of its shard.
-  std::uint64_t wait_position = 0;
-  /// Its position among all requests that came to this peer, kept wherever it goes; 0 = none yet.
-  std::uint64_t arrival = 0;
-  Mail mail;
-  Tracking tracking;
-
-  // The result.
-
-  /// `reply` is valid if this is ok.
-  Error error;
-  engine::Reply reply;
-  /// The stamps of the entry that carried it. Leases count from here (S65).
-  SteadyTime stamped_at;
-  LeaseTime stamped_lease;
-
-  /// One of the values below. Blocked callers wait on it.
-  std::atomic<std::uint32_t> done{open};
-  static constexpr std::uint32_t open = 0;
-  static constexpr std::uint32_t awaited = 1;
-  static constexpr std::uint32_t ended = 2;
 };
 
 using RequestPointer = std::shared_ptr<Request>;
@@ -378,6 +421,8 @@ struct TransactRequest final : Request {
   engine::CommandBody command() const override;
 
   std::vector<Part> parts;
+  /// With the error `queue_deleted`: the part whose queue it is.
+  std::size_t deleted_part = 0;
 
  private:
   mutable std::vector<engine::Transact::Part> views_;
@@ -422,6 +467,21 @@ struct CommandRequest final : Request {
   std::vector<std::shared_ptr<const void>> kept_;
 };
 
+/// `Question::available`, with which a router finds the parts of a queue that have messages.
+struct Availability {
+  /// How long the question may wait for a message. One that waits is a *watch*.
+  Milliseconds wait{0};
+  /// The attempt id, and the session and number, of a call that may be a retry.
+  std::string attempt_id = {};
+  engine::Origin retried = {};
+
+  // The answer.
+  /// The shard has the result of an earlier attempt.
+  bool is_remembered = false;
+  /// Otherwise: how many messages a receive could get, or how many groups of a FIFO queue.
+  std::uint64_t count = 0;
+};
+
 /// A question that changes nothing.
 struct QueryRequest final : Request {
   static constexpr Kind own_kind = Kind::query;
@@ -431,6 +491,8 @@ struct QueryRequest final : Request {
   port::Ask ask;
   /// Only the field that the question asks for is set.
   port::Answer answer;
+  /// For `Question::available`, instead of the other fields of those two.
+  Availability availability;
 
  private:
   std::string name_;
@@ -446,12 +508,10 @@ struct BackupRequest final : Request {
   std::shared_ptr<port::StoreCopier> copier;
 };
 
-/// Ends at a time. It is dropped without completing if the node closes first.
-struct TimerRequest final : Request {
-  static constexpr Kind own_kind = Kind::timer;
-  TimerRequest() noexcept : Request(own_kind) {}
-
-  SteadyTime at;
+/// Asks for nothing, and so only has its `on_done` called, on the same threads as that of any request.
+struct Notification final : Request {
+  static constexpr Kind own_kind = Kind::notification;
+  Notification() noexcept : Request(own_kind) {}
 };
 
 /// Gives up a request.
@@ -496,6 +556,12 @@ inline bool asks(const Request& request, port::Question question) noexcept {
 inline bool is_waiting_query(const Request& request) noexcept {
   return asks(request, port::Question::outcome) || asks(request, port::Question::available);
 }
+/// The shard that a caller would name for the request's queue.
+inline ShardId shard_for_caller(const Request& request) noexcept {
+  const ShardId shard = request.shard;
+  return engine::is_spread(shard) ? data_shard : shard;
+}
+
 /// Whether it names a spread queue or shard.
 bool involves_spread(const Request& request);
 /// Whether the request goes to the catalog shard or to the node, not to a shard of queues.

@@ -55,6 +55,7 @@ void PartConfigurator::configure(const engine::Configure& command, OnConfigured 
 
 void PartConfigurator::attempt(Job& job) {
   const engine::QueueConfig& queue = job.command.config;
+  PEERQ_ASSERT(job.open_calls == 0);
   job.error = {};
   std::vector<std::size_t> missing;
   for (std::size_t part = 0; part < queue.shards.size(); ++part) {
@@ -65,10 +66,11 @@ void PartConfigurator::attempt(Job& job) {
   job.open_calls = missing.size();
   for (const std::size_t part : missing) {
     const auto request = make_routed_command(part_configuration(job.command, part, catalog_.view.catalog()));
-    request->spread_shard = queue.shards[part];
+    request->shard = queue.shards[part];
     request->deadline = context_.now + part_call_timeout;
     catalog_.call(request, [this, part, id = queue.id, version = queue.version](const Request& ended) {
       Job& own = jobs_.at(id);
+      PEERQ_ASSERT(own.open_calls > 0);
       if (ended.error == errc::ok) own.confirmed[part] = version;
       if (ended.error != errc::ok && (own.error == errc::ok || own.error == errc::storage_full))
         own.error = ended.error;

@@ -1,6 +1,7 @@
 #pragma once
-// Sends the shards' messages to the other peers, in order. It has its own strand, whose turn comes after
-// those of the shards in the same round, so that all their heartbeats for one peer travel in one frame.
+// Sends the messages of the root's shards to the other peers, in order. It has its own strand, whose turn
+// comes after those of the shards in the same round, so that all their heartbeats for one peer travel in one
+// frame. A frame of a spread shard can hold no other messages, so such a shard sends directly.
 
 #include <algorithm>
 #include <iterator>
@@ -13,9 +14,7 @@ namespace peerq::node {
 
 class PeerOutbox final : Stepper {
  public:
-  /// `network` may be null if nothing is sent.
-  PeerOutbox(Scheduler& scheduler, port::PeerNetwork* network)
-      : strand_(scheduler, *this), network_(network) {}
+  PeerOutbox(StrandGroup& group, port::PeerNetwork& network) : strand_(group, *this), network_(network) {}
 
   /// Sends the messages after the current step. **Thread** the strand `from`.
   void send(Strand& from, PeerMessages&& messages) {
@@ -29,12 +28,12 @@ class PeerOutbox final : Stepper {
   void step(Round&) override {
     strand_.mailbox().drain([](const RequestPointer&) {}, [](Task& task) { task(); });
     for (auto& [peer, frame] : std::exchange(frames_, {})) {
-      if (!frame.empty()) network_->send(peer, std::move(frame));
+      if (!frame.empty()) network_.send(peer, std::move(frame));
     }
   }
 
   Strand strand_;
-  port::PeerNetwork* network_;
+  port::PeerNetwork& network_;
   PeerMessages frames_;
 };
 

@@ -45,7 +45,7 @@ ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted
 }  // namespace
 
 RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits,
-                   PeerOutbox& outbox, ReopenShard reopen)
+                   PeerOutbox* outbox, ReopenShard reopen)
     : members(shard.services.context, shard.view, contacts),
       heartbeat(shard.services.context.election_timeout),
       sender(shard, members, snapshot_limits),
@@ -62,6 +62,7 @@ RaftHost::RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& s
 }
 
 void RaftHost::receive(PeerFrame& frame) {
+  PEERQ_ASSERT(shard_.services.strand.is_current());
   // This step may have spent a long time applying entries. An election timer must not count that as silence.
   const SteadyTime now = context_.clock->steady();
   if (frame.is_partial && replica_.takes_part()) {
@@ -219,7 +220,11 @@ void RaftHost::flush() {
   }
   if (context_.outgoing.empty()) return;
   for (auto& [peer, messages] : context_.outgoing) filter_votes(messages);
-  outbox_.send(shard_.services.strand, std::exchange(context_.outgoing, {}));
+  PeerMessages outgoing = std::exchange(context_.outgoing, {});
+  if (outbox_ != nullptr) return outbox_->send(shard_.services.strand, std::move(outgoing));
+  for (auto& [member, messages] : outgoing) {
+    if (!messages.empty()) context_.network->send(member, std::move(messages));
+  }
 }
 
 /// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so

@@ -112,7 +112,8 @@ struct PeerFrame {
 /// **Thread** the shard's strand.
 class RaftHost {
  public:
-  RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits, PeerOutbox& outbox,
+  /// `outbox` is null for a spread shard.
+  RaftHost(ShardRunner& shard, PeerContacts& contacts, SnapshotLimits& snapshot_limits, PeerOutbox* outbox,
            ReopenShard reopen);
 
   void receive(PeerFrame& frame);
@@ -155,7 +156,7 @@ class RaftHost {
   ShardRunner& shard_;
   Replica& replica_;
   Context& context_;
-  PeerOutbox& outbox_;
+  PeerOutbox* outbox_;
   ShardRepair repair_;
   LeaderContact contact_;
   /// When the learners of a large group get a heartbeat in any case.

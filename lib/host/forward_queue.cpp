@@ -1,7 +1,7 @@
 #include "host/forward_queue.hpp"
 
-#include "call/certain_task.hpp"
 #include "call/completion.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::node {
 namespace {
@@ -39,11 +39,13 @@ void ForwardQueue::push(OutboundCall&& call) {
   }));
 }
 
-void ForwardQueue::flush(port::Executor& executor, const std::shared_ptr<void>& alive) {
-  if (flushes_.fetch_add(1, std::memory_order_acq_rel) == 0) run(executor, alive, false);
+void ForwardQueue::flush(port::Executor& lanes, port::Executor& executor,
+                         const std::shared_ptr<void>& alive) {
+  if (flushes_.fetch_add(1, std::memory_order_acq_rel) == 0) run(lanes, executor, alive, false);
 }
 
-void ForwardQueue::run(port::Executor& executor, const std::shared_ptr<void>& alive, bool is_stopped) {
+void ForwardQueue::run(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive,
+                       bool is_stopped) {
   std::uint32_t seen = flushes_.load(std::memory_order_acquire);
   for (int rounds = 1; is_stopped || rounds <= rounds_max; ++rounds) {
     const auto forwarder = forwarder_.lock();
@@ -56,8 +58,9 @@ void ForwardQueue::run(port::Executor& executor, const std::shared_ptr<void>& al
     published_.drain(hand_over, [](Task& task) { task(); });
     if (flushes_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel)) return;
   }
-  executor.post(port::Lane::core,
-                CertainTask([this, &executor, alive](bool stopped) { run(executor, alive, stopped); }));
+  lanes.post(port::Lane::core, CertainTask([this, &lanes, &executor, alive](bool stopped) {
+               run(lanes, executor, alive, stopped);
+             }));
 }
 
 }  // namespace peerq::node

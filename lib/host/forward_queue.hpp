@@ -35,8 +35,8 @@ class ForwardQueue {
 
   bool has_published() const noexcept { return !published_.empty(); }
   /// Calls the forwarder, unless another thread is doing so and will take these items too. `alive` owns this.
-  /// The calling thread must hold no strand.
-  void flush(port::Executor& executor, const std::shared_ptr<void>& alive);
+  /// `lanes` are the store's, and `executor` completes requests. The calling thread must hold no strand.
+  void flush(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive);
 
  private:
   void push(RequestPointer&& request);
@@ -44,7 +44,8 @@ class ForwardQueue {
   void push(LeaderChange&& change);
   void push(OutboundCall&& call);
   void push(Task&& task) { published_.push(std::move(task)); }
-  void run(port::Executor& executor, const std::shared_ptr<void>& alive, bool is_stopped);
+  void run(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive,
+           bool is_stopped);
 
   std::weak_ptr<Forwarder> forwarder_;
   std::weak_ptr<Service> front_;

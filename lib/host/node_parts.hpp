@@ -15,8 +15,8 @@ namespace peerq::node {
 
 class StatusBoard;
 
-/// What a node knows that runs one replica of a spread shard. Such a node has only the data shard, and its
-/// own id and those of its peers are replica ids.
+/// Describes the store of one replica of a spread shard. The store has that shard in the place of the data
+/// shard. Its own id and those of the shard's other members are replica ids.
 struct SpreadReplica {
   ShardId shard;
   /// The peer that has the replica.
@@ -25,7 +25,7 @@ struct SpreadReplica {
   std::shared_ptr<const StatusBoard> root;
 };
 
-/// The settings and resources of a node, apart from its shards.
+/// The settings and resources for the shards of one store: the root, or a replica of a spread shard.
 struct NodeResources : Environment {
   std::shared_ptr<port::Store> store;
   /// Null for a node that is not in a cluster.
@@ -40,6 +40,11 @@ struct NodeResources : Environment {
   NodeBudgets budgets = {};
   /// Without them, lease time does not count the time that the node was closed.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
+  /// Runs the store's steps, commits and reads, so that stores work in parallel. Null for the root, which
+  /// uses `executor`. Requests are always completed on that one.
+  std::shared_ptr<port::Executor> own_lanes = nullptr;
+
+  port::Executor& lanes() const noexcept { return own_lanes != nullptr ? *own_lanes : *executor; }
 };
 
 /// When a shard's entries become durable.

@@ -1,7 +1,7 @@
 #pragma once
 // Where components put a request that they are done with. Nothing is called from here: finished requests
-// are completed after the step, and the router takes the others. This is how a runner reaches the components
-// above it without knowing them.
+// are completed after the step, and the dispatcher takes the others. This is how a runner reaches the
+// components above it without knowing them.
 
 #include <cstdint>
 #include <deque>
@@ -15,7 +15,7 @@ namespace peerq::node {
 /// **Thread** the strand.
 class Results {
  public:
-  /// What the router must do with a request that is handed back.
+  /// What the dispatcher must do with a request that is handed back.
   enum class Next : std::uint8_t {
     forward,  ///< Its shard is not served here any more, and none of it was applied.
     route,    ///< It has waited before its admission, and starts again.
@@ -35,7 +35,7 @@ class Results {
       error = send->parts.join(send->items, send->reply, std::move(error));
     if (auto* settle = request->as<SettleRequest>())
       error = settle->parts.join(settle->items, settle->reply, std::move(error));
-    request->stage = Stage::finished;
+    request->move_to(Stage::finished);
     request->error = std::move(error);
     const bool has_no_leader = request->error == errc::no_quorum;
     if (has_no_leader && request->forwarded_on != nullptr) request->forwarded_on->is_broken = true;

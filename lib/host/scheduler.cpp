@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "call/certain_task.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::node {
 namespace {
@@ -19,43 +19,70 @@ constexpr std::uint32_t sends_per_step = 16;
 
 }  // namespace
 
-void Scheduler::add(Strand& strand, std::optional<ShardId> shard) {
-  strands_.push_back(&strand);
-  if (shard) shards_.emplace_back(*shard, &strand);
-}
-
-void Scheduler::hold_all() {
+void StrandGroup::hold_all() {
   for (Strand* strand : strands_) strand->arrivals_.fetch_add(1);
 }
 
-void Scheduler::start() {
+bool StrandGroup::holds_all() const noexcept {
+  return std::all_of(strands_.begin(), strands_.end() - 1,
+                     [](const Strand* strand) { return strand->is_surrendered_.load(); });
+}
+
+void StrandGroup::step_all(Round& round) {
+  PEERQ_ASSERT(holds_all());
+  std::for_each(strands_.begin(), strands_.end() - 1, [&round](Strand* strand) { strand->step(round); });
+}
+
+void Scheduler::join(StrandGroup& group) {
+  PEERQ_ASSERT(!group.has_joined());
+  {
+    const std::lock_guard lock(mutex_);
+    groups_.emplace_back(&group, std::shared_ptr<StrandGroup>(group.keep_alive(), &group));
+  }
   Round round;
-  for (Strand* strand : strands_) round.add({.strand = strand, .is_held = true});
-  for (Strand* strand : strands_) strand->deliver(round);
-  if (finish(Runner::lane, round)) post_commit();
+  for (Strand* strand : group.strands_) round.add({.strand = strand, .is_held = true});
+  for (Strand* strand : group.strands_) strand->deliver(round);
+  group.has_joined_.store(true, std::memory_order_relaxed);
+  if (finish(group, Runner::lane, round)) post_commit(group);
+}
+
+void Scheduler::leave(const StrandGroup& group) noexcept {
+  const std::lock_guard lock(mutex_);
+  std::erase_if(groups_, [&group](const auto& one) { return one.first == &group; });
 }
 
 void Scheduler::poke(std::span<Strand* const> strands) {
+  if (strands.empty()) return;
+  StrandGroup& group = strands.front()->group_;
   Round round;
-  for (Strand* strand : strands) take_turn(Runner::submitter, round, {strand});
-  if (finish(Runner::submitter, round)) post_commit();
+  for (Strand* strand : strands) {
+    PEERQ_ASSERT(&strand->group_ == &group);
+    take_turn(Runner::submitter, round, {strand});
+  }
+  if (finish(group, Runner::submitter, round)) post_commit(group);
 }
 
-void Scheduler::poke_on_lane(std::span<Strand* const> strands) {
-  for (Strand* strand : strands) run(Runner::poster, {strand}, nullptr);
+void Scheduler::poke_groups(const StrandGroup* except) {
+  std::unique_lock lock(mutex_);
+  const auto groups = groups_;
+  lock.unlock();
+  for (const auto& [address, weak] : groups) {
+    if (const auto group = address != except ? weak.lock() : nullptr) poke(*group->strands_.front());
+  }
 }
 
 /// A step costs more than admitting a small send, and cannot propose it before its shard is woken, so only
 /// every few sends cause one. No deadline is missed, because the strand's timer causes a step too.
 void Scheduler::submit(Strand& strand, RequestPointer request) {
+  const StrandGroup& group = strand.group_;
   const auto* send = request->as<SendRequest>();
   const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
-  const ShardId shard = request->shard;
   const SteadyTime deadline = request->deadline;
   strand.mailbox_.push(std::move(request));
   // The request is in the mailbox before these are read, so the step that they announce finds it.
-  const bool may_defer = is_small && executor_.callers_may_run() && writer_.will_wake(shard) &&
-                         strand.due_at_.load() <= deadline && !life_.is_closing();
+  const bool may_defer = is_small && strand.shard_ && group.lanes.callers_may_run() &&
+                         group.writer_.will_wake(*strand.shard_) && strand.due_at_.load() <= deadline &&
+                         !group.life_.is_closing();
   if (!may_defer || strand.deferred_.fetch_add(1, std::memory_order_relaxed) % sends_per_step == 0)
     poke(strand);
 }
@@ -66,98 +93,92 @@ void Scheduler::begin_call(Strand& strand, const RequestPointer& request) {
   run(Runner::caller, {&strand}, request.get());
 }
 
-void Scheduler::call(Strand& strand, const RequestPointer& request) {
-  begin_call(strand, request);
-  await_end(executor_, *request, [&] { run(Runner::caller, {&strand}, request.get()); });
+/// The wait ends early only if the executor was stopped. A step then ends the requests of its store.
+void Scheduler::await(Request& request) {
+  await_end(*executor_, request, [this] { poke_groups(); });
 }
 
 void Scheduler::await_word(std::atomic<std::uint32_t>& word) {
   while (word.load(std::memory_order_acquire) == 0) {
-    executor_.wait(word, 0, SteadyTime::never());
-    // If the executor was stopped, this ends every request.
-    if (word.load(std::memory_order_acquire) == 0) run(Runner::caller, {strands_.front()}, nullptr);
+    executor_->wait(word, 0, SteadyTime::never());
+    if (word.load(std::memory_order_acquire) == 0) poke_groups();
   }
 }
 
-void Scheduler::begin_closing() {
-  life_.closing.store(true);
-  life_.wake_all();
-  poke(*strands_.back());
+void Scheduler::begin_closing(StrandGroup& group) {
+  group.life_.closing.store(true);
+  group.life_.wake_all();
+  poke(*group.strands_.back());
 }
 
-bool Scheduler::await_closed(SteadyTime deadline) {
+bool Scheduler::await_closed(StrandGroup& group, SteadyTime deadline) {
   for (;;) {
-    const std::uint32_t seen = progress_.load(std::memory_order_acquire);
-    run(Runner::caller, {strands_.back()}, nullptr);
-    if (life_.closed.load(std::memory_order_acquire)) return true;
-    if (clock_.steady() >= deadline) return false;
-    executor_.wait(progress_, seen, deadline);
+    const std::uint32_t seen = group.progress_.load(std::memory_order_acquire);
+    run(Runner::caller, {group.strands_.back()}, nullptr);
+    if (group.life_.closed.load(std::memory_order_acquire)) return true;
+    if (clock_->steady() >= deadline) return false;
+    executor_->wait(group.progress_, seen, deadline);
   }
 }
 
-void Scheduler::note_progress() {
-  if (!life_.is_closing()) return;
-  progress_.fetch_add(1, std::memory_order_release);
-  executor_.wake(progress_);
-}
-
-bool Scheduler::holds_all() const noexcept {
-  return std::all_of(strands_.begin(), strands_.end() - 1,
-                     [](const Strand* strand) { return strand->is_surrendered_.load(); });
-}
-
-void Scheduler::step_all(Round& round) {
-  std::for_each(strands_.begin(), strands_.end() - 1, [&round](Strand* strand) { strand->step(round); });
+void Scheduler::note_progress(StrandGroup& group) {
+  if (!group.life_.is_closing()) return;
+  group.progress_.fetch_add(1, std::memory_order_release);
+  executor_->wake(group.progress_);
 }
 
 /// `own`: the request that the calling thread waits for, if any.
 void Scheduler::run(Runner runner, Round::Turn first, const Request* own) {
+  StrandGroup& group = first.strand->group_;
   if (runner == Runner::stopped) {
-    life_.executor_stopped.store(true);
-    life_.closing.store(true);
-    if (!holds_all()) life_.wake_all();
+    group.life_.executor_stopped.store(true);
+    group.life_.closing.store(true);
+    if (!group.holds_all()) group.life_.wake_all();
   }
   Round round;
   take_turn(runner, round, first);
-  bool must_commit = finish(runner, round);
+  bool must_commit = finish(group, runner, round);
   for (int commits = 0; must_commit; ++commits) {
-    if (own == nullptr || own->finished() || commits == caller_commits_max) return post_commit();
-    must_commit = commit(runner);
+    if (own == nullptr || own->finished() || commits == caller_commits_max) return post_commit(group);
+    must_commit = commit(group, runner);
   }
 }
 
 /// Takes the remaining turns and ends the round. Returns whether the calling thread must run or post a
 /// commit.
-bool Scheduler::finish(Runner runner, Round& round) {
+bool Scheduler::finish(StrandGroup& group, Runner runner, Round& round) {
+  std::atomic<bool>& wants_steps = group.life_.wants_steps;
   for (;;) {
-    if (life_.wants_steps.load(std::memory_order_relaxed) && life_.wants_steps.exchange(false)) {
-      for (Strand* strand : strands_) round.add({strand});
+    if (wants_steps.load(std::memory_order_relaxed) && wants_steps.exchange(false)) {
+      for (Strand* strand : group.strands_) round.add({strand});
     }
     if (round.empty()) break;
     take_turn(runner, round, round.take());
   }
   if (round.steps == 0 && runner != Runner::lane) return false;  // the strands' holders do the rest
-  const bool must_commit = start_commit();
-  complete(executor_, round.done, round.now);
-  if (forwards_.has_published()) forwards_.flush(executor_, keep_alive());
+  const bool must_commit = start_commit(group);
+  complete(*executor_, round.done, round.now);
+  if (group.forwards_.has_published()) group.forwards_.flush(group.lanes, *executor_, group.keep_alive());
   return must_commit;
 }
 
 void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
   Strand& strand = *turn.strand;
+  StrandGroup& group = strand.group_;
   const bool is_held = turn.is_held || strand.arrivals_.fetch_add(1) == 0;
   // Read first: an arrival that announces the close must not count as seen by a step that has missed it.
   std::uint32_t seen = strand.arrivals_.load();
-  if (life_.is_closing() && &strand != strands_.back()) {
+  if (group.life_.is_closing() && &strand != group.strands_.back()) {
     if (is_held) strand.is_surrendered_.store(true);
-    return round.add({strands_.back()});
+    return round.add({group.strands_.back()});
   }
   if (!is_held) return;
+  PEERQ_ASSERT(seen != 0);
   if (!may_step(runner, round, turn)) {
-    return executor_.post(port::Lane::core,
-                          CertainTask([this, &strand, alive = keep_alive()](bool is_stopped) {
-                            run(is_stopped ? Runner::stopped : Runner::lane, {&strand, true}, nullptr);
-                          }));
+    return group.lanes.post(port::Lane::core,
+                            CertainTask([this, &strand, alive = group.keep_alive()](bool is_stopped) {
+                              run(is_stopped ? Runner::stopped : Runner::lane, {&strand, true}, nullptr);
+                            }));
   }
   ++round.steps;
   strand.step(round);
@@ -166,69 +187,70 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
 }
 
 /// A strand that stays busy must not delay the commit that its last step has asked for.
-bool Scheduler::may_step(Runner runner, const Round& round, Round::Turn turn) const {
+bool Scheduler::may_step(Runner runner, const Round& round, Round::Turn turn) {
+  const StrandGroup& group = turn.strand->group_;
   if (runner == Runner::stopped) return true;
-  if (runner == Runner::poster || (runner != Runner::lane && !executor_.callers_may_run())) return false;
-  return round.steps < strands_.size() + extra_steps_max &&
-         !(turn.is_repeat && writer_.due_at() == LogWriter::at_once);
+  if (runner == Runner::poster || (runner != Runner::lane && !group.lanes.callers_may_run())) return false;
+  return round.steps < group.strands_.size() + extra_steps_max &&
+         !(turn.is_repeat && group.writer_.due_at() == LogWriter::at_once);
 }
 
-bool Scheduler::start_commit() {
-  const SteadyTime due = writer_.due_at();
+bool Scheduler::start_commit(StrandGroup& group) {
+  const SteadyTime due = group.writer_.due_at();
   if (due == SteadyTime::never()) return false;
-  const SteadyTime now = clock_.steady();
-  if (due > now) arm(due);
-  return due <= now && writer_.start(now);
+  const SteadyTime now = clock_->steady();
+  if (due > now) arm(group, due);
+  return due <= now && group.writer_.start(now);
 }
 
 /// Adds to the commit what has arrived since it was started, while this thread woke up or completed requests.
-void Scheduler::gather(Runner runner) {
+void Scheduler::gather(StrandGroup& group, Runner runner) {
   Round round;
-  for (const auto& [shard, strand] : shards_) {
-    if (writer_.grant_turn(shard)) take_turn(runner, round, {strand});
+  for (Strand* strand : group.strands_) {
+    if (strand->shard_ && group.writer_.grant_turn(*strand->shard_)) take_turn(runner, round, {strand});
   }
-  if (round.steps != 0 || !round.empty()) finish(runner, round);
+  if (round.steps != 0 || !round.empty()) finish(group, runner, round);
 }
 
 /// Blocks on the disk, then runs a round for the shards that waited. Returns as `finish`.
-bool Scheduler::commit(Runner runner) {
-  gather(runner);
-  if (writer_.commit() == errc::storage_full) storage_.note_full();
-  note_progress();
+bool Scheduler::commit(StrandGroup& group, Runner runner) {
+  gather(group, runner);
+  if (group.writer_.commit() == errc::storage_full) group.storage_.note_full();
+  note_progress(group);
   Round round;
-  for (const auto& [shard, strand] : shards_) {
-    if (writer_.take_wake(shard)) take_turn(runner, round, {strand});
+  for (Strand* strand : group.strands_) {
+    if (strand->shard_ && group.writer_.take_wake(*strand->shard_)) take_turn(runner, round, {strand});
   }
-  return finish(runner, round);
+  return finish(group, runner, round);
 }
 
-void Scheduler::post_commit() {
-  executor_.post(port::Lane::writer, [this, alive = keep_alive()] {
-    while (commit(Runner::lane)) {
+void Scheduler::post_commit(StrandGroup& group) {
+  group.lanes.post(port::Lane::writer, [this, &group, alive = group.keep_alive()] {
+    while (commit(group, Runner::lane)) {
     }
   });
 }
 
-void Scheduler::arm(SteadyTime at) {
-  if (at >= armed_at_.load()) return;
-  const std::lock_guard lock(timer_mutex_);
-  if (at >= armed_at_.load()) return;
-  armed_at_.store(at);
-  executor_.arm(at, [this, at, owner = owner_] {
-    if (const auto alive = owner.lock()) on_timer(at);
+void Scheduler::arm(StrandGroup& group, SteadyTime at) {
+  if (at >= group.armed_at_.load()) return;
+  const std::lock_guard lock(group.timer_mutex_);
+  if (at >= group.armed_at_.load()) return;
+  group.armed_at_.store(at);
+  group.lanes.set_timer(&group, at, [this, &group, at, owner = group.owner_] {
+    if (const auto alive = owner.lock()) on_timer(group, at);
   });
 }
 
 /// A strand that arms itself meanwhile either finds `armed_at_` reset, or is seen by the loop.
-void Scheduler::on_timer(SteadyTime at) {
+void Scheduler::on_timer(StrandGroup& group, SteadyTime at) {
   {
-    const std::lock_guard lock(timer_mutex_);
-    armed_at_.store(SteadyTime::never());
+    const std::lock_guard lock(group.timer_mutex_);
+    group.armed_at_.store(SteadyTime::never());
   }
-  const SteadyTime now = std::max(at, clock_.steady());
+  const SteadyTime now = std::max(at, clock_->steady());
   Round round;
   SteadyTime next = SteadyTime::never();
-  for (Strand* strand : strands_) {
+  for (Strand* strand : group.strands_) {
     if (const SteadyTime due = strand->due_at_.load(); due > now) {
       next = std::min(next, due);
     } else {
@@ -236,8 +258,8 @@ void Scheduler::on_timer(SteadyTime at) {
       round.add({strand});
     }
   }
-  arm(next);
-  if (finish(Runner::lane, round)) post_commit();
+  arm(group, next);
+  if (finish(group, Runner::lane, round)) post_commit(group);
 }
 
 }  // namespace peerq::node

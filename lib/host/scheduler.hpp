@@ -6,7 +6,9 @@
 // a strand. At the end of a round the thread starts the group commit if it is due, and completes and forwards
 // requests. A blocked caller may also run the commit, so that a lone send needs no thread switch.
 //
-// When the node closes, each strand is surrendered to the closing strand, which then runs all their steps.
+// The strands of one store form a group, which joins the scheduler when the store has recovered and leaves
+// when it is shut. A round stays within one group. When a store closes, each of its strands is surrendered to
+// its closing strand, which then runs all their steps.
 
 #include <atomic>
 #include <cstdint>
@@ -23,49 +25,26 @@
 
 namespace peerq::node {
 
-/// **Thread** any that holds no strand, except where noted.
-class Scheduler {
+/// The strands of one store, and the store's parts that their rounds drive.
+class StrandGroup {
  public:
-  Scheduler(const Environment& environment, Lifecycle& life, LogWriter& writer, StorageMonitor& storage,
-            ForwardQueue& forwards) noexcept
-      : executor_(*environment.executor),
-        clock_(*environment.clock),
+  StrandGroup(Scheduler& own_scheduler, const NodeResources& resources, Lifecycle& life, LogWriter& writer,
+              StorageMonitor& storage, ForwardQueue& forwards) noexcept
+      : scheduler(own_scheduler),
+        lanes(resources.lanes()),
         life_(life),
         writer_(writer),
         storage_(storage),
         forwards_(forwards) {}
 
+  // Before the group joins.
+
   /// The strand that is added last is the closing strand. That of a shard is woken by the shard's commits.
-  void add(Strand& strand, std::optional<ShardId> shard);
-  /// Before the first step. Tasks keep `owner` alive.
+  void add(Strand& strand) { strands_.push_back(&strand); }
+  /// Tasks keep `owner` alive.
   void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
-  /// Holds all strands, so that what is posted waits for `start`.
+  /// Holds all strands, so that what is posted waits for `Scheduler::join`.
   void hold_all();
-  /// Runs the first step of every strand.
-  void start();
-
-  /// Causes a step.
-  void poke(Strand& strand) { run(Runner::submitter, {&strand}, nullptr); }
-  /// Causes a step of each strand, in one round.
-  void poke(std::span<Strand* const> strands);
-  /// The same, but the core lane runs the steps.
-  void poke_on_lane(std::span<Strand* const> strands);
-  /// Posts a request and causes a step, now or when the commit in progress has ended.
-  void submit(Strand& strand, RequestPointer request);
-  /// Posts a request and blocks until it is finished.
-  void call(Strand& strand, const RequestPointer& request);
-  /// As `call`, but returns as soon as this thread has nothing to do for the request.
-  void begin_call(Strand& strand, const RequestPointer& request);
-  /// Blocks until `word` is not 0.
-  void await_word(std::atomic<std::uint32_t>& word);
-
-  /// Refuses new requests and lets the closing strand take over.
-  void begin_closing();
-  /// Blocks until the node is closed; false at `deadline`.
-  bool await_closed(SteadyTime deadline);
-  /// After the executor was stopped: runs the closing strand on this thread, unless another one is running
-  /// it.
-  void run_stopped() { run(Runner::stopped, {strands_.back()}, nullptr); }
 
   // On a strand.
 
@@ -73,41 +52,96 @@ class Scheduler {
   bool holds_all() const noexcept;
   /// For the closing strand: runs one step of each of them.
   void step_all(Round& round);
-  /// Wakes `await_closed`, which then runs another step.
-  void note_progress();
-  /// The timer fires at `at` or earlier.
-  void arm(SteadyTime at);
   std::shared_ptr<void> keep_alive() const { return owner_.lock(); }
-  port::Executor& executor() const noexcept { return executor_; }
+  bool has_joined() const noexcept { return has_joined_.load(std::memory_order_relaxed); }
+
+  Scheduler& scheduler;
+  port::Executor& lanes;
 
  private:
-  /// The kind of thread that runs a round.
-  enum class Runner : std::uint8_t { caller, submitter, poster, lane, stopped };
+  friend class Scheduler;
 
-  void run(Runner runner, Round::Turn first, const Request* own);
-  bool finish(Runner runner, Round& round);
-  void take_turn(Runner runner, Round& round, Round::Turn turn);
-  bool may_step(Runner runner, const Round& round, Round::Turn turn) const;
-  bool start_commit();
-  void gather(Runner runner);
-  bool commit(Runner runner);
-  void post_commit();
-  void on_timer(SteadyTime at);
-
-  port::Executor& executor_;
-  const port::Clock& clock_;
   Lifecycle& life_;
   LogWriter& writer_;
   StorageMonitor& storage_;
   ForwardQueue& forwards_;
   std::weak_ptr<void> owner_;
   std::vector<Strand*> strands_;
-  std::vector<std::pair<ShardId, Strand*>> shards_;
-  /// The executor has one timer. It is armed, under the mutex, for the earliest strand or commit.
+  std::atomic<bool> has_joined_{false};
+
+  /// The group has one timer, so that strands that are due together run in one round. It is set, under the
+  /// mutex, for the earliest strand or commit.
   std::mutex timer_mutex_;
   std::atomic<SteadyTime> armed_at_{SteadyTime::never()};
-  /// Rises while the node closes, whenever a write or offloaded work ends.
+  /// Rises while the store closes, whenever a write or offloaded work ends.
   std::atomic<std::uint32_t> progress_{0};
+};
+
+/// One for each node. **Thread** any that holds no strand, except where noted.
+class Scheduler {
+ public:
+  explicit Scheduler(const Environment& environment) noexcept
+      : executor_(environment.executor), clock_(environment.clock) {}
+
+  /// After `StrandGroup::hold_all`: runs the first step of each of the group's strands.
+  void join(StrandGroup& group);
+  /// The group's store was released. Does nothing if the group has not joined.
+  void leave(const StrandGroup& group) noexcept;
+
+  /// Causes a step.
+  void poke(Strand& strand) { run(Runner::submitter, {&strand}, nullptr); }
+  /// Causes a step of each strand, in one round. They must be of one group.
+  void poke(std::span<Strand* const> strands);
+  /// Causes a step on the core lane of the strand's group.
+  void poke_on_lane(Strand& strand) { run(Runner::poster, {&strand}, nullptr); }
+  /// Causes a step of the first strand of every group but `except`.
+  void poke_groups(const StrandGroup* except = nullptr);
+
+  /// Posts a request and causes a step, now or when the commit in progress has ended.
+  void submit(Strand& strand, RequestPointer request);
+  /// Posts the request of a caller that is about to block, and does the work that this thread can do for it.
+  void begin_call(Strand& strand, const RequestPointer& request);
+  /// Blocks until the request is finished.
+  void await(Request& request);
+  /// Blocks until `word` is not 0.
+  void await_word(std::atomic<std::uint32_t>& word);
+
+  /// Refuses the group's new requests and lets its closing strand take over.
+  void begin_closing(StrandGroup& group);
+  /// Blocks until the group's store is closed; false at `deadline`.
+  bool await_closed(StrandGroup& group, SteadyTime deadline);
+  /// After the group's lanes were stopped: runs its closing strand on this thread, unless another one is
+  /// running it.
+  void run_stopped(StrandGroup& group) { run(Runner::stopped, {group.strands_.back()}, nullptr); }
+
+  // On a strand.
+
+  /// Wakes `await_closed`, which then runs another step.
+  void note_progress(StrandGroup& group);
+  /// The group's timer fires at `at` or earlier.
+  void arm(StrandGroup& group, SteadyTime at);
+
+ private:
+  /// The kind of thread that runs a round.
+  enum class Runner : std::uint8_t { caller, submitter, poster, lane, stopped };
+
+  void run(Runner runner, Round::Turn first, const Request* own);
+  bool finish(StrandGroup& group, Runner runner, Round& round);
+  void take_turn(Runner runner, Round& round, Round::Turn turn);
+  static bool may_step(Runner runner, const Round& round, Round::Turn turn);
+  bool start_commit(StrandGroup& group);
+  void gather(StrandGroup& group, Runner runner);
+  bool commit(StrandGroup& group, Runner runner);
+  void post_commit(StrandGroup& group);
+  void on_timer(StrandGroup& group, SteadyTime at);
+
+  /// Callers wait on it, and it completes the requests of all groups.
+  const std::shared_ptr<port::Executor> executor_;
+  const std::shared_ptr<const port::Clock> clock_;
+
+  std::mutex mutex_;
+  /// In the order in which they joined. Each pointer shares the ownership of its group's owner.
+  std::vector<std::pair<const StrandGroup*, std::weak_ptr<StrandGroup>>> groups_;
 };
 
 }  // namespace peerq::node

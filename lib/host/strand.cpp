@@ -4,16 +4,24 @@
 
 namespace peerq::node {
 
-Strand::Strand(Scheduler& scheduler, Stepper& stepper, std::optional<ShardId> shard)
-    : scheduler_(scheduler), executor_(scheduler.executor()), stepper_(stepper) {
-  scheduler.add(*this, shard);
+Strand::Strand(StrandGroup& group, Stepper& stepper, std::optional<ShardId> shard)
+    : group_(group), lanes_(group.lanes), stepper_(stepper), shard_(shard) {
+  PEERQ_ASSERT(!group.has_joined());
+  group.add(*this);
 }
 
-void Strand::poke() { scheduler_.poke(*this); }
+bool Strand::is_current() const noexcept {
+  return stepping_on_.load(std::memory_order_relaxed) == std::this_thread::get_id() ||
+         is_surrendered_.load(std::memory_order_relaxed) || !group_.has_joined();
+}
+
+void Strand::poke() { group_.scheduler.poke(*this); }
 
 void Strand::step(Round& round) {
+  stepping_on_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   stepper_.step(round);
   deliver(round);
+  stepping_on_.store(std::thread::id(), std::memory_order_relaxed);
   if (std::exchange(runs_again_, false)) round.add({.strand = this, .is_repeat = true});
 }
 
@@ -28,14 +36,15 @@ void Strand::deliver(Round& round) {
 void Strand::arm(SteadyTime at) {
   if (at >= due_at_.load()) return;
   due_at_.store(at);
-  scheduler_.arm(at);
+  group_.scheduler.arm(group_, at);
 }
 
-std::shared_ptr<void> Strand::keep_alive() const { return scheduler_.keep_alive(); }
+std::shared_ptr<void> Strand::keep_alive() const { return group_.keep_alive(); }
 
 void Strand::end_offload() {
+  PEERQ_ASSERT(offloaded_ > 0);
   --offloaded_;
-  scheduler_.note_progress();
+  group_.scheduler.note_progress(group_);
 }
 
 }  // namespace peerq::node

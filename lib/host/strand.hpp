@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,7 @@ namespace peerq::node {
 
 class Scheduler;
 class Strand;
+class StrandGroup;
 
 /// What a thread has to do before it leaves the scheduler.
 class Round {
@@ -61,8 +63,8 @@ class Stepper {
 
 class Strand {
  public:
-  /// All strands must exist before the scheduler starts.
-  Strand(Scheduler& scheduler, Stepper& stepper, std::optional<ShardId> shard = {});
+  /// All strands of a group must exist before it joins the scheduler. `shard` is its id in the store.
+  Strand(StrandGroup& group, Stepper& stepper, std::optional<ShardId> shard = {});
 
   /// Puts a request or a task into the mailbox and causes a step. **Thread** any that holds no strand.
   template <class Item>
@@ -73,10 +75,17 @@ class Strand {
   /// Any thread may push, and must then cause a step.
   Mailbox& mailbox() noexcept { return mailbox_; }
 
+  /// For assertions: whether the calling thread may use the strand's components. Any thread may before the
+  /// group has joined, and the closing strand once it has taken over.
+  bool is_current() const noexcept;
+
   // On the strand.
 
   /// Runs `task` on another strand, or on this one, after this step. Tasks for one strand keep their order.
-  void send(Strand& to, Task task) { unsent_.emplace_back(&to, std::move(task)); }
+  void send(Strand& to, Task task) {
+    PEERQ_ASSERT(is_current() && &to.group_ == &group_);
+    unsent_.emplace_back(&to, std::move(task));
+  }
   /// Puts what `send` has collected into the mailboxes.
   void deliver(Round& round);
   void drop_unsent() noexcept { unsent_.clear(); }
@@ -90,9 +99,10 @@ class Strand {
   /// Runs `work`, which may block, on another lane, and then `then` with its result on the strand.
   template <class Work, class Then>
   void offload(port::Lane lane, Work work, Then then) {
+    PEERQ_ASSERT(is_current());
     ++offloaded_;
-    executor_.post(lane, [this, alive = keep_alive(), work = std::optional(std::move(work)),
-                          then = std::move(then)]() mutable {
+    lanes_.post(lane, [this, alive = keep_alive(), work = std::optional(std::move(work)),
+                       then = std::move(then)]() mutable {
       auto result = (*work)();
       work.reset();
       post(Task([this, result = std::move(result), then = std::move(then)]() mutable {
@@ -106,14 +116,16 @@ class Strand {
 
  private:
   friend class Scheduler;
+  friend class StrandGroup;
 
   void poke();
   void step(Round& round);
   void end_offload();
 
-  Scheduler& scheduler_;
-  port::Executor& executor_;
+  StrandGroup& group_;
+  port::Executor& lanes_;
   Stepper& stepper_;
+  const std::optional<ShardId> shard_;
   Mailbox mailbox_;
   /// How many arrivals the holder has not seen; 0 = the strand is free.
   std::atomic<std::uint32_t> arrivals_{0};
@@ -122,6 +134,8 @@ class Strand {
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
   /// The closing strand holds this one for good.
   std::atomic<bool> is_surrendered_{false};
+  /// The thread that is in a step, if any.
+  std::atomic<std::thread::id> stepping_on_{};
   std::vector<std::pair<Strand*, Task>> unsent_;
   bool runs_again_ = false;
   int offloaded_ = 0;

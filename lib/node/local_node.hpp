@@ -1,80 +1,87 @@
 #pragma once
-// The root of a peer, or one of its replicas of a spread shard: owns the shards of one store, and passes
-// requests and peer messages to their strands.
+// The shards that run in this process: those of the root, and a changing set of replicas of spread shards.
+// They have one scheduler, and get their peer messages from the same connections.
 
-#include <atomic>
-#include <cstdint>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <vector>
 
-#include "call/forwarder.hpp"
-#include "host/node_parts.hpp"
-#include "node/health.hpp"
-#include "shard/shard_status.hpp"
+#include "node/replica_network.hpp"
+#include "node/store_host.hpp"
 
 namespace peerq::node {
 
-class ShardRunner;
+struct RunningReplica {
+  port::ReplicaName name;
+  std::shared_ptr<StoreHost> host;
+  /// See `NodeResources::own_lanes`.
+  std::shared_ptr<port::Executor> lanes;
+  /// Null on a single node.
+  std::shared_ptr<ReplicaNetwork> network;
+};
 
 /// **Thread** any.
-class LocalNode final : public Service,
-                        public port::PeerListener,
-                        public std::enable_shared_from_this<LocalNode> {
+class LocalNode final : public port::PeerListener {
  public:
-  /// `shards` is indexed by shard id. A spread replica has only the data shard.
-  LocalNode(NodeResources resources, std::vector<ShardParts> shards, const ReopenShard& reopen);
-  ~LocalNode() override;
+  /// `root` has yet to recover.
+  LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreHost> root, bool is_clustered);
 
-  /// For a peer of a cluster; call before `recover`.
-  void set_forwarder(std::weak_ptr<Forwarder> forwarder);
-  /// Where the requests go that the shards make of other shards; call before `recover`.
-  void set_front(std::weak_ptr<Service> front);
-  /// The statuses of the shards. It keeps this node alive.
-  std::shared_ptr<StatusBoard> board();
-  /// Replays the logs and starts the node. Call once, before any request. Blocks on the disk.
-  /// **Errors** corrupt, version_mismatch, node_failed, storage_full.
-  Result<void> recover();
+  /// Where the requests go that shards make of other shards. Call it before the root recovers.
+  void set_front(const std::weak_ptr<Service>& front);
 
-  void submit(RequestPointer request) override;
-  void submit_all(std::span<RequestPointer> requests) override;
-  void call(const RequestPointer& request) override;
-  /// The first half of `call`: starts the request and does the work that its caller can do, without waiting
-  /// for it.
-  void begin_call(const RequestPointer& request);
-  /// Gives the data shard a step, and then calls `then` once the forwarder has all that was submitted before.
-  void flush(Task then);
-  void await_word(std::atomic<std::uint32_t>& word) override;
-  void cancel(Cancellation cancellation) override;
+  const Environment& environment() const noexcept { return root_->environment(); }
+  Scheduler& scheduler() const noexcept { return *scheduler_; }
+  const std::shared_ptr<StoreHost>& root() const noexcept { return root_; }
+  PeerId self() const noexcept { return self_; }
+  bool is_clustered() const noexcept { return is_clustered_; }
+  /// The newest that this peer has applied.
+  std::shared_ptr<const CatalogView> catalog() const { return board_->get(catalog_shard)->catalog; }
 
-  /// Starts what `close` waits for.
-  void begin_close();
-  /// Also writes a last checkpoint of every shard.
-  Result<void> close(SteadyTime deadline) override;
-  void abandon() override;
-  bool quiet(SteadyTime deadline) override;
-  /// Also releases the store.
-  void shut() override;
-  /// For `ExceptionGuard::on_discard`: releases the store without another step.
-  void discard();
+  /// Recovers the replica and adds it, abandoned if the others are. Blocks on the disk.
+  /// **Errors** as `StoreHost::recover`; the caller must then `shut` it.
+  Result<void> start(const RunningReplica& replica);
+  /// Stops the replica's lanes, releases its store and removes it. It must be quiet. Blocks.
+  void shut(const RunningReplica& replica);
+  /// `host` is null if this peer runs no replica of the shard.
+  RunningReplica find(ShardId shard) const;
+  std::vector<RunningReplica> replicas() const;
+  /// Gives each replica a step, in which it reads the root's new status.
+  void wake_replicas() const { scheduler_->poke_groups(&root_->strands()); }
 
-  std::shared_ptr<const port::Permissions> permissions() const override;
-  void confirm_clock() override;
-  void report_damage(ShardId shard, Error damage) override;
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override;
 
-  /// Calls `visitor` on the shard's strand. A node that has released its store destroys it instead.
-  void visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor);
-  /// Never blocks. If the disk is full, the node also looks for space in the background.
-  Health check_health();
+  // As in `Service`.
 
-  /// Whether this peer of a cluster is the active leader.
-  bool serves_queues() const noexcept;
-  /// Valid until `shut`.
-  port::Store& store() const noexcept;
+  void confirm_clock() const;
+  void report_damage(ShardId shard, Error damage) const;
+  /// The replicas close in parallel.
+  Result<void> close_replicas(SteadyTime deadline) const;
+  void abandon();
+  bool quiet(SteadyTime deadline) const;
+  void shut_replicas();
 
  private:
-  struct Parts;
-  std::unique_ptr<Parts> parts_;
+  void deliver(PeerId from, std::vector<port::PeerEnvelope>&& messages) const;
+
+  const std::shared_ptr<Scheduler> scheduler_;
+  const std::shared_ptr<StoreHost> root_;
+  const std::shared_ptr<const StatusBoard> board_;
+  const PeerId self_;
+  const bool is_clustered_;
+  std::weak_ptr<Service> front_;
+
+  mutable std::mutex mutex_;
+  std::map<ShardId, RunningReplica> replicas_;
+  bool is_abandoned_ = false;
 };
+
+/// Whether the message is for the catalog or the shared data shard, and not for a spread shard.
+inline bool is_root_message(const port::PeerEnvelope& message) noexcept {
+  return message.receiver == ReplicaId();
+}
+
+/// Splits `messages` into runs that are for the root, or from one replica to one other. Keeps their order.
+std::vector<std::vector<port::PeerEnvelope>> split_by_group(std::vector<port::PeerEnvelope> messages);
 
 }  // namespace peerq::node

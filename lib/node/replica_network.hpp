@@ -11,7 +11,7 @@
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/replica_stores.hpp"
 
-namespace peerq::spread {
+namespace peerq::node {
 
 /// **Thread** any.
 class ReplicaNetwork final : public port::PeerNetwork {
@@ -71,4 +71,4 @@ class ReplicaNetwork final : public port::PeerNetwork {
   std::map<ReplicaId, PeerId> places_;
 };
 
-}  // namespace peerq::spread
+}  // namespace peerq::node

@@ -17,10 +17,10 @@ constexpr auto expiry_pause = std::chrono::milliseconds(10);
 }  // namespace
 
 ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& shared, Stepper& stepper,
-                                 const std::vector<ShardRunner*>& runners, PeerOutbox& outbox,
+                                 const std::vector<ShardRunner*>& runners, PeerOutbox* outbox,
                                  const ReopenShard& reopen)
     : context(shared.resources, shared.life),
-      strand(shared.scheduler, stepper, id),
+      strand(shared.strands, stepper, id),
       guard(id == catalog_shard ? std::make_unique<ChangeGuard>(context) : nullptr),
       runner(id, std::move(parts),
              {context, strand, shared.writer, shared.storage, shared.tables, shared.board}, runners,
@@ -38,9 +38,10 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
       backups(id == data_shard ? std::make_unique<BackupSource>(runner) : nullptr),
       sequencer(runner, shared.forwards),
       sessions(runner),
+      copier(copies_sessions(runner) ? std::make_unique<SessionCopier>(runner) : nullptr),
       admission(runner, sessions, sequencer),
-      router(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get(),
-                      spread.get(), backups.get()}) {}
+      dispatcher(runner, {sequencer, sessions, admission, shared.forwards, catalog.get(), raft.get(),
+                          spread.get(), backups.get(), copier.get()}) {}
 
 void ShardLoop::open() {
   load_state(context_.is_clustered() ? port::Freshness::unknown : port::Freshness::current);
@@ -64,17 +65,15 @@ void ShardLoop::start() {
   runner_.view.refresh();
   resume();
   if (parts.catalog != nullptr && context_.is_clustered()) parts.catalog->configurator.drop_deleted();
-  parts.router.drain();
+  parts.dispatcher.drain();
 }
 
 /// Continues the work of an earlier run or an earlier leader, as far as this peer serves it.
 void ShardLoop::resume() {
   runner_.resolver.resume();
   parts.mover.resume();
-  if (parts.spread != nullptr && replica_.serves) {
-    parts.spread->sessions.resume();
-    drop_deleted_queues(runner_);
-  }
+  if (parts.copier != nullptr && replica_.serves) parts.copier->resume();
+  if (parts.spread != nullptr && replica_.serves) drop_deleted_queues(runner_);
   if (parts.catalog == nullptr) return;
   parts.catalog->configurator.resume();
   if (runner_.view.serves_both()) parts.catalog->configurator.resume_reply_queues();
@@ -112,7 +111,7 @@ void ShardLoop::step(Round& round) {
                              : raft->health.poll();
   }
   if (context_.life.is_closing()) end_waiting();
-  if (parts.router.drain() || parts.sequencer.can_release()) parts.strand.run_again();
+  if (parts.dispatcher.drain() || parts.sequencer.can_release()) parts.strand.run_again();
   if (raft != nullptr) raft->flush();
   arm_timer();
   if (replica_.queues != nullptr) replica_.queues->trim();
@@ -156,20 +155,16 @@ void ShardLoop::take_written() {
 }
 
 void ShardLoop::take_mail(Mailbox::Taken mail) {
-  Router& router = parts.router;
+  Dispatcher& dispatcher = parts.dispatcher;
   const auto on_request = [&](const RequestPointer& request) {
-    if (const auto* timer = request->as<TimerRequest>(); timer != nullptr && !timer->cancelled) {
-      timers_.emplace(timer->at, request);
-      return;
-    }
-    router.route(request);
-    router.drain();
+    dispatcher.dispatch(request);
+    dispatcher.drain();
   };
-  router.drain();
+  dispatcher.drain();
   for (const auto& request : parts.sequencer.take_released()) on_request(request);
-  Mailbox::handle(std::move(mail), on_request, [&router](Task& task) {
+  Mailbox::handle(std::move(mail), on_request, [&dispatcher](Task& task) {
     task();
-    router.drain();
+    dispatcher.drain();
   });
 }
 
@@ -180,11 +175,10 @@ void ShardLoop::expire() {
     std::size_t examined = runner_.expire_admitted();
     if (parts.catalog != nullptr) parts.catalog->configurator.expire();
     examined += parts.sequencer.expire();
+    if (parts.copier != nullptr) examined += parts.copier->expire();
     if (examined > examined_max)
       context_.next_deadline = std::max(context_.next_deadline, context_.now + expiry_pause);
   }
-  while (!timers_.empty() && timers_.begin()->first <= context_.now)
-    context_.results.finish(timers_.extract(timers_.begin()).mapped());
 }
 
 void ShardLoop::snapshot_installed() {
@@ -202,10 +196,10 @@ void ShardLoop::poll_services() {
     if (parts.raft != nullptr) catalog->cluster.poll();
     catalog->configurator.poll();
     catalog->barrier.poll();
-  } else if (SpreadServices* const spread = parts.spread.get()) {
-    if (spread->manager != nullptr) spread->manager->poll();
-    spread->sessions.poll();
+  } else if (parts.spread != nullptr && parts.spread->manager != nullptr) {
+    parts.spread->manager->poll();
   }
+  if (parts.copier != nullptr) parts.copier->poll();
 }
 
 /// The change of a shard's status makes the others read their clocks too.
@@ -219,7 +213,7 @@ void ShardLoop::make_progress() {
   for (bool again = true; again;) {
     runner_.resolver.poll();
     parts.mover.poll();
-    parts.router.drain();
+    parts.dispatcher.drain();
     runner_.senders.poll();
     for (again = false; runner_.batcher.may_propose() && runner_.batcher.propose(); again = true) {
       if (replica_.persistence == Persistence::memory) apply();
@@ -239,7 +233,7 @@ bool ShardLoop::apply() {
   for (; replica_.can_apply(); has_applied = true) {
     const port::EntryType type = runner_.apply_next();
     if (!replica_.is_stopped()) entry_applied(type);
-    parts.router.drain();
+    parts.dispatcher.drain();
   }
   return has_applied;
 }
@@ -259,13 +253,10 @@ void ShardLoop::entry_applied(port::EntryType type) {
   }
   parts.sequencer.note_progress();
   if (replica_.serves) parts.mover.note(effects.moving);
-  if (replica_.id != data_shard) return;
   for (const SessionId session : effects.sessions) {
-    if (parts.spread != nullptr) {
-      parts.spread->sessions.note_ended(session);
-      continue;
-    }
-    if (context_.is_clustered()) parts.sessions.close_at_home(session);
+    if (parts.copier != nullptr) parts.copier->note_ended(session);
+    if (parts.copier != nullptr || replica_.id != data_shard) continue;
+    if (context_.is_clustered()) runner_.sessions.erase(session);
     if (replica_.serves)
       runner_.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
   }
@@ -280,8 +271,8 @@ void ShardLoop::update_role() {
   if (replica_.serves && !leads) {
     runner_.stop_serving();
     parts.sequencer.stepped_down();
-    if (parts.spread != nullptr) parts.spread->sessions.reset();
-    parts.router.drain();
+    if (parts.copier != nullptr) parts.copier->reset();
+    parts.dispatcher.drain();
     parts.mover.reset();
     resumed_in_ = {};
   } else if (!replica_.serves && leads && replica_.log.empty() &&
@@ -296,7 +287,7 @@ void ShardLoop::update_role() {
     resume();
     if (parts.catalog != nullptr) parts.catalog->publisher.load_members();
   }
-  parts.router.drain();
+  parts.dispatcher.drain();
   if (replica_.id == data_shard) parts.sequencer.announce_leader();
 }
 
@@ -304,16 +295,14 @@ void ShardLoop::end_waiting() {
   const Lifecycle& life = context_.life;
   life.abandoned ? runner_.end_all(errc::closed) : runner_.end_waiting(errc::closed);
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
-  if (parts.spread != nullptr) parts.spread->sessions.reset();
-  // Timers go last: the links to the other peers need theirs for the leadership transfer.
-  if (life.has_left || life.abandoned || life.has_failed()) timers_.clear();
+  if (parts.copier != nullptr) parts.copier->reset();
 }
 
 void ShardLoop::arm_timer() {
   SteadyTime at =
       std::min({context_.next_deadline, parts.checkpointer.next_deadline(),
                 parts.end_recorder.next_deadline(), parts.mover.next_deadline(), runner_.next_deadline()});
-  if (!timers_.empty()) at = std::min(at, timers_.begin()->first);
+  if (parts.copier != nullptr && context_.life.is_running()) at = std::min(at, parts.copier->next_deadline());
   if (parts.shrinker != nullptr) at = std::min(at, parts.shrinker->next_deadline());
   if (parts.backups != nullptr) at = std::min(at, parts.backups->next_deadline());
   if (parts.raft != nullptr) at = std::min(at, parts.raft->next_deadline());
@@ -324,7 +313,7 @@ void ShardLoop::arm_timer() {
         std::min({at, parts.catalog->collector.next_deadline(), parts.catalog->configurator.next_deadline()});
   if (const SpreadServices* const spread = parts.spread.get();
       spread != nullptr && context_.life.is_running()) {
-    at = std::min({at, spread->collector.next_deadline(), spread->sessions.next_deadline()});
+    at = std::min(at, spread->collector.next_deadline());
     if (spread->manager != nullptr) at = std::min(at, spread->manager->next_deadline());
   }
   parts.strand.arm(at);
@@ -333,9 +322,9 @@ void ShardLoop::arm_timer() {
 void ShardLoop::shut_down() {
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);
-  if (parts.spread != nullptr) parts.spread->sessions.reset();
+  if (parts.copier != nullptr) parts.copier->reset();
   if (parts.catalog != nullptr) parts.catalog->cluster.leadership().end_transfers();
-  parts.router.drain();
+  parts.dispatcher.drain();
   if (parts.catalog != nullptr) parts.catalog->configurator.end_all(errc::closed);
   if (parts.catalog != nullptr) parts.catalog->barrier.end_all();
   if (parts.catalog != nullptr) parts.catalog->cluster.feature_admission().end_all();
@@ -349,7 +338,6 @@ void ShardLoop::discard() {
 }
 
 void ShardLoop::release_store() {
-  timers_.clear();
   // These can own parts of the store. A grant keeps a read snapshot of the tables.
   replica_.effects.clear();
   if (parts.raft != nullptr) parts.raft->shut_down();

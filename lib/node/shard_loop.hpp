@@ -22,7 +22,7 @@ namespace peerq::node {
 /// The components of a shard. Each refers only to those above it. **Thread** `strand`.
 struct ShardComponents {
   ShardComponents(ShardId id, ShardParts&& parts, SharedParts& shared, Stepper& stepper,
-                  const std::vector<ShardRunner*>& runners, PeerOutbox& outbox, const ReopenShard& reopen);
+                  const std::vector<ShardRunner*>& runners, PeerOutbox* outbox, const ReopenShard& reopen);
 
   Context context;
   Strand strand;
@@ -42,8 +42,10 @@ struct ShardComponents {
   const std::unique_ptr<BackupSource> backups;
   SendSequencer sequencer;
   SessionKeeper sessions;
+  /// Null unless `copies_sessions` holds for the shard.
+  const std::unique_ptr<SessionCopier> copier;
   Admission admission;
-  Router router;
+  Dispatcher dispatcher;
 };
 
 /// **Thread** the shard's strand.
@@ -51,7 +53,7 @@ class ShardLoop final : Stepper {
  public:
   /// See `ShardRunner` for `runners`.
   ShardLoop(ShardId id, ShardParts&& shard_parts, SharedParts& shared,
-            const std::vector<ShardRunner*>& runners, PeerOutbox& outbox, const ReopenShard& reopen)
+            const std::vector<ShardRunner*>& runners, PeerOutbox* outbox, const ReopenShard& reopen)
       : parts(id, std::move(shard_parts), shared, *this, runners, outbox, reopen),
         forwards_(shared.forwards) {}
 
@@ -90,7 +92,6 @@ class ShardLoop final : Stepper {
   ShardRunner& runner_ = parts.runner;
   Replica& replica_ = parts.runner.replica;
   ForwardQueue& forwards_;
-  std::multimap<SteadyTime, RequestPointer> timers_;
   /// The `CatalogView::users_version` against which the waiting receives were checked.
   std::uint64_t users_version_ = 0;
   /// The terms of the catalog and the data shard in which this peer last became the active leader.

@@ -1,5 +1,5 @@
 #pragma once
-// Everything that the shards of a node share. Each part is thread-safe, knows no shard's state, and refers
+// Everything that the shards of one store share. Each part is thread-safe, knows no shard's state, and refers
 // only to those above it.
 
 #include <utility>
@@ -12,13 +12,13 @@
 namespace peerq::node {
 
 struct SharedParts {
-  SharedParts(NodeResources node_resources, std::size_t shards)
+  SharedParts(Scheduler& scheduler, NodeResources node_resources, std::size_t shards)
       : resources(std::move(node_resources)),
         writer(resources, life, resources.store->log(), shards),
         tables(life, shards),
         storage(resources, life, writer, tables),
         board(shards),
-        scheduler(resources, life, writer, storage, forwards) {}
+        strands(scheduler, resources, life, writer, storage, forwards) {}
 
   NodeResources resources;
   Lifecycle life;
@@ -29,7 +29,7 @@ struct SharedParts {
   PeerContacts contacts;
   SnapshotLimits snapshot_limits;
   ForwardQueue forwards;
-  Scheduler scheduler;
+  StrandGroup strands;
 };
 
 }  // namespace peerq::node

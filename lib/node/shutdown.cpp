@@ -14,13 +14,13 @@ Result<void> Shutdown::result() const {
 }
 
 void Shutdown::step(Round& round) {
-  if (!shared_.scheduler.holds_all()) return;
-  if (has_released_store()) return shared_.scheduler.step_all(round);
+  if (!shared_.strands.holds_all()) return;
+  if (has_released_store()) return shared_.strands.step_all(round);
   if (life_.executor_stopped) return release_store(round);
   life_.abandoned = life_.abandoned || wants_abandon_.load(std::memory_order_relaxed);
   if (!life_.abandoned && shared_.writer.is_hopeless()) life_.abandoned = has_given_up_ = true;
   if (life_.abandoned) shared_.writer.halt();
-  shared_.scheduler.step_all(round);
+  shared_.strands.step_all(round);
   // If a shard has been woken, it may have a message, and this strand gets another step.
   if (!life_.closed.load(std::memory_order_relaxed)) advance(round.empty() && !life_.wants_steps);
 }
@@ -28,7 +28,7 @@ void Shutdown::step(Round& round) {
 void Shutdown::release_store(Round& round) {
   shared_.writer.halt();
   for (const auto& loop : loops_) loop->shut_down();
-  shared_.scheduler.step_all(round);  // empties the mailboxes, whose tasks can own parts of the store
+  shared_.strands.step_all(round);  // empties the mailboxes, whose tasks can own parts of the store
   life_.closed.store(true, std::memory_order_release);
   shared_.resources.store.reset();
   has_released_store_.store(true, std::memory_order_release);
@@ -45,7 +45,7 @@ void Shutdown::advance(bool is_quiet) {
   if (!shared_.writer.idle()) return;
   life_.closed.store(true, std::memory_order_release);
   if (!first().context.is_spread()) shared_.resources.observer->event(NodeEvent::closed, "", 1);
-  shared_.scheduler.note_progress();
+  shared_.strands.scheduler.note_progress(shared_.strands);
 }
 
 /// Waits for the entries in flight, then transfers leadership to avoid an election. Returns whether

@@ -1,9 +1,9 @@
 #pragma once
-// Closes a node: ends the waiting requests, transfers leadership, writes everything, saves every shard, and
-// marks the close as clean. An abandoned or failed node only waits for its running tasks.
+// Closes a store: ends the waiting requests, transfers leadership, writes everything, saves every shard, and
+// marks the close as clean. An abandoned or failed store only waits for its running tasks.
 //
 // These decisions need all shards at one instant. So this is the closing strand, to which the `Scheduler`
-// gives all others: from then on one thread at a time runs the whole node.
+// gives all others: from then on one thread at a time runs the whole store.
 
 #include <atomic>
 #include <memory>
@@ -18,7 +18,7 @@ class Shutdown final : Stepper {
  public:
   /// `loops` is in the order of the shard ids, which have no gaps. All other strands must exist.
   Shutdown(SharedParts& shared, const std::vector<std::unique_ptr<ShardLoop>>& loops)
-      : shared_(shared), life_(shared.life), loops_(loops), strand_(shared.scheduler, *this) {}
+      : shared_(shared), life_(shared.life), loops_(loops), strand_(shared.strands, *this) {}
 
   void request_abandon() noexcept { wants_abandon_.store(true, std::memory_order_relaxed); }
   /// What `close` returns, once `Lifecycle::closed` is set.

@@ -6,7 +6,7 @@
 
 #include "cluster/shard_reporter.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 using node::QueryRequest;
@@ -35,11 +35,11 @@ void add_report(port::ShardView& view, port::ShardView report) {
   view = std::move(report);
 }
 
-void ask_shards(ShardRoutes& routes, const RequestPointer& query) {
-  const auto map = routes.catalog()->shards;
+void ask_shards(Router& router, const RequestPointer& query) {
+  const auto map = router.catalog()->shards;
   port::ShardsView& view = answer_in(query).shards.emplace();
   view.options = map->options;
-  const SteadyTime now = routes.timers().now();
+  const SteadyTime now = router.now();
   Requests parts;
   for (const engine::ShardPlace& place : map->shards) {
     view.shards.push_back(node::view_of(place));
@@ -48,36 +48,36 @@ void ask_shards(ShardRoutes& routes, const RequestPointer& query) {
     part->origin = {};
     part->deadline = std::min(now + report_timeout, now + (query->deadline - now) / 2);
   }
-  routes.fan_out(query, std::move(parts), [&routes, query, &view](const Requests& ended) {
+  router.fan_out(query, std::move(parts), [&router, query, &view](const Requests& ended) {
     for (std::size_t i = 0; i < ended.size(); ++i) {
       if (ended[i]->error == errc::ok)
         add_report(view.shards[i], std::move(answer_in(ended[i]).shards->shards.front()));
     }
-    routes.end(query);
+    router.end(query);
   });
 }
 
 }  // namespace
 
 /// The root goes first, because it checks the caller's rights.
-void answer_cluster(ShardRoutes& routes, const RequestPointer& query) {
-  Requests root{make_part<QueryRequest>(query, {}, {}, port::Ask{.question = Question::cluster})};
-  routes.fan_out(query, std::move(root), [&routes, query](const Requests& ended) {
-    if (ended.front()->error != errc::ok) return routes.end(query, ended.front()->error);
+void answer_cluster(Router& router, const RequestPointer& query) {
+  Requests root{make_part<QueryRequest>(query, {}, data_shard, port::Ask{.question = Question::cluster})};
+  router.fan_out(query, std::move(root), [&router, query](const Requests& ended) {
+    if (ended.front()->error != errc::ok) return router.end(query, ended.front()->error);
     answer_in(query) = std::move(answer_in(ended.front()));
-    ask_shards(routes, query);
+    ask_shards(router, query);
   });
 }
 
-void answer_usage(ShardRoutes& routes, const ReplicaSet& replicas, const RequestPointer& query) {
+void answer_usage(Router& router, const RequestPointer& query) {
   const port::Ask ask{.question = Question::usage};
-  Requests parts{make_part<QueryRequest>(query, {}, {}, ask)};
-  for (const RunningReplica& replica : replicas.all()) {
+  Requests parts{make_part<QueryRequest>(query, {}, data_shard, ask)};
+  for (const node::RunningReplica& replica : router.node().replicas()) {
     parts.push_back(make_part<QueryRequest>(query, {}, replica.name.shard, ask));
     parts.back()->is_forwarded = true;  // it is about this peer, even if the replica has just been stopped
   }
-  routes.fan_out(query, std::move(parts), [&routes, query](const Requests& ended) {
-    if (ended.front()->error != errc::ok) return routes.end(query, ended.front()->error);
+  router.fan_out(query, std::move(parts), [&router, query](const Requests& ended) {
+    if (ended.front()->error != errc::ok) return router.end(query, ended.front()->error);
     port::StoreUsage& total = answer_in(query).usage.emplace();
     for (const RequestPointer& part : ended) {
       if (part->error != errc::ok) continue;
@@ -87,8 +87,8 @@ void answer_usage(ShardRoutes& routes, const ReplicaSet& replicas, const Request
       total.accepts_sends = total.accepts_sends && usage.accepts_sends;
       total.send_room = std::min(total.send_room, usage.send_room);
     }
-    routes.end(query);
+    router.end(query);
   });
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -6,9 +6,10 @@
 #include <vector>
 
 #include "call/completion.hpp"
+#include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 constexpr auto expiry_interval = std::chrono::milliseconds(50);
@@ -29,13 +30,13 @@ RequestGate::Entry RequestGate::enter(const RequestPointer& request) {
   if (is_open_) return ++inside_, Entry::passed;
   if (held_.size() >= limits::waiters_max) return Entry::full;
   held_.push_back(request);
-  if (!std::exchange(is_expiring_, true))
-    timers_->after(expiry_interval, while_alive(*this, &RequestGate::expire));
+  if (!std::exchange(is_expiring_, true)) schedule_expiry();
   return Entry::held;
 }
 
 void RequestGate::leave() {
   std::unique_lock lock(mutex_);
+  PEERQ_ASSERT(inside_ > 0);
   if (--inside_ != 0 || !on_empty_) return;
   Task then = std::exchange(on_empty_, {});
   lock.unlock();
@@ -45,6 +46,7 @@ void RequestGate::leave() {
 void RequestGate::close(Task then) {
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(!on_empty_);
     is_open_ = false;
     ++inside_;
     on_empty_ = std::move(then);
@@ -75,19 +77,24 @@ bool RequestGate::holds_any() const {
   return !held_.empty();
 }
 
+void RequestGate::schedule_expiry() {
+  executor_->set_timer(this, clock_->steady() + expiry_interval,
+                       node::while_alive(*this, &RequestGate::expire));
+}
+
 void RequestGate::expire() {
   std::vector<RequestPointer> late;
   {
     const std::lock_guard lock(mutex_);
-    std::erase_if(held_, [&late, now = timers_->now()](const RequestPointer& request) {
+    std::erase_if(held_, [&late, now = clock_->steady()](const RequestPointer& request) {
       if (request->deadline <= now || request->cancelled) late.push_back(request);
       return !late.empty() && late.back() == request;
     });
     is_expiring_ = !held_.empty();
-    if (is_expiring_) timers_->after(expiry_interval, while_alive(*this, &RequestGate::expire));
+    if (is_expiring_) schedule_expiry();
   }
   for (const RequestPointer& request : late)
-    end_request(*completions_, request, request->cancelled ? errc::cancelled : errc::no_quorum);
+    end_request(*executor_, request, request->cancelled ? errc::cancelled : errc::no_quorum);
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

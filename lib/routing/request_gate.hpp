@@ -7,10 +7,9 @@
 #include <memory>
 #include <mutex>
 
-#include "call/request.hpp"
-#include "routing/timers.hpp"
+#include "call/service.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 
 using node::RequestPointer;
 
@@ -26,9 +25,8 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
     full,  ///< Too many are held. The caller ends the request.
   };
 
-  /// `completions` is the executor that completes requests.
-  RequestGate(std::shared_ptr<Timers> timers, std::shared_ptr<port::Executor> completions, bool is_open)
-      : timers_(std::move(timers)), completions_(std::move(completions)), is_open_(is_open) {}
+  RequestGate(const node::Environment& environment, bool is_open)
+      : executor_(environment.executor), clock_(environment.clock), is_open_(is_open) {}
 
   /// Completes nothing, so it may be called under a lock.
   Entry enter(const RequestPointer& request);
@@ -43,10 +41,12 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
   bool holds_any() const;
 
  private:
+  void schedule_expiry();
   void expire();
 
-  const std::shared_ptr<Timers> timers_;
-  const std::shared_ptr<port::Executor> completions_;
+  const std::shared_ptr<port::Executor> executor_;
+  const std::shared_ptr<const port::Clock> clock_;
+
   mutable std::mutex mutex_;
   bool is_open_;
   bool is_expiring_ = false;
@@ -59,4 +59,4 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
 /// The error for `Entry::full`.
 Error too_many_held();
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -6,7 +6,7 @@
 
 #include "call/reorder_buffer.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 /// Longer than a peer takes to try the other replicas.
@@ -14,28 +14,58 @@ constexpr auto return_time = std::chrono::seconds(5);
 /// After this time the peer is refused again, so that it finds out whether it can reach the leader.
 constexpr auto relay_time = std::chrono::seconds(30);
 
-remote::TimerExecutor::Source source_of(const std::shared_ptr<Timers>& timers) {
-  return [weak = std::weak_ptr(timers)](SteadyTime at, Task task) {
-    if (const auto alive = weak.lock()) alive->at(at, std::move(task));
-  };
-}
-
 }  // namespace
 
-ShardRoute::ShardRoute(const Dependencies& dependencies, ShardId shard, const std::shared_ptr<Timers>& timers)
-    : self_(dependencies.self),
-      completions_(dependencies.core->environment().executor),
-      gate_(std::make_shared<RequestGate>(timers, completions_, dependencies.make_client != nullptr)),
-      known_(dependencies.known),
-      client_(dependencies.make_client != nullptr ? dependencies.make_client(shard, source_of(timers))
-                                                  : nullptr) {}
+std::shared_ptr<remote::Client> HomeClients::client_for(PeerId home) {
+  const std::lock_guard lock(mutex_);
+  if (const auto found = clients_.find(home); found != clients_.end()) return found->second;
+  if (!forwarding_.make_client) return nullptr;
+  auto client = forwarding_.make_client(environment_, data_shard, home);
+  return clients_[home] = std::move(client);
+}
+
+void HomeClients::disconnect_removed() {
+  std::unique_lock lock(mutex_);
+  const auto clients = clients_;
+  lock.unlock();
+  for (const auto& [home, client] : clients) {
+    if (!forwarding_.known->has(home)) client->redirect({});
+  }
+}
+
+std::vector<std::shared_ptr<remote::Client>> HomeClients::all() const {
+  std::vector<std::shared_ptr<remote::Client>> out;
+  const std::lock_guard lock(mutex_);
+  for (const auto& [home, client] : clients_) out.push_back(client);
+  return out;
+}
+
+void HomeClients::stop() noexcept {
+  const std::lock_guard lock(mutex_);
+  forwarding_.make_client = nullptr;
+}
+
+ShardRoute::ShardRoute(const node::LocalNode& node, ShardId shard, const Forwarding& forwarding)
+    : self_(node.self()),
+      completions_(node.environment().executor),
+      gate_(engine::is_spread(shard)
+                ? std::make_shared<RequestGate>(node.environment(), forwarding.known != nullptr)
+                : nullptr),
+      known_(forwarding.known),
+      client_(known_ != nullptr ? forwarding.make_client(node.environment(), shard, {}) : nullptr),
+      homes_(known_ != nullptr && is_root() ? std::make_unique<HomeClients>(node.environment(), forwarding)
+                                            : nullptr),
+      replica_(is_root() ? node.root() : nullptr) {}
 
 void ShardRoute::submit(RequestPointer request, Caller caller) {
+  if (is_root()) return submit_to(*replica_, std::move(request), caller);
   switch (gate_->enter(request)) {
     case RequestGate::Entry::held: return;
     case RequestGate::Entry::full: return end_request(*completions_, request, too_many_held());
-    case RequestGate::Entry::passed: pass_on(std::move(request), caller); return gate_->leave();
+    case RequestGate::Entry::passed: break;
   }
+  pass_on(std::move(request), caller);
+  gate_->leave();
 }
 
 void ShardRoute::pass_on(RequestPointer request, Caller caller) {
@@ -47,24 +77,31 @@ void ShardRoute::pass_on(RequestPointer request, Caller caller) {
   if (replica == nullptr) {
     if (request->is_forwarded || client_ == nullptr)
       return end_request(*completions_, request, errc::no_quorum);
-    request->stage = node::Stage::forwarded;  // for a replica that starts meanwhile and is asked to cancel it
+    request->move_to(
+        node::Stage::forwarded);  // for a replica that starts meanwhile and is asked to cancel it
     if (request->arrival == 0) request->arrival = node::next_arrival();  // or to take it back, in order
     return client_->submit(std::move(request));
   }
-  switch (caller) {
-    case Caller::blocking: return replica->begin_call(request);
-    case Caller::asynchronous: return replica->submit(std::move(request));
-    case Caller::network: return replica->submit_all(std::span(&request, 1));
-  }
+  submit_to(*replica, std::move(request), caller);
 }
 
-std::shared_ptr<node::LocalNode> ShardRoute::running_replica() const {
+/// One thread serves all connections, so it must not do the work of every spread shard.
+void ShardRoute::submit_to(node::StoreHost& replica, RequestPointer request, Caller caller) const {
+  node::Scheduler& scheduler = replica.strands().scheduler;
+  node::Strand& strand = replica.strand_of(*request);
+  if (caller == Caller::blocking) return scheduler.begin_call(strand, request);
+  if (caller == Caller::asynchronous || is_root()) return scheduler.submit(strand, std::move(request));
+  strand.mailbox().push(std::move(request));
+  scheduler.poke_on_lane(strand);
+}
+
+std::shared_ptr<node::StoreHost> ShardRoute::running_replica() const {
   const std::lock_guard lock(mutex_);
   return is_running_ ? replica_ : nullptr;
 }
 
 void ShardRoute::cancel(const node::Cancellation& cancellation) {
-  if (gate_->remove(*cancellation.target))
+  if (!is_root() && gate_->remove(*cancellation.target))
     return end_request(*completions_, cancellation.target, errc::cancelled);
   if (const auto replica = running_replica()) return replica->cancel(cancellation);
   client_ != nullptr ? client_->cancel(cancellation) : void(cancellation.target->cancelled = true);
@@ -86,20 +123,27 @@ void ShardRoute::stop_awaiting_leader() {
   steer();
 }
 
+/// Requires the lock. In a spread shard's Raft group, the ids are those of replicas.
+PeerId ShardRoute::leading_peer() const {
+  if (is_root()) return leader_;
+  const engine::ReplicaPlace* const leader = place_.find(ReplicaId(leader_.value));
+  return leader != nullptr ? leader->peer : PeerId();
+}
+
 std::optional<port::Server> ShardRoute::leader() const {
   const std::lock_guard lock(mutex_);
-  const engine::ReplicaPlace* const leader =
-      replica_ != nullptr ? place_.find(leader_) : place_.on(place_.leader);
-  if (known_ == nullptr || leads_here_ || leader == nullptr || leader->peer == self_) return std::nullopt;
-  return known_->find(leader->peer);
+  const PeerId preferred = place_.on(place_.leader) != nullptr ? place_.leader : PeerId();
+  const PeerId leader = replica_ != nullptr ? leading_peer() : preferred;
+  if (known_ == nullptr || leads_here_ || leader == PeerId() || leader == self_) return std::nullopt;
+  return known_->find(leader);
 }
 
 SteadyTime ShardRoute::admit_relay(PeerId from, SteadyTime now) {
   if (client_ == nullptr) return {};
   const bool reaches_leader = !client_->is_stalled();
   std::unique_lock lock(mutex_);
-  const engine::ReplicaPlace* const leader = place_.find(leader_);
-  if (leads_here_ || leader == nullptr || leader->peer == from) return {};
+  const PeerId leader = leading_peer();
+  if (leads_here_ || leader == PeerId() || leader == from) return {};
   std::erase_if(expected_back_, [now](const auto& one) { return one.second <= now; });
   const SteadyTime until = reaches_leader && expected_back_.contains(from) ? now + relay_time : SteadyTime();
   expected_back_[from] = std::max(now, until) + return_time;
@@ -114,9 +158,10 @@ void ShardRoute::pause(Task then) {
   });
 }
 
-void ShardRoute::set_replica(std::shared_ptr<node::LocalNode> replica) {
+void ShardRoute::set_replica(std::shared_ptr<node::StoreHost> replica) {
   {
     const std::lock_guard lock(mutex_);
+    PEERQ_ASSERT(!is_root() && (replica == nullptr || replica_ == nullptr));
     replica_.swap(replica);
     is_running_ = leads_here_ = false;
     leader_ = {};
@@ -134,51 +179,84 @@ void ShardRoute::resume(Error failure) {
   gate_->open([this](RequestPointer request) { pass_on(std::move(request), Caller::network); });
 }
 
-Result<void> ShardRoute::close(SteadyTime deadline) {
+/// The root refuses its requests itself when it closes.
+void ShardRoute::refuse_requests() {
+  if (is_root()) return;
   {
     const std::lock_guard lock(mutex_);
     is_closed_ = true;
   }
   gate_->open([this](const RequestPointer& request) { end_request(*completions_, request, errc::closed); });
-  return client_ != nullptr ? client_->close(deadline) : Result<void>();
+}
+
+std::vector<std::shared_ptr<remote::Client>> ShardRoute::clients() const {
+  auto out = homes_ != nullptr ? homes_->all() : std::vector<std::shared_ptr<remote::Client>>();
+  if (client_ != nullptr) out.insert(out.begin(), client_);
+  return out;
+}
+
+Result<void> ShardRoute::close(SteadyTime deadline) {
+  refuse_requests();
+  Result<void> result;
+  for (const auto& client : clients()) {
+    if (auto closed = client->close(deadline); !closed) result = std::move(closed);
+  }
+  return result;
 }
 
 void ShardRoute::abandon() {
-  if (client_ != nullptr) client_->abandon();
-  {
-    const std::lock_guard lock(mutex_);
-    is_closed_ = true;
-  }
-  gate_->open([this](const RequestPointer& request) { end_request(*completions_, request, errc::closed); });
+  for (const auto& client : clients()) client->abandon();
+  refuse_requests();
+}
+
+void ShardRoute::stop_dialling() noexcept {
+  if (homes_ != nullptr) homes_->stop();
 }
 
 void ShardRoute::shut() {
+  stop_dialling();
   abandon();
-  set_replica(nullptr);
-  if (client_ != nullptr) client_->shut();
+  if (!is_root()) set_replica(nullptr);
+  for (const auto& client : clients()) client->shut();
 }
 
-void ShardRoute::take(RequestPointer request) { client_->submit(std::move(request)); }
+/// Without a client for the home, the node is being shut, and the leader's client ends the request.
+std::shared_ptr<remote::Client> ShardRoute::client_for(const node::Request& request) const {
+  const auto of_home = request.home != PeerId() ? homes_->client_for(request.home) : nullptr;
+  return of_home != nullptr ? of_home : client_;
+}
 
-/// As `remote::Router::forward_cancellation`.
+void ShardRoute::take(RequestPointer request) {
+  PEERQ_ASSERT(request->stage == node::Stage::forwarded);
+  if (request->home == PeerId()) return client_->submit(std::move(request));
+  const auto client = client_for(*request);
+  if (const auto home = known_->find(request->home)) client->redirect({home->address});
+  client->submit(std::move(request));
+}
+
+/// The target may be on its way here, or back to the replica. It is marked, so that whichever gets it ends
+/// it. The replica is also asked again, in case it got the target before the mark.
 void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
-  client_->cancel(cancellation);
+  client_for(*cancellation.target)->cancel(cancellation);
   if (const auto replica = running_replica())
     replica->cancel(
         {.target = cancellation.target, .may_ask_again = cancellation.may_ask_again, .was_forwarded = true});
 }
 
+/// Withdrawn requests are submitted before `done`, which tells the replica that they are all back.
 void ShardRoute::leader_changed(node::LeaderChange change) {
   std::unique_lock lock(mutex_);
   const auto replica = replica_;
   leads_here_ = replica != nullptr && change.is_here;
-  leader_ = replica != nullptr ? ReplicaId(change.peer.value) : ReplicaId();
-  if (leads_here_ || leader_ != ReplicaId()) awaits_first_leader_ = false;
+  leader_ = replica != nullptr ? change.peer : PeerId();
+  if (leads_here_ || leader_ != PeerId()) awaits_first_leader_ = false;
   lock.unlock();
   if (replica != nullptr && change.is_here) {
-    for (RequestPointer& request : client_->withdraw()) replica->submit(std::move(request));
+    for (RequestPointer& request : client_->withdraw())
+      submit_to(*replica, std::move(request), Caller::asynchronous);
   }
   steer();
+  if (homes_ != nullptr) homes_->disconnect_removed();
   change.done();
 }
 
@@ -197,18 +275,20 @@ std::vector<std::string> ShardRoute::addresses() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> out;
   if (leads_here_) return out;
-  const bool knows_leader = place_.find(leader_) != nullptr;
+  if (const PeerId leader = leading_peer(); leader != PeerId()) {
+    if (const auto server = leader != self_ ? known_->find(leader) : std::nullopt)
+      out.push_back(server->address);
+    return out;
+  }
   const engine::ReplicaPlace* const own = place_.on(self_);
   const bool awaits_leader =
       awaits_first_leader_ && own != nullptr && own->stage == engine::ReplicaStage::member && !own->is_lost;
   for (const engine::ReplicaPlace& replica : place_.replicas) {
-    const bool may_lead =
-        knows_leader ? replica.id == leader_ : !awaits_leader || replica.peer == place_.leader;
-    const bool is_wanted = replica.peer != self_ && may_lead;
+    const bool is_wanted = replica.peer != self_ && (!awaits_leader || replica.peer == place_.leader);
     if (const auto server = is_wanted ? known_->find(replica.peer) : std::nullopt)
       out.insert(replica.peer == place_.leader ? out.begin() : out.end(), server->address);
   }
   return out;
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -25,9 +25,9 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     schedule();
   }
 
-  void arm(Timer timer) {
-    timers_.put(std::move(timer));
-    schedule();
+  void set_timer(const void* owner, SteadyTime at, Task task) {
+    timers_.set(owner, at, std::move(task));
+    if (at < asked_for_.load()) schedule();
   }
 
   void ask_to_stop() noexcept { stopping_.store(true); }
@@ -96,8 +96,9 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   /// The host cannot take a request back, so one that comes earlier is enough: it asks again for the rest. A
   /// long one would hold the host's loop open after the node was closed.
   void ask_host_for_timer() {
-    if (!timer_.task || asked_for_.load() <= timer_.at) return;
-    const SteadyTime at = std::min(timer_.at, steady_now() + longest_request);
+    const SteadyTime next = timers_.next();
+    if (asked_for_.load() <= next) return;
+    const SteadyTime at = std::min(next, steady_now() + longest_request);
     asked_for_.store(at);
     const auto delay = std::max(at - steady_now(), std::chrono::nanoseconds(0));
     ask_host([&] { host_.post_after(delay, [self = shared_from_this(), at] { self->fired(at); }); });
@@ -111,11 +112,10 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
   void leave() {
     const bool more = queue_.has_taken();
-    const SteadyTime timer_at = timer_.task ? timer_.at : SteadyTime::never();
     state_.store(idle);
     if (stopping_.load()) {
       futex_wake_all(state_);
-    } else if (more || !queue_.empty() || !timers_.empty() || asked_for_.load() > timer_at) {
+    } else if (more || !queue_.empty() || asked_for_.load() > timers_.next()) {
       // A task, a new timer or the host's answer that came during the turn could not schedule another one.
       schedule();
     }

@@ -11,58 +11,53 @@
 #include "peerq/port/executor.hpp"
 #include "runtime/system_clock.hpp"
 #include "runtime/task_queue.hpp"
+#include "runtime/timer_set.hpp"
 #include "runtime/wait_point.hpp"
 
 namespace peerq::runtime {
 
-/// The tasks and the timer of one lane. A derived class provides the thread that runs them.
+/// The tasks and the timers of one lane. A derived class provides the thread that runs them.
 class LaneTasks {
  public:
   /// Whether the calling thread is running this lane. A host may run one lane inside a task of another.
   bool runs_caller() const noexcept { return runs_on_.load() == std::this_thread::get_id(); }
 
-  /// Destroys the queued tasks and the timer. Requires that the lane never runs again.
+  /// Destroys the queued tasks and the timers. Requires that the lane never runs again.
   void destroy_waiting() {
     queue_.close();
-    timers_.take(timer_);
-    timer_ = {};
-  }
-
-  /// Destroys a timer that was armed after `destroy_waiting`. **Thread** any.
-  void discard_late() {
-    Timer timer;
-    timers_.take(timer);
+    timers_.close();
   }
 
  protected:
-  /// Runs the timer if it is due, and then one task. Returns false if there was neither.
+  /// Runs one timer if any is due, and then one task. Returns false if there was neither.
   bool run_next() {
-    timers_.take(timer_);
-    const bool is_due = timer_.task && timer_.at <= steady_now();
-    if (is_due) std::exchange(timer_, {}).task();
+    const bool is_due = timers_.next() != SteadyTime::never() && run_due_timer();
     Task task = queue_.pop();
     if (task) task();
     return is_due || task;
   }
 
+  bool run_due_timer() {
+    const SteadyTime now = steady_now();
+    Task task = timers_.next() <= now ? timers_.take_due(now) : Task();
+    if (task) task();
+    return static_cast<bool>(task);
+  }
+
   /// The thread that is running the lane, if any.
   std::atomic<std::thread::id> runs_on_{};
   TaskQueue queue_;
-  TimerSlot timers_;
-  /// The armed timer. Only the thread that is running the lane uses it.
-  Timer timer_;
+  TimerSet timers_;
   std::atomic<bool> stopping_{false};
 };
 
-/// `Runner` derives from `LaneTasks`, and adds `arm` and `ask_to_stop`. A derived executor fills `lanes_` in
-/// its constructor, and calls `stop` in its destructor.
+/// `Runner` derives from `LaneTasks`, and adds `set_timer` and `ask_to_stop`. A derived executor fills
+/// `lanes_` in its constructor, and calls `stop` in its destructor.
 template <class Runner>
 class LaneExecutor : public port::Executor {
  public:
-  void arm(SteadyTime time, Task task) final {
-    if (stopping_.load()) return;
-    at(port::Lane::core).arm({time, std::move(task)});
-    if (stopped_.load()) at(port::Lane::core).discard_late();
+  void set_timer(const void* owner, SteadyTime time, Task task) final {
+    if (!stopping_.load()) at(port::Lane::core).set_timer(owner, time, std::move(task));
   }
 
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) final {

@@ -4,7 +4,6 @@
 #include <atomic>
 #include <utility>
 
-#include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::runtime {
@@ -75,33 +74,6 @@ class TaskQueue {
   Node closed_{};
   std::atomic<Node*> incoming_{nullptr};
   Node* ready_ = nullptr;
-};
-
-struct Timer {
-  SteadyTime at = SteadyTime::never();
-  Task task;
-};
-
-/// The newest timer that was set and not seen yet. **Thread** `put` any, `take` one at a time.
-class TimerSlot {
- public:
-  ~TimerSlot() { delete slot_.load(); }
-
-  /// Replaces one that was not taken yet.
-  void put(Timer timer) { delete slot_.exchange(new Timer(std::move(timer))); }
-  bool empty() const noexcept { return slot_.load() == nullptr; }
-
-  /// Replaces `current` if a newer one was put.
-  void take(Timer& current) {
-    if (empty()) return;
-    Timer* const newer = slot_.exchange(nullptr);
-    if (newer == nullptr) return;
-    current = std::move(*newer);
-    delete newer;
-  }
-
- private:
-  std::atomic<Timer*> slot_{nullptr};
 };
 
 }  // namespace peerq::runtime

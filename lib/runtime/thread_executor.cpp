@@ -26,10 +26,9 @@ class LaneThread : public LaneTasks {
     wake_if(true);
   }
 
-  void arm(Timer timer) {
-    const SteadyTime at = timer.at;
-    timers_.put(std::move(timer));
-    // Who sleeps until something earlier will find the new timer then.
+  void set_timer(const void* owner, SteadyTime at, Task task) {
+    timers_.set(owner, at, std::move(task));
+    // A thread that sleeps until an earlier time finds the new timer then.
     wake_if(at < wakes_at_.load());
   }
 
@@ -104,10 +103,11 @@ class LaneThread : public LaneTasks {
   }
 
   void sleep() noexcept {
-    wakes_at_.store(timer_.at);
+    const SteadyTime until = timers_.next();
+    wakes_at_.store(until);
     sleeping_.store(1);
-    // Every one who adds something does so before looking at `sleeping_`; here it is the other way round.
-    if (queue_.empty() && timers_.empty() && !stopping_.load()) futex_wait(sleeping_, 1, timer_.at);
+    // Other threads add their work before they read `sleeping_`; here it is the other way round.
+    if (queue_.empty() && timers_.next() >= until && !stopping_.load()) futex_wait(sleeping_, 1, until);
     sleeping_.store(0);
   }
 

@@ -48,7 +48,7 @@ bool Batcher::propose() {
   commands_.clear();
   for (const auto& request : entry.requests) {
     // For a request that was answered before, only the origin counts: the engine repeats the reply.
-    const bool is_tick = request->answered || request->guard.skipped;
+    const bool is_tick = request->answered || request->is_skipped;
     commands_.push_back({origin_of(*request), is_tick ? engine::Tick{} : request->command()});
   }
   if (commands_.empty()) {
@@ -74,8 +74,8 @@ void Batcher::take_pending(InFlightEntry& entry) {
          (bytes == 0 || bytes + pending.first().pending_bytes <= limits::entry_size_aim)) {
     auto request = pending.take_first();
     bytes += request->pending_bytes;
-    request->stage = Stage::proposed;
-    if (guard_ != nullptr) request->guard.skipped = !guard_->may_propose(*request, replica_.log, entry);
+    request->move_to(Stage::proposed);
+    if (guard_ != nullptr) request->is_skipped = !guard_->may_propose(*request, replica_.log, entry);
     request->answered = request->answered || fence.is_overtaken(*request);
     entry.requests.push_back(std::move(request));
   }

@@ -17,7 +17,7 @@ bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::CreateQueue>(request)) return queue.has_value();
   if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
   // Equal options would prove nothing here: another caller's edit may have had the same result.
-  if (request.guard.expected_version != 0) return queue->version == request.guard.expected_version;
+  if (request.condition.expected_version != 0) return queue->version == request.condition.expected_version;
   if (const auto* pause = command_if<engine::PauseQueue>(request)) return queue->paused == pause->paused;
   return queue->options == engine::at_home(queue->options, *options_of(request));
 }
@@ -75,12 +75,12 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 /// `may_have_happened`: this peer forwarded the request, got no answer, and is the leader now.
 bool ChangeGuard::has_condition(const Request& request) const {
-  if (request.guard.expected_version != 0) return true;
+  if (request.condition.expected_version != 0) return true;
   if (!has_change_id(request)) return false;
-  const std::uint64_t id = request.origin.sequence;
+  const std::uint64_t id = request.condition.change_id;
   if (applied_.contains(id)) return true;
-  if (id != 0 && applied_.covers(request.guard.first_sent_at)) return false;
-  return (request.guard.repeated || request.may_have_happened) && can_undo_later_change(request);
+  if (id != 0 && applied_.covers(request.condition.first_sent_at)) return false;
+  return (request.condition.repeated || request.may_have_happened) && can_undo_later_change(request);
 }
 
 Error ChangeGuard::check(const Request& request) const {
@@ -91,15 +91,15 @@ Error ChangeGuard::check(const Request& request) const {
                       : request.scope == Scope::users ? holds_for_user(request, catalog)
                                                       : holds_for_queue(request, catalog);
   if (is_met) return {};
-  return {errc::in_use, request.guard.expected_version != 0 ? "the queue has changed since it was read"
-                                                            : "the change is not in effect"};
+  return {errc::in_use, request.condition.expected_version != 0 ? "the queue has changed since it was read"
+                                                                : "the change is not in effect"};
 }
 
 /// A leader starts to serve with nothing in flight, so every unapplied entry is its own and has its requests.
 bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log,
                               const InFlightEntry& entry) const {
   const bool is_conditional = has_condition(request);
-  const std::uint64_t id = has_change_id(request) ? request.origin.sequence : 0;
+  const std::uint64_t id = has_change_id(request) ? request.condition.change_id : 0;
   if (!is_conditional && id == 0) return true;
   if (check(request) != errc::ok) return false;
   const auto queue =
@@ -107,9 +107,9 @@ bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log,
   const std::string dead_letter_queue = queue ? queue->options.dead_letter_queue : std::string();
   const auto has_conflict = [&](const InFlightEntry& unapplied) {
     return std::any_of(unapplied.requests.begin(), unapplied.requests.end(), [&](const auto& earlier) {
-      if (earlier == nullptr || earlier->guard.skipped) return false;
+      if (earlier == nullptr || earlier->is_skipped) return false;
       return is_conditional ? interferes(*earlier, request, dead_letter_queue)
-                            : earlier->origin.sequence == id;
+                            : earlier->condition.change_id == id;
     });
   };
   return !has_conflict(entry) && std::none_of(log.entries().begin(), log.entries().end(), has_conflict);

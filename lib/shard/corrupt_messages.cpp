@@ -93,7 +93,7 @@ void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMes
       last = settle_fetched(shard, queue, engine::Verb::release, of_queue.released);
   }
   Context& context = shard.services.context;
-  if (last == nullptr) return context.executor->post(port::Lane::helper, std::move(then));
+  if (last == nullptr) return context.lanes().post(port::Lane::helper, std::move(then));
   last->deadline = deadline;
   context.note_deadline(deadline);
   last->inline_done = true;

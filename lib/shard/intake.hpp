@@ -64,7 +64,7 @@ class Pending {
  public:
   /// `bytes` is its approximate size in an entry.
   void push(std::shared_ptr<Request> request, std::size_t bytes) {
-    request->stage = Stage::pending;
+    request->move_to(Stage::pending);
     request->pending_bytes = bytes;
     request->pending_position = passed_ + slots_.size();
     bytes_ += bytes;

@@ -8,7 +8,6 @@
 #include <string>
 #include <utility>
 
-#include "call/replies.hpp"
 #include "shard/corrupt_messages.hpp"
 #include "shard/placement.hpp"
 
@@ -54,58 +53,30 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
 }
 
 /// `after`: the transfer number of the message before it in its batch; 0 for the first.
-std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
-                                            Scope scope) {
+std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after) {
   std::string note;
   engine::encode_row(message.row.note, note);
-  return std::make_shared<CommandRequest>(scope,
-                                          engine::Arrive{.queue = message.key.target,
-                                                         .id = message.row.id,
-                                                         .from = message.key.queue,
-                                                         .transfer = message.key.transfer,
-                                                         .after = after,
-                                                         .payload = message.payload.bytes.bytes(),
-                                                         .own = &message.payload.bytes,
-                                                         .counted_bytes = message.row.counted_bytes,
-                                                         .priority = message.row.priority,
-                                                         .attempt = message.row.attempt,
-                                                         .first_sent = message.row.first_sent,
-                                                         .time_to_live_ms = message.row.time_to_live_ms,
-                                                         .redriven = message.row.redriven,
-                                                         .group_id = as_bytes(message.row.group),
-                                                         .note = as_bytes(note)});
+  return make_routed_command(engine::Arrive{.queue = message.key.target,
+                                            .id = message.row.id,
+                                            .from = message.key.queue,
+                                            .transfer = message.key.transfer,
+                                            .after = after,
+                                            .payload = message.payload.bytes.bytes(),
+                                            .own = &message.payload.bytes,
+                                            .counted_bytes = message.row.counted_bytes,
+                                            .priority = message.row.priority,
+                                            .attempt = message.row.attempt,
+                                            .first_sent = message.row.first_sent,
+                                            .time_to_live_ms = message.row.time_to_live_ms,
+                                            .redriven = message.row.redriven,
+                                            .group_id = as_bytes(message.row.group),
+                                            .note = as_bytes(note)});
 }
 
 bool takes_moves(const ShardRunner& target) {
   const Replica& replica = target.replica;
   return replica.serves && !replica.is_stopped() &&
          (replica.persistence == Persistence::memory || target.services.storage.accepts_sends());
-}
-
-/// Gets the target's reply to a message; none if it was not applied. It runs on the source's strand.
-using OnArrived = std::function<void(const engine::MovingRow::Key&, std::optional<errc>)>;
-
-/// Runs on the target's strand.
-void propose_arrivals(ShardRunner& target, ShardId source, const std::vector<engine::MovingMessage>& messages,
-                      const OnArrived& arrived) {
-  const auto reply = [&target, source, arrived](const engine::MovingRow::Key& key, std::optional<errc> code) {
-    target.tell(source, [arrived, key, code](ShardRunner&) { arrived(key, code); });
-  };
-  bool has_room = true;  // once one has none, the others must not overtake it
-  std::uint64_t previous = 0;
-  for (const auto& message : messages) {
-    const std::size_t bytes = message.payload.bytes.size() + move_bytes;
-    has_room = has_room && takes_moves(target) && target.replica.check_room(bytes) == errc::ok;
-    if (!has_room) {
-      reply(message.key, std::nullopt);
-      continue;
-    }
-    const auto arrive = make_arrive(message, std::exchange(previous, message.key.transfer), Scope::internal);
-    arrive->on_outcome = [reply, key = message.key](const CommandRequest& ended) {
-      reply(key, was_applied(ended) ? std::optional(ended.reply.code) : std::nullopt);
-    };
-    target.intake.push(arrive, bytes);
-  }
 }
 
 }  // namespace
@@ -117,7 +88,7 @@ void MessageMover::resume() {
 void MessageMover::reset() {
   queues_.clear();
   chains_ = {};
-  batch_ = {};
+  batches_.clear();
   ++resets_;
 }
 
@@ -128,21 +99,51 @@ void MessageMover::poll() {
     for (const QueueId target : replica_.queues->targets_moving(queue))
       chains_.add({queue, target}, context_.now);
   }
-  while (batch_.idle()) {
-    const auto chain = chains_.next(context_.now);
-    if (!chain || shard_.stop_if_damaged()) break;
-    prepare(*chain);
+  std::erase_if(batches_, [this](const auto& one) {
+    if (!one.second.idle()) return false;
+    for (const MoveChain chain : one.second.blocked) chains_.unblock(chain, context_.now);
+    return true;
+  });
+  while (const auto chain = chains_.next(context_.now)) {
+    if (shard_.stop_if_damaged() || !can_move()) return;
+    Batch& batch = batch_for(*chain);
+    if (batch.idle()) {
+      prepare(batch, *chain);
+    } else {
+      chains_.block(*chain);
+      batch.blocked.push_back(*chain);
+    }
   }
-  if (!replica_.is_stopped() && !batch_.held.empty() && replica_.durable >= batch_.held_until)
-    fetch_and_offer();
+  for (auto& [target, batch] : batches_) {
+    if (!replica_.is_stopped() && !batch.held.empty() && replica_.durable >= batch.held_until)
+      fetch_and_offer(batch);
+  }
 }
 
 SteadyTime MessageMover::next_deadline() const {
-  return can_move() && batch_.idle() ? chains_.next_at() : SteadyTime::never();
+  if (!can_move()) return SteadyTime::never();
+  const auto unblocks = [](const auto& one) { return one.second.idle() && !one.second.blocked.empty(); };
+  return std::ranges::any_of(batches_, unblocks) ? context_.now : chains_.next_at();
+}
+
+/// A chain keeps its batch even if its target is deleted meanwhile. Targets that the catalog does not have
+/// share one.
+MessageMover::Batch& MessageMover::batch_for(MoveChain chain) {
+  for (auto& [target, batch] : batches_) {
+    if (!batch.idle() && batch.chain == chain) return batch;
+  }
+  const QueuePlace* const place = shard_.view.catalog().queues.find(engine::queue_of(chain.target));
+  const std::size_t part = engine::part_of(chain.target);
+  if (place == nullptr || part >= place->parts()) return batches_[catalog_shard];
+  return batches_[place->spread != nullptr ? place->spread->shards[part] : place->shard];
 }
 
 /// Asks the target how many of the chain's first messages fit, or postpones the chain.
-void MessageMover::prepare(MoveChain chain) {
+void MessageMover::prepare(Batch& batch, MoveChain chain) {
+  PEERQ_ASSERT(batch.idle());
+  batch.chain = chain;
+  batch.held_until = {};
+  batch.returning.reset();
   Messages messages = replica_.queues->moving(chain.queue, chain.target, limits::moves_max);
   if (shard_.stop_if_damaged()) return;
   if (messages.empty()) return chains_.remove(chain);
@@ -153,34 +154,31 @@ void MessageMover::prepare(MoveChain chain) {
   const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target);
   chains_.put_off(chain, is_unknown ? context_.now + limits::redrive_pause : context_.now);
   if (is_unknown) return;
-  if (place == nullptr) return refuse(messages, errc::queue_deleted);
-  if (!placement.reaches(replica_, *place)) return refuse(messages, errc::not_supported);
+  if (place == nullptr) return refuse(batch, messages, errc::queue_deleted);
+  if (!placement.reaches(replica_, *place)) return refuse(batch, messages, errc::not_supported);
 
-  const bool is_routed = context_.is_spread() || place->spread != nullptr;
-  batch_ = {.held = {},
-            .target = place->shard,
-            .is_routed = is_routed,
-            .held_until = {},
-            .in_flight = 1,
-            .returning = {}};
-  if (is_routed) {  // the target's replies tell what fits
+  batch.target = place->shard;
+  batch.in_flight = 1;
+  // Asking a shard of the same store first spares its log the messages that would be refused. The replies of
+  // any other target tell what fits.
+  if (context_.is_spread() || place->spread != nullptr) {
     const std::size_t offered =
         is_of_stopped_redrive(*replica_.queues, messages.front()) ? 0 : messages.size();
-    return hold(chain, std::move(messages), offered);
+    return hold(batch, std::move(messages), offered);
   }
   const auto count = [messages](ShardRunner& target) {
     return takes_moves(target) ? std::optional(count_fitting(*target.replica.queues, messages))
                                : std::nullopt;
   };
   shard_.ask(place->shard, count,
-             unless_reset([this, chain, messages](std::optional<std::size_t> fitting) mutable {
-               hold(chain, std::move(messages), fitting);
+             unless_reset([this, &batch, messages](std::optional<std::size_t> fitting) mutable {
+               hold(batch, std::move(messages), fitting);
              }));
 }
 
 /// Makes a batch of the messages that fit. `fitting` is none if the target takes nothing now.
-void MessageMover::hold(MoveChain chain, Messages messages, std::optional<std::size_t> fitting) {
-  batch_.in_flight = 0;
+void MessageMover::hold(Batch& batch, Messages messages, std::optional<std::size_t> fitting) {
+  batch.in_flight = 0;
   if (!can_move()) return;
   std::size_t count = fitting.value_or(0);
   if (fitting == 0 && is_of_stopped_redrive(*replica_.queues, messages.front())) {
@@ -189,110 +187,101 @@ void MessageMover::hold(MoveChain chain, Messages messages, std::optional<std::s
                                     messages.front().row.redrive](const engine::MovingMessage& message) {
       return message.row.redrive != redrive;
     };
-    batch_.returning.emplace(messages.begin() + 1,
-                             std::find_if(messages.begin() + 1, messages.end(), is_of_another));
+    batch.returning.emplace(messages.begin() + 1,
+                            std::find_if(messages.begin() + 1, messages.end(), is_of_another));
   }
-  if (count == 0) return chains_.put_off(chain, context_.now + limits::redrive_pause);
+  if (count == 0) return chains_.put_off(batch.chain, context_.now + limits::redrive_pause);
   messages.resize(count_in_batch(messages, count));
-  batch_.held = std::move(messages);
+  batch.held = std::move(messages);
   // An interval shard could forget that it has set them aside, and would then have them twice.
-  if (replica_.persistence == Persistence::interval) batch_.held_until = replica_.machine->applied();
+  if (replica_.persistence == Persistence::interval) batch.held_until = replica_.machine->applied();
 }
 
-void MessageMover::fetch_and_offer() {
-  Messages messages = std::exchange(batch_.held, {});
-  batch_.in_flight = messages.size();
-  if (!has_cold_payload(messages)) return offer(std::move(messages));
+void MessageMover::fetch_and_offer(Batch& batch) {
+  Messages messages = std::exchange(batch.held, {});
+  batch.in_flight = messages.size();
+  if (!has_cold_payload(messages)) return offer(batch, std::move(messages), 0);
   shard_.services.strand.offload(
       port::Lane::helper,
       [messages = std::move(messages)]() mutable {
         auto corrupt = fetch_payloads(messages);
         return std::pair(std::move(messages), std::move(corrupt));
       },
-      unless_reset([this](std::pair<Messages, Result<CorruptPayloads>> fetched) {
-        batch_.in_flight = 0;
+      unless_reset([this, &batch](std::pair<Messages, Result<CorruptPayloads>> fetched) {
+        batch.in_flight = 0;
         if (!fetched.second) return shard_.stop(fetched.second.error());
-        offer_intact(std::move(fetched.first), *fetched.second);
+        offer_intact(batch, std::move(fetched.first), *fetched.second);
       }));
 }
 
 /// Offers the messages before the first corrupt one. At the front of its chain, that one returns to its queue
 /// as if the target had refused it.
-void MessageMover::offer_intact(Messages messages, const CorruptPayloads& corrupt) {
+void MessageMover::offer_intact(Batch& batch, Messages messages, const CorruptPayloads& corrupt) {
   if (!corrupt.contains(0)) {
     if (!corrupt.empty()) messages.resize(corrupt.begin()->first);
-    batch_.in_flight = messages.size();
-    return offer(std::move(messages));
+    batch.in_flight = messages.size();
+    return offer(batch, std::move(messages), 0);
   }
   if (replica_.is_stopped()) return;
-  batch_.returning.reset();
+  batch.returning.reset();
   messages.resize(1);
   const engine::QueueConfig* const queue = replica_.queues->config(messages.front().key.queue);
   const Error error =
       corrupt_message_error(queue != nullptr ? queue->name : "", messages.front().row.id, corrupt.at(0));
-  if (report_corrupt_message(shard_, error)) refuse(messages, errc::corrupt);
+  if (report_corrupt_message(shard_, error)) refuse(batch, messages, errc::corrupt);
 }
 
 /// The first message of a batch goes alone. A target that has nothing of the chain yet would accept a later
 /// one in its place, and then take the first for a duplicate. `after` is its number, once it has arrived.
-void MessageMover::offer_routed(Messages messages, std::uint64_t after) {
+void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
   Messages later;
   if (after == 0) later.assign(messages.begin() + 1, messages.end());
   messages.resize(messages.size() - later.size());
   for (const auto& message : messages) {
-    const auto arrive = make_arrive(message, std::exchange(after, message.key.transfer), Scope::queue);
-    arrive->shard = batch_.target;
+    const auto arrive = make_arrive(message, std::exchange(after, message.key.transfer));
+    arrive->shard = batch.target;
     arrive->deadline = context_.now + arrive_timeout;
-    shard_.call(arrive, unless_reset([this, key = message.key, later](const Request& ended) {
+    shard_.call(arrive, unless_reset([this, &batch, key = message.key, later](const Request& ended) {
                   // A target that does not know the queue may not have been told of it yet. The catalog
                   // decides.
                   const errc code = ended.error.code;
                   const bool is_final =
                       code == errc::ok || code == errc::queue_full || code == errc::not_supported;
-                  answered(key, is_final ? std::optional(code) : std::nullopt);
-                  if (code == errc::ok && !later.empty()) return offer_routed(later, key.transfer);
-                  batch_.in_flight -= later.size();
+                  answered(batch, key, is_final ? std::optional(code) : std::nullopt);
+                  if (code == errc::ok && !later.empty()) return offer(batch, later, key.transfer);
+                  batch.in_flight -= later.size();
                 }));
   }
 }
 
-void MessageMover::offer(Messages messages) {
-  if (batch_.is_routed) return offer_routed(std::move(messages), 0);
-  OnArrived arrived = unless_reset(
-      [this](const engine::MovingRow::Key& key, std::optional<errc> code) { answered(key, code); });
-  shard_.tell(batch_.target,
-              [source = replica_.id, messages = std::move(messages), arrived = std::move(arrived)](
-                  ShardRunner& target) { propose_arrivals(target, source, messages, arrived); });
-}
-
-void MessageMover::answered(const engine::MovingRow::Key& key, std::optional<errc> code) {
+void MessageMover::answered(Batch& batch, const engine::MovingRow::Key& key, std::optional<errc> code) {
+  PEERQ_ASSERT(batch.in_flight > 0);
   if (context_.life.are_moves_paused)
     code.reset();  // a backup may have pinned the target without the message
-  const auto returning = code ? std::exchange(batch_.returning, std::nullopt) : std::nullopt;
+  const auto returning = code ? std::exchange(batch.returning, std::nullopt) : std::nullopt;
   if (returning && code == errc::queue_full) {
-    confirm(key, *code);
-    return refuse(*returning, *code);
+    confirm(batch, key, *code);
+    return refuse(batch, *returning, *code);
   }
   const MoveChain chain{key.queue, key.target};
   if (code) chains_.reset_backoff(chain);
-  if (code == errc::ok) return confirm(key, *code);
-  if (code == errc::queue_not_found || code == errc::queue_deleted || code == errc::not_supported)
-    return confirm(key, errc::queue_deleted);
+  if (code == errc::ok) return confirm(batch, key, *code);
+  if (code == errc::not_supported) return confirm(batch, key, errc::queue_deleted);
   // The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
   chains_.back_off(chain, context_.now);
-  --batch_.in_flight;
+  --batch.in_flight;
 }
 
-void MessageMover::refuse(const Messages& messages, errc code) {
-  batch_.in_flight += messages.size();
-  for (const auto& message : messages) confirm(message.key, code);
+void MessageMover::refuse(Batch& batch, const Messages& messages, errc code) {
+  batch.in_flight += messages.size();
+  for (const auto& message : messages) confirm(batch, message.key, code);
 }
 
 /// Tells the source that the message has arrived, or why it stays.
-void MessageMover::confirm(const engine::MovingRow::Key& key, errc code) {
-  if (replica_.is_stopped()) return void(--batch_.in_flight);
+void MessageMover::confirm(Batch& batch, const engine::MovingRow::Key& key, errc code) {
+  if (replica_.is_stopped()) return void(--batch.in_flight);
   const auto moved = make_command(engine::Moved{key.queue, key.target, key.transfer, code});
-  moved->on_outcome = unless_reset([this](const CommandRequest&) { --batch_.in_flight; });
+  moved->on_outcome = unless_reset([&batch](const CommandRequest&) { --batch.in_flight; });
   shard_.intake.push(moved, move_bytes);
 }
 

@@ -2,10 +2,10 @@
 // Moves messages between shards (S41). What a shard has set aside is proposed to the target as `Arrive`, and
 // the answer to the source as `Moved`. Both can be repeated, so a crash in between does no harm.
 //
-// Between the shards of a root these are messages from strand to strand. To or from a spread shard they are
-// calls.
+// `Arrive` is a call, which the router takes to the target's leader like any other.
 //
-// Each shard has one batch of one chain in flight, and the chains take turns. The messages of a stopped
+// A shard has one batch in flight for each target shard, so a target that does not answer delays no other.
+// The chains to one target shard take turns. The messages of a stopped
 // redrive return only after the target has said that it does not have them: after a crash it might.
 
 #include <algorithm>
@@ -56,10 +56,17 @@ class MoveChains {
 
   /// Puts the chain off after a failed attempt, for twice as long as last time. Does nothing if it waits.
   void back_off(MoveChain chain, SteadyTime now) {
-    if (const auto turn = turns_.find(chain); turn != turns_.end() && turn->second.at > now) return;
+    if (const auto turn = turns_.find(chain);
+        turn != turns_.end() && turn->second.at > now && !is_blocked(chain))
+      return;
     Milliseconds& pause = pauses_[chain];
     pause = std::clamp<Milliseconds>(2 * pause, limits::redrive_pause, pause_max);
     put_off(chain, now + pause);
+  }
+  /// The chain gets no turn until `unblock` or `back_off`.
+  void block(MoveChain chain) { put_off(chain, SteadyTime::never()); }
+  void unblock(MoveChain chain, SteadyTime now) {
+    if (is_blocked(chain)) put_off(chain, now);
   }
   void reset_backoff(MoveChain chain) { pauses_.erase(chain); }
 
@@ -81,6 +88,10 @@ class MoveChains {
 
   static constexpr Milliseconds pause_max{1'000};
 
+  bool is_blocked(MoveChain chain) const {
+    const auto turn = turns_.find(chain);
+    return turn != turns_.end() && turn->second.at == SteadyTime::never();
+  }
   void unlist(MoveChain chain) {
     const auto turn = turns_.find(chain);
     if (turn == turns_.end()) return;
@@ -120,16 +131,18 @@ class MessageMover {
   using Messages = std::vector<engine::MovingMessage>;
 
   struct Batch {
-    /// They are offered to `target` once the source's entry `held_until` is durable.
+    MoveChain chain;
+    /// They are offered once the source's entry `held_until` is durable.
     Messages held;
+    /// The shard that a caller names for the target queue.
     ShardId target;
-    /// The target is reached by calls.
-    bool is_routed = false;
     LogIndex held_until;
     /// How many questions to the target, or offered messages, have not ended.
     std::size_t in_flight = 0;
     /// Set if the batch is the first message of a stopped redrive: if it is refused, these return with it.
     std::optional<Messages> returning;
+    /// The chains whose turn came while it was in flight, in that order.
+    std::vector<MoveChain> blocked;
 
     bool idle() const noexcept { return in_flight == 0 && held.empty(); }
   };
@@ -137,15 +150,15 @@ class MessageMover {
   bool can_move() const noexcept {
     return replica_.serves && !replica_.is_stopped() && context_.life.is_running();
   }
-  void prepare(MoveChain chain);
-  void hold(MoveChain chain, Messages messages, std::optional<std::size_t> fitting);
-  void fetch_and_offer();
-  void offer_intact(Messages messages, const CorruptPayloads& corrupt);
-  void offer(Messages messages);
-  void offer_routed(Messages messages, std::uint64_t after);
-  void answered(const engine::MovingRow::Key& key, std::optional<errc> code);
-  void refuse(const Messages& messages, errc code);
-  void confirm(const engine::MovingRow::Key& key, errc code);
+  Batch& batch_for(MoveChain chain);
+  void prepare(Batch& batch, MoveChain chain);
+  void hold(Batch& batch, Messages messages, std::optional<std::size_t> fitting);
+  void fetch_and_offer(Batch& batch);
+  void offer_intact(Batch& batch, Messages messages, const CorruptPayloads& corrupt);
+  void offer(Batch& batch, Messages messages, std::uint64_t after);
+  void answered(Batch& batch, const engine::MovingRow::Key& key, std::optional<errc> code);
+  void refuse(Batch& batch, const Messages& messages, errc code);
+  void confirm(Batch& batch, const engine::MovingRow::Key& key, errc code);
 
   /// Returns a function that calls `function`, unless `reset` was called first.
   template <class Function>
@@ -161,7 +174,8 @@ class MessageMover {
   /// Queues whose chains have to be listed.
   std::set<QueueId> queues_;
   MoveChains chains_;
-  Batch batch_;
+  /// By target shard. A batch is removed only when it is idle, so callbacks may refer to it.
+  std::map<ShardId, Batch> batches_;
   std::uint64_t resets_ = 0;
 };
 

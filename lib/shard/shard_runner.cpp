@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "call/certain_task.hpp"
 #include "call/meters.hpp"
 #include "call/replies.hpp"
+#include "call/tasks.hpp"
 #include "shard/cold_payloads.hpp"
 
 namespace peerq::node {
@@ -101,6 +101,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
 
 void ShardRunner::call(const RequestPointer& request, UniqueFunction<void(const Request&)> then) {
   Strand& strand = services.strand;
+  PEERQ_ASSERT(strand.is_current());
   request->inline_done = request->is_background = true;
   // Whoever completes the request owns it. It must not own itself, because after a failure it may never end.
   request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), ended = std::weak_ptr(request),
@@ -256,7 +257,7 @@ void ShardRunner::deliver_receive(const std::shared_ptr<ReceiveRequest>& receive
 void ShardRunner::finish_with_payloads(const RequestPointer& request) {
   if (!with_payload_rows(*request, [](const auto& rows) { return has_cold_payload(rows); }))
     return context_.results.finish(request);
-  request->stage = Stage::fetching;
+  request->move_to(Stage::fetching);
   std::map<QueueId, std::string> names;  // for errors; the helper lane cannot look them up
   const auto add_name = [&](QueueId queue) {
     if (const auto* config = replica.queues->config(queue)) names.emplace(queue, config->name);
@@ -283,7 +284,7 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
       set_corrupt_messages_aside(*this, messages, deadline, std::move(then));
     }));
   };
-  context_.executor->post(port::Lane::helper, CertainTask(std::move(task)));
+  context_.lanes().post(port::Lane::helper, CertainTask(std::move(task)));
 }
 
 /// Runs on the helper lane. Fills `messages` if one of them is corrupt.

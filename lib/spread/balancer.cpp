@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "call/tasks.hpp"
 #include "cluster/cluster_members.hpp"
 #include "cluster/peer_health.hpp"
 #include "cluster/shard_recovery.hpp"
@@ -64,44 +65,45 @@ std::set<ReplicaId> stopped_replicas_in(const std::vector<port::ShardView>& shar
 
 /// A single node has nothing to plan but the retirement of shards.
 void Balancer::poll() {
-  const auto map = routes_->catalog()->shards;
+  const auto map = router_->catalog()->shards;
   const bool has_work = is_clustered_ ? !map->shards.empty()
                                       : std::ranges::count(map->shards, 0U, &engine::ShardPlace::queues) != 0;
   if (!has_work) return forget();
   if (!std::exchange(is_active_, true))
-    routes_->timers().after(round_pause, while_alive(*this, &Balancer::begin_round));
+    executor_->set_timer(this, router_->now() + round_pause,
+                         node::while_alive(*this, &Balancer::begin_round));
 }
 
 void Balancer::begin_round() {
-  if (is_clustered_ && !core_->serves_queues()) {
+  if (is_clustered_ && !root_.serves_queues()) {
     forget();
     return end_round();
   }
   const auto query = node::make_query({.question = port::Question::cluster});
-  query->deadline = routes_->timers().now() + round_timeout;
+  query->deadline = router_->now() + round_timeout;
   query->inline_done = query->is_background = true;
   // Whoever completes the query owns it. It must not own itself, because after a failure it may never end.
   query->on_done = [self = shared_from_this(), weak = std::weak_ptr(query)](node::Request&) {
-    self->routes_->timers().executor().post(port::Lane::core, [self, query = weak.lock()] {
+    self->executor_->post(port::Lane::core, [self, query = weak.lock()] {
       if (query->error == errc::ok) self->decide(query->answer);
       self->end_round();
     });
   };
-  answer_cluster(*routes_, query);
+  routing::answer_cluster(*router_, query);
 }
 
 /// A step that is refused or lost is planned again in a later round.
 void Balancer::decide(const port::Answer& status) {
-  const auto catalog = routes_->catalog();
+  const auto catalog = router_->catalog();
   const engine::ShardMap& map = *catalog->shards;
-  core_->board()->set_stopped_replicas(stopped_replicas_in(status.shards->shards));
+  root_.board()->set_stopped_replicas(stopped_replicas_in(status.shards->shards));
   track_full_disks(status);
   const auto peers = planned_peers(*status.cluster, *catalog);
   const auto reports = planned_shards(status.shards->shards);
   for (const engine::ChangeShards& step : plan(map, peers, reports)) {
     const std::string text = describe(step, *map.find(step.shard));
     if (!text.empty())
-      core_->observer().log(LogLevel::info, fmt::format("shard {}: {}", step.shard.value, text));
+      root_.environment().observer->log(LogLevel::info, fmt::format("shard {}: {}", step.shard.value, text));
     submit(step);
   }
   if (is_clustered_) recover_unused(*status.cluster, *catalog, peers);
@@ -112,7 +114,7 @@ void Balancer::decide(const port::Answer& status) {
 /// shards.
 void Balancer::recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
                               const std::vector<PlannedPeer>& peers) {
-  const SteadyTime now = routes_->timers().now();
+  const SteadyTime now = router_->now();
   const auto is_reachable = [&cluster](PeerId id) {
     const port::PeerView* const peer = node::row_of(cluster, id);
     return peer != nullptr && peer->reachability == port::Reachability::reachable;
@@ -139,24 +141,24 @@ void Balancer::recover_unused(const port::ClusterView& cluster, const node::Cata
 
 void Balancer::submit(const engine::ChangeShards& step) {
   const auto request = node::make_command(step);
-  request->deadline = routes_->timers().now() + round_timeout;
+  request->deadline = router_->now() + round_timeout;
   request->is_forwarded = true;  // so that no other leader gets it
   if (step.verb == engine::ShardVerb::recover) {
     request->inline_done = true;
     request->on_done = [self = shared_from_this(), shard = step.shard](node::Request& done) {
       if (done.error != errc::not_supported) return;
-      self->routes_->timers().executor().post(
-          port::Lane::core, [self, shard, error = done.error] { self->log_refused_recovery(shard, error); });
+      self->executor_->post(port::Lane::core,
+                            [self, shard, error = done.error] { self->log_refused_recovery(shard, error); });
     };
   }
-  core_->submit(request);
+  router_->send(request);
 }
 
 /// A peer that this leader has never heard from may be too old, and only an operator can rule that out.
 void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
   const auto history = history_.find(shard);
   if (history == history_.end() || std::exchange(history->second.is_refusal_logged, true)) return;
-  core_->observer().log(
+  root_.environment().observer->log(
       LogLevel::warning,
       fmt::format("shard {} has no queues and has lost its majority, but cannot be recovered: {}",
                   shard.value, error.detail));
@@ -165,7 +167,7 @@ void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
 /// A snapshot that does not fit is deleted and sent again, so the disk is full only now and then. A replica
 /// that could not even be created reports nothing, but its peer does.
 void Balancer::track_full_disks(const port::Answer& status) {
-  const SteadyTime now = routes_->timers().now();
+  const SteadyTime now = router_->now();
   std::erase_if(avoided_until_, [now](const auto& one) { return one.second <= now; });
   const auto earlier = std::exchange(full_since_, {});
   for (const port::ShardView& shard : status.shards->shards) {
@@ -185,7 +187,7 @@ void Balancer::track_full_disks(const port::Answer& status) {
 std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluster,
                                                  const node::CatalogView& catalog) {
   if (!is_clustered_) return {{.id = self_}};
-  const SteadyTime now = routes_->timers().now();
+  const SteadyTime now = router_->now();
   std::vector<PlannedPeer> peers;
   for (const port::PeerView& peer : cluster.peers) {
     const PeerId id = peer.server.id;
@@ -218,7 +220,7 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
 }
 
 std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port::ShardView>& shards) {
-  const SteadyTime now = routes_->timers().now();
+  const SteadyTime now = router_->now();
   std::erase_if(history_, [&](const auto& one) {
     return std::ranges::count(shards, one.first, &port::ShardView::id) == 0;
   });
@@ -258,10 +260,11 @@ void Balancer::forget() {
   reached_at_.clear();
   full_since_.clear();
   history_.clear();
-  core_->board()->set_stopped_replicas({});
+  root_.board()->set_stopped_replicas({});
 }
 
 void Balancer::end_round() {
+  PEERQ_ASSERT(is_active_);
   is_active_ = false;
   poll();
 }

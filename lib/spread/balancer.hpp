@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "routing/shard_routes.hpp"
+#include "routing/router.hpp"
 #include "spread/planner.hpp"
 
 namespace peerq::spread {
@@ -26,14 +26,11 @@ inline constexpr auto retire_after = std::chrono::minutes(10);
 /// good.
 inline constexpr auto recover_unused_after = std::chrono::seconds(5);
 
-/// **Thread** the core lane of the timers' executor.
+/// **Thread** the core lane of its executor.
 class Balancer : public std::enable_shared_from_this<Balancer> {
  public:
-  Balancer(const Dependencies& dependencies, std::shared_ptr<ShardRoutes> routes)
-      : core_(dependencies.core),
-        self_(dependencies.self),
-        is_clustered_(dependencies.network != nullptr),
-        routes_(std::move(routes)) {}
+  Balancer(std::shared_ptr<routing::Router> router, std::shared_ptr<port::Executor> executor) noexcept
+      : router_(std::move(router)), executor_(std::move(executor)) {}
 
   /// Call it after each change of the catalog.
   void poll();
@@ -61,10 +58,11 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   void forget();
   void end_round();
 
-  const std::shared_ptr<node::LocalNode> core_;
-  const PeerId self_;
-  const bool is_clustered_;
-  const std::shared_ptr<ShardRoutes> routes_;
+  const std::shared_ptr<routing::Router> router_;
+  const std::shared_ptr<port::Executor> executor_;
+  node::StoreHost& root_ = *router_->node().root();
+  const PeerId self_ = router_->node().self();
+  const bool is_clustered_ = router_->node().is_clustered();
   /// A round is running or scheduled.
   bool is_active_ = false;
   std::map<PeerId, SteadyTime> reached_at_;

@@ -6,8 +6,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "call/certain_task.hpp"
-#include "spread/replica_executor.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::spread {
 namespace {
@@ -35,15 +34,6 @@ bool is_kept_for_recovery(const engine::ShardPlace& place, ReplicaId replica) {
 
 }  // namespace
 
-ReplicaKeeper::ReplicaKeeper(const Dependencies& dependencies, std::shared_ptr<ShardRoutes> routes,
-                             std::shared_ptr<ReplicaSet> replicas)
-    : dependencies_(dependencies),
-      routes_(std::move(routes)),
-      replicas_(std::move(replicas)),
-      timers_(routes_->timers()) {
-  dependencies_.make_client = nullptr;
-}
-
 /// Runs `work` on the helper lane and then `then` with its result here, unless the keeper is stopped first.
 /// **Thread** any.
 template <class Work, class Then>
@@ -52,34 +42,33 @@ void ReplicaKeeper::offload(Work work, Then then) {
   auto task = [self = shared_from_this(), work = std::make_unique<Work>(std::move(work)),
                then = std::move(then)](bool is_dropped) mutable {
     if (!is_dropped && !self->is_stopped_) {
-      self->timers_.executor().post(port::Lane::core,
-                                    [self, then = std::move(then), result = (*work)()]() mutable {
-                                      if (!self->is_stopped_) then(std::move(result));
-                                    });
+      self->executor_->post(port::Lane::core, [self, then = std::move(then), result = (*work)()]() mutable {
+        if (!self->is_stopped_) then(std::move(result));
+      });
     }
     work.reset();
-    if (--self->offloaded_ == 0) self->dependencies_.core->executor().wake(self->offloaded_);
+    if (--self->offloaded_ == 0) self->node_.environment().executor->wake(self->offloaded_);
   };
-  timers_.executor().post(port::Lane::helper, node::CertainTask(std::move(task)));
+  executor_->post(port::Lane::helper, node::CertainTask(std::move(task)));
 }
 
 bool ReplicaKeeper::quiet(SteadyTime deadline) {
   for (std::uint32_t seen = offloaded_; seen != 0; seen = offloaded_) {
-    if (timers_.now() >= deadline) return false;
-    dependencies_.core->executor().wait(offloaded_, seen, deadline);
+    if (router_->now() >= deadline) return false;
+    node_.environment().executor->wait(offloaded_, seen, deadline);
   }
   return true;
 }
 
 void ReplicaKeeper::poll() {
-  const auto catalog = dependencies_.core->board()->get(catalog_shard);
+  const auto catalog = node_.root()->board()->get(catalog_shard);
   const engine::ShardMap& map = *catalog->catalog->shards;
   if (is_stopped_) return;
   for (const engine::ShardPlace& place : map.shards) poll_shard(place);
   if (catalog->role.is_stopped()) return;  // a corrupt catalog does not prove that anything has left the map
-  for (const RunningReplica& replica : replicas_->all()) {
+  for (const node::RunningReplica& replica : node_.replicas()) {
     const engine::ShardPlace* const place = map.find(replica.name.shard);
-    const engine::ReplicaPlace* const own = place != nullptr ? place->on(dependencies_.self) : nullptr;
+    const engine::ReplicaPlace* const own = place != nullptr ? place->on(node_.self()) : nullptr;
     const bool is_wanted = own != nullptr && own->id == replica.name.replica;
     if (!is_wanted && busy_.insert(replica.name.shard).second) stop_replica(replica);
   }
@@ -87,25 +76,25 @@ void ReplicaKeeper::poll() {
 }
 
 void ReplicaKeeper::poll_shard(const engine::ShardPlace& place) {
-  const engine::ReplicaPlace* const own = place.on(dependencies_.self);
+  const engine::ReplicaPlace* const own = place.on(node_.self());
   if (own == nullptr || busy_.contains(place.id)) return;
   const port::ReplicaName name{place.id, own->id};
-  if (const RunningReplica running = replicas_->find(place.id); running.node != nullptr) {
-    if (running.name == name) poll_running(place, *own, *running.node);
+  if (const node::RunningReplica running = node_.find(place.id); running.host != nullptr) {
+    if (running.name == name) poll_running(place, *own, *running.host);
     return;
   }
   const auto failure = failures_.find(name);
   if (failure == failures_.end()) return start(place, name);
   if (failure->second.error != errc::corrupt) {
     poll_after(keeper_retry_pause);
-    if (timers_.now() >= failure->second.retry_at) start(place, name);
-  } else if (!own->is_lost && dependencies_.network != nullptr) {
+    if (router_->now() >= failure->second.retry_at) start(place, name);
+  } else if (!own->is_lost && node_.is_clustered()) {
     report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own->id});
   }
 }
 
 void ReplicaKeeper::poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
-                                 node::LocalNode& replica) {
+                                 node::StoreHost& replica) {
   if (replica.board()->get(data_shard)->role.is_beyond_repair) {
     if (!own.is_lost && admit_replacement({place.id, own.id}))
       report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own.id});
@@ -125,7 +114,7 @@ bool ReplicaKeeper::admit_replacement(port::ReplicaName name) {
     const char* const outcome = is_admitted ? " has failed; reporting it as lost"
                                             : " has failed like its predecessors and is not replaced; "
                                               "check the disk, then restart or replace this peer";
-    dependencies_.core->observer().log(LogLevel::error, text_of(name) + outcome);
+    observer_.log(LogLevel::error, text_of(name) + outcome);
   }
   return is_admitted;
 }
@@ -134,19 +123,20 @@ bool ReplicaKeeper::admit_replacement(port::ReplicaName name) {
 void ReplicaKeeper::report(const engine::ChangeShards& change) {
   poll_after(keeper_retry_pause);
   SteadyTime& deadline = report_deadlines_[change.shard];
-  if (timers_.now() < deadline) return;
-  deadline = timers_.now() + keeper_retry_pause;
+  if (router_->now() < deadline) return;
+  deadline = router_->now() + keeper_retry_pause;
   const auto request = node::make_command(change);
   request->deadline = deadline;
   request->is_background = true;
-  routes_->submit(request);
+  router_->send(request);
 }
 
 /// The store is opened first, so that requests are held only while the node reads its log.
 void ReplicaKeeper::start(const engine::ShardPlace& place, port::ReplicaName name) {
-  const auto route = routes_->route_to(name.shard);
+  const auto route = router_->route_to(name.shard);
   if (route == nullptr) return;
-  busy_.insert(name.shard);
+  const bool was_idle = busy_.insert(name.shard).second;
+  PEERQ_ASSERT(was_idle && node_.find(name.shard).host == nullptr);
   stored_.insert(name);
   const auto opened = [this, name, route](Result<std::shared_ptr<port::Store>> store) {
     route->pause([self = shared_from_this(), name, route, store = std::move(store)]() mutable {
@@ -159,34 +149,22 @@ void ReplicaKeeper::start(const engine::ShardPlace& place, port::ReplicaName nam
           [self, name](const Error& error) { self->started(name, error); });
     });
   };
-  offload([this, place, name] { return dependencies_.open_store(place, name.replica); }, opened);
+  offload([this, place, name] { return factory_.open_store(place, name.replica); }, opened);
 }
 
 /// **Thread** the helper lane.
 Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> store,
-                         const std::shared_ptr<ShardRoute>& route) {
-  RunningReplica replica{name, nullptr, nullptr};
-  if (dependencies_.network != nullptr)
-    replica.network = std::make_shared<ReplicaNetwork>(dependencies_.network, name);
-  const auto executor = std::make_shared<ReplicaExecutor>(dependencies_.make_executor(),
-                                                          dependencies_.core->environment().executor);
-  auto made = dependencies_.make_node({.replica = std::make_shared<node::SpreadReplica>(node::SpreadReplica{
-                                           name.shard, dependencies_.self, dependencies_.core->board()}),
-                                       .store = std::move(store),
-                                       .executor = executor,
-                                       .network = replica.network});
-  if (!made) return std::move(made).error();
-  replica.node = std::move(*made);
-  replica.node->set_front(front_);
-  if (replica.network != nullptr) replica.node->set_forwarder(route);
-  watch_for_failure(*replica.node->board());
-  route->set_replica(replica.node);
-  auto recovered = replica.node->recover();
-  if (recovered) return replicas_->add(replica), Error();
+                         const std::shared_ptr<routing::ShardRoute>& route) {
+  const auto replica = factory_.make_replica(name, std::move(store));
+  if (!replica) return replica.error();
+  if (node_.is_clustered()) replica->host->set_forwarder(route);
+  watch_for_failure(*replica->host->board());
+  route->set_replica(replica->host);
+  auto started = node_.start(*replica);
+  if (started) return {};
   route->set_replica(nullptr);
-  executor->stop();
-  replica.node->shut();
-  return std::move(recovered).error();
+  node_.shut(*replica);
+  return std::move(started).error();
 }
 
 /// The delay lets a process that exits after a failed write keep its replica, unless another event polls
@@ -196,7 +174,8 @@ void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
   board.observe([weak = weak_from_this(), &board] {
     if (!board.get(data_shard)->role.is_beyond_repair) return;
     if (const auto keeper = weak.lock()) {
-      keeper->timers_.after(keeper_retry_pause, while_alive(*keeper, &ReplicaKeeper::poll));
+      keeper->executor_->set_timer(nullptr, keeper->router_->now() + keeper_retry_pause,
+                                   node::while_alive(*keeper, &ReplicaKeeper::poll));
     }
   });
 }
@@ -204,37 +183,34 @@ void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
 void ReplicaKeeper::started(port::ReplicaName name, const Error& error) {
   if (error == errc::ok) {
     failures_.erase(name);
-    // It may have missed a change of the root before it was in the set.
-    replicas_->find(name.shard).node->flush({});
     return job_ended(name.shard);
   }
   Failure& failure = failures_[name];
   if (failure.error.code != error.code && error != errc::cancelled)
-    dependencies_.core->observer().log(LogLevel::error, "cannot open " + text_of(name) + ": " + error.text());
-  failure = {error, timers_.now() + keeper_retry_pause};
+    observer_.log(LogLevel::error, "cannot open " + text_of(name) + ": " + error.text());
+  failure = {error, router_->now() + keeper_retry_pause};
   job_ended(name.shard);
 }
 
 /// Its Raft group has dropped it, so it has nothing to hand over or to write.
-void ReplicaKeeper::stop_replica(const RunningReplica& replica) {
-  const auto route = routes_->route_to(replica.name.shard);
+void ReplicaKeeper::stop_replica(const node::RunningReplica& replica) {
+  const auto route = router_->route_to(replica.name.shard);
   if (route == nullptr) return await_stopped(replica);
   route->pause([self = shared_from_this(), route, replica] {
     route->set_replica(nullptr);
     route->resume();
-    self->timers_.executor().post(port::Lane::core, [self, replica] { self->await_stopped(replica); });
+    self->executor_->post(port::Lane::core, [self, replica] { self->await_stopped(replica); });
   });
 }
 
-void ReplicaKeeper::await_stopped(const RunningReplica& replica) {
-  replica.node->abandon();
-  if (!replica.node->quiet(timers_.now()))
-    return void(timers_.after(
-        stop_poll, while_alive(*this, [replica](ReplicaKeeper& self) { self.await_stopped(replica); })));
+void ReplicaKeeper::await_stopped(const node::RunningReplica& replica) {
+  replica.host->abandon();
+  if (!replica.host->quiet(router_->now()))
+    return executor_->set_timer(
+        nullptr, router_->now() + stop_poll,
+        node::while_alive(*this, [replica](ReplicaKeeper& self) { self.await_stopped(replica); }));
   const auto release = [this, replica] {
-    replica.node->executor().stop();
-    replica.node->shut();
-    replicas_->erase(replica.name.shard);
+    node_.shut(replica);
     return replica.name.shard;
   };
   offload(release, [this](ShardId shard) { job_ended(shard); });
@@ -243,9 +219,12 @@ void ReplicaKeeper::await_stopped(const RunningReplica& replica) {
 void ReplicaKeeper::remove_stores(const engine::ShardMap& map) {
   if (!is_listed_) {
     if (!busy_.insert(listing).second) return;
-    return offload([this] { return dependencies_.stores->list(); },
+    return offload([this] { return factory_.stores->list(); },
                    [this](const Result<std::vector<port::ReplicaName>>& names) {
-                     if (!names) return busy_.erase(listing), poll_after(keeper_retry_pause);
+                     if (!names) {
+                       busy_.erase(listing);
+                       return poll_after(keeper_retry_pause);
+                     }
                      stored_.insert(names->begin(), names->end());
                      is_listed_ = true;
                      job_ended(listing);
@@ -256,15 +235,14 @@ void ReplicaKeeper::remove_stores(const engine::ShardMap& map) {
     const bool has_left =
         name.replica <= map.last_replica && (place == nullptr || place->find(name.replica) == nullptr);
     const bool is_kept = place != nullptr && is_kept_for_recovery(*place, name.replica);
-    if (!has_left || is_kept || replicas_->find(name.shard).name == name || !busy_.insert(name.shard).second)
+    if (!has_left || is_kept || node_.find(name.shard).name == name || !busy_.insert(name.shard).second)
       return false;
     failures_.erase(name);
-    offload([this, name] { return dependencies_.stores->remove(name); },
+    offload([this, name] { return factory_.stores->remove(name); },
             [this, name](const Result<void>& removed) {
-              dependencies_.core->observer().log(
-                  removed ? LogLevel::info : LogLevel::warning,
-                  removed ? "deleted " + text_of(name)
-                          : "cannot delete " + text_of(name) + ": " + removed.error().text());
+              observer_.log(removed ? LogLevel::info : LogLevel::warning,
+                            removed ? "deleted " + text_of(name)
+                                    : "cannot delete " + text_of(name) + ": " + removed.error().text());
               job_ended(name.shard);
             });
     return true;
@@ -272,16 +250,17 @@ void ReplicaKeeper::remove_stores(const engine::ShardMap& map) {
 }
 
 void ReplicaKeeper::job_ended(ShardId shard) {
+  PEERQ_ASSERT(busy_.contains(shard));
   busy_.erase(shard);
   poll();
 }
 
 void ReplicaKeeper::poll_after(std::chrono::nanoseconds delay) {
   if (std::exchange(is_poll_due_, true)) return;
-  timers_.after(delay, while_alive(*this, [](ReplicaKeeper& self) {
-                  self.is_poll_due_ = false;
-                  self.poll();
-                }));
+  executor_->set_timer(this, router_->now() + delay, node::while_alive(*this, [](ReplicaKeeper& self) {
+                         self.is_poll_due_ = false;
+                         self.poll();
+                       }));
 }
 
 }  // namespace peerq::spread

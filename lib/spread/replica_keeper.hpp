@@ -6,24 +6,32 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
 
-#include "node/replica_set.hpp"
-#include "routing/shard_routes.hpp"
+#include "routing/router.hpp"
 
 namespace peerq::spread {
 
-/// **Thread** the core lane of the timers' executor, except where noted. It blocks only on the helper lane.
+/// How the composition root opens replicas.
+struct ReplicaFactory {
+  std::shared_ptr<port::ReplicaStores> stores;
+  /// Opens the replica's store, which it first creates if necessary. Blocks on the disk.
+  std::function<Result<std::shared_ptr<port::Store>>(const engine::ShardPlace&, ReplicaId)> open_store;
+  /// Returns a replica that has yet to recover. Blocks on the disk.
+  std::function<Result<node::RunningReplica>(port::ReplicaName, std::shared_ptr<port::Store>)> make_replica;
+};
+
+/// **Thread** the core lane of its executor, except where noted. It blocks only on the helper lane.
 class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
  public:
-  ReplicaKeeper(const Dependencies& dependencies, std::shared_ptr<ShardRoutes> routes,
-                std::shared_ptr<ReplicaSet> replicas);
+  ReplicaKeeper(std::shared_ptr<routing::Router> router, std::shared_ptr<port::Executor> executor,
+                ReplicaFactory factory) noexcept
+      : router_(std::move(router)), executor_(std::move(executor)), factory_(std::move(factory)) {}
 
-  /// Where the replicas submit their calls to other shards. Call it first.
-  void set_front(std::weak_ptr<node::Service> front) noexcept { front_ = std::move(front); }
   /// Call it after each change of the catalog.
   void poll();
   /// Starts no more work. **Thread** any.
@@ -39,28 +47,28 @@ class ReplicaKeeper : public std::enable_shared_from_this<ReplicaKeeper> {
 
   void poll_shard(const engine::ShardPlace& place);
   void poll_running(const engine::ShardPlace& place, const engine::ReplicaPlace& own,
-                    node::LocalNode& replica);
+                    node::StoreHost& replica);
   bool admit_replacement(port::ReplicaName name);
   void report(const engine::ChangeShards& change);
   void start(const engine::ShardPlace& place, port::ReplicaName name);
   Error run(port::ReplicaName name, std::shared_ptr<port::Store> store,
-            const std::shared_ptr<ShardRoute>& route);
+            const std::shared_ptr<routing::ShardRoute>& route);
   void watch_for_failure(node::StatusBoard& board);
   void started(port::ReplicaName name, const Error& error);
-  void stop_replica(const RunningReplica& replica);
-  void await_stopped(const RunningReplica& replica);
+  void stop_replica(const node::RunningReplica& replica);
+  void await_stopped(const node::RunningReplica& replica);
   void remove_stores(const engine::ShardMap& map);
   void job_ended(ShardId shard);
   void poll_after(std::chrono::nanoseconds delay);
   template <class Work, class Then>
   void offload(Work work, Then then);
 
-  /// Without `make_client`.
-  Dependencies dependencies_;
-  const std::shared_ptr<ShardRoutes> routes_;
-  const std::shared_ptr<ReplicaSet> replicas_;
-  Timers& timers_;
-  std::weak_ptr<node::Service> front_;
+  const std::shared_ptr<routing::Router> router_;
+  const std::shared_ptr<port::Executor> executor_;
+  const ReplicaFactory factory_;
+  node::LocalNode& node_ = router_->node();
+  Observer& observer_ = *node_.environment().observer;
+
   /// The shards whose replica is being started, stopped or deleted.
   std::set<ShardId> busy_;
   /// The stores that may exist. Those of earlier runs are included once `is_listed_` is set.

@@ -6,11 +6,11 @@
 #include <string>
 
 #include "api/calls.hpp"
+#include "api/node_service.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
-#include "node/local_node.hpp"
 #include "peerq/base/assert.hpp"
 #include "remote/peer/peer_certificate.hpp"
 #include "replication/configuration.hpp"
@@ -67,7 +67,7 @@ port::PeerIdentity certificate_of(std::string name, std::optional<PeerId> peer =
   return out;
 }
 
-/// Counts the tasks of the root's executor as `tasks.root`, and those of the router and the replicas as
+/// Counts the tasks of the root's executor as `tasks.root`, and those of the replicas and their management as
 /// `tasks.spread`.
 void count_tasks(detail::NodeDependencies& parts) {
   parts.executor = std::make_shared<CountingExecutor>(parts.executor, parts.observer, "tasks.root");
@@ -111,7 +111,7 @@ struct SimCluster::Machine {
   std::shared_ptr<SimTransport> transport;
   std::optional<Node> node;
   /// Valid while there is a `node`.
-  const node::LocalNode* core = nullptr;
+  const node::StoreHost* root = nullptr;
   /// Of the process that ended: something of it may stand still on the stack until the next one starts.
   std::optional<Node> ended;
   std::weak_ptr<port::PeerListener> listener;
@@ -306,12 +306,6 @@ Result<void> SimCluster::start(std::size_t peer) {
   }
   const auto decorate = [&](detail::NodeDependencies& own) {
     own.network = std::make_shared<Network>(*this, peer, std::move(own.network));
-    own.make_service = [&machine, router = std::move(own.make_service)](
-                           const std::shared_ptr<node::LocalNode>& core) mutable {
-      machine.listener = core;
-      machine.core = core.get();
-      return router ? router(core) : core;
-    };
   };
   const auto open = [&] {
     if (!options_.full_stack) {
@@ -325,6 +319,9 @@ Result<void> SimCluster::start(std::size_t peer) {
   };
   auto node = open();
   if (!node) return std::move(node).error();
+  const auto service = std::static_pointer_cast<detail::NodeService>(detail::Access::state(*node)->service());
+  machine.listener = service;
+  machine.root = service->local_node().root().get();
   machine.node = std::move(*node);
   return {};
 }
@@ -476,13 +473,13 @@ Result<std::string> SimCluster::state(std::size_t peer, ShardId shard) {
 
 bool SimCluster::serves(std::size_t peer) const {
   const auto& machine = *machines_.at(peer);
-  return machine.node && machine.core->serves_queues();
+  return machine.node && machine.root->serves_queues();
 }
 
 SimPeerProgress SimCluster::progress(std::size_t peer, ShardId shard) const {
   const auto& machine = *machines_.at(peer);
   PEERQ_ASSERT(machine.node);
-  port::Store& store = machine.core->store();
+  port::Store& store = machine.root->store();
   const auto log = store.log().state(shard);
   PEERQ_ASSERT(log.has_value());
   return {machine_of(store, shard).applied(), log->first, log->last};
@@ -491,7 +488,7 @@ SimPeerProgress SimCluster::progress(std::size_t peer, ShardId shard) const {
 port::Store* SimCluster::store(std::size_t peer) const {
   const auto& machine = *machines_.at(peer);
   const bool is_open = machine.node && !detail::Access::state(*machine.node)->ended();
-  return is_open ? &machine.core->store() : nullptr;
+  return is_open ? &machine.root->store() : nullptr;
 }
 
 Result<void> SimCluster::admit(std::size_t peer) {

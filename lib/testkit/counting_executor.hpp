@@ -23,11 +23,13 @@ class CountingExecutor final : public port::Executor {
     observer_->counter(counter_, 1);
     inner_->post(lane, std::move(task));
   }
-  void arm(SteadyTime at, Task task) override {
-    inner_->arm(at, [observer = observer_, counter = counter_, task = std::move(task)]() mutable {
-      observer->counter(counter, 1);
-      task();
-    });
+  void set_timer(const void* timer_owner, SteadyTime at, Task task) override {
+    if (!task) return inner_->cancel_timer(timer_owner);
+    inner_->set_timer(timer_owner, at,
+                      [observer = observer_, counter = counter_, task = std::move(task)]() mutable {
+                        observer->counter(counter, 1);
+                        task();
+                      });
   }
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
     inner_->wait(word, old, deadline);

@@ -4,11 +4,12 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
+#include "runtime/timer_set.hpp"
 
 namespace peerq::testkit {
 
 SimExecutor::SimExecutor(SimScheduler& scheduler, const SimExecutorOptions& options, const MachineTime& time)
-    : scheduler_(scheduler), options_(options), time_(time) {
+    : scheduler_(scheduler), options_(options), time_(time), timers_(std::make_unique<runtime::TimerSet>()) {
   scheduler_.executors_.push_back(this);
 }
 
@@ -25,11 +26,11 @@ void SimExecutor::post(port::Lane lane, Task task) {
   if (state.tasks.size() == 1 && !state.running) begin_next(static_cast<std::size_t>(lane));
 }
 
-void SimExecutor::arm(SteadyTime at, Task task) {
+void SimExecutor::set_timer(const void* owner, SteadyTime at, Task task) {
   if (stopped_) return;
-  // Never at once: a timer that arms itself again must let time pass.
-  timer_at_ = std::max(time_.to_virtual(at), scheduler_.now() + scheduler_.draw(options_.delays.core));
-  timer_ = std::move(task);
+  // Never at once: a timer that sets itself again must let time pass.
+  if (task) at = std::max(time_.to_virtual(at), scheduler_.now() + scheduler_.draw(options_.delays.core));
+  timers_->set(owner, at, std::move(task));
 }
 
 void SimExecutor::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) {
@@ -45,7 +46,6 @@ void SimExecutor::wait(std::atomic<std::uint32_t>& word, std::uint32_t old, Stea
 
 void SimExecutor::stop() {
   stopped_ = true;
-  timer_at_ = SteadyTime::never();
   if (!stands_still()) drop_tasks();
 }
 
@@ -55,7 +55,7 @@ void SimExecutor::drop_tasks() {
     // What the destructors of tasks post is destroyed at once.
     for (auto tasks = std::exchange(lane.tasks, {}); !tasks.empty();) tasks.pop_front();
   }
-  timer_ = {};
+  timers_->close();
 }
 
 bool SimExecutor::stands_still() const noexcept {
@@ -88,20 +88,19 @@ SteadyTime SimExecutor::ready_at(std::size_t lane) const noexcept {
   const auto& state = lanes_[lane];
   if (state.running || stopped_ || paused_) return SteadyTime::never();
   const SteadyTime task = state.tasks.empty() ? SteadyTime::never() : state.ready_at;
-  return static_cast<port::Lane>(lane) == port::Lane::core ? std::min(task, timer_at_) : task;
+  return static_cast<port::Lane>(lane) == port::Lane::core ? std::min(task, timers_->next()) : task;
 }
 
 bool SimExecutor::timer_before_task() const noexcept {
   const auto& core = lanes_[static_cast<std::size_t>(port::Lane::core)];
-  return timer_at_ <= scheduler_.now() && (core.tasks.empty() || timer_at_ <= core.ready_at);
+  return timers_->next() <= scheduler_.now() && (core.tasks.empty() || timers_->next() <= core.ready_at);
 }
 
 void SimExecutor::run(std::size_t lane) {
   auto& state = lanes_[lane];
   Task task;
   if (static_cast<port::Lane>(lane) == port::Lane::core && timer_before_task()) {
-    timer_at_ = SteadyTime::never();
-    task = std::exchange(timer_, {});
+    task = timers_->take_due(scheduler_.now());
   } else {
     task = std::move(state.tasks.front());
     state.tasks.pop_front();

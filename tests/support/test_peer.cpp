@@ -33,9 +33,7 @@ TestPeer::TestPeer(const Node& node, const TestPeerOptions& options) : id(option
                         .credentials = security::make_credentials(),
                         .insecure = options.insecure},
       std::make_shared<remote::KnownPeers>());
-  const auto executor =
-      std::make_shared<remote::TimerExecutor>(std::shared_ptr<port::Executor>(state, &service->executor()));
-  executor->start(service);
+  const std::shared_ptr<port::Executor> executor(state, &service->executor());
   links = std::make_shared<remote::PeerLinks>(
       remote::PeerLinksConfig{.link = {.clock = std::shared_ptr<port::Clock>(state, &service->clock()),
                                        .entropy = entropy,

@@ -10,7 +10,6 @@
 
 #include "peerq/node.hpp"
 #include "remote/peer/peer_links.hpp"
-#include "remote/peer/timer_executor.hpp"
 #include "remote/server/server.hpp"
 
 namespace peerq::test {

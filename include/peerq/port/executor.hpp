@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <utility>
 
 #include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
@@ -28,8 +29,15 @@ class Executor {
   /// Schedules `task` on `lane`. A task posted after `stop` is destroyed without running.
   virtual void post(Lane lane, Task task) = 0;
 
-  /// Runs `task` on the core lane at `at` or shortly after. There is one timer: a later call replaces it.
-  virtual void arm(SteadyTime at, Task task) = 0;
+  /// Runs `task` on the core lane at `at` or shortly after. Each `owner` has one timer, which a later call
+  /// replaces, or cancels if `task` is empty. Timers with a null `owner` are independent of each other. The
+  /// replaced task is destroyed within the call, and `task` never runs within it.
+  virtual void set_timer(const void* /*owner*/, SteadyTime at, Task task) { arm(at, std::move(task)); }
+  /// Sets the one timer that executors had in earlier releases. An implementation overrides `set_timer`, or
+  /// else this method; the library needs the former.
+  virtual void arm(SteadyTime at, Task task) { set_timer(this, at, std::move(task)); }
+  /// Does nothing if the owner's task has run or is running.
+  void cancel_timer(const void* owner) { set_timer(owner, SteadyTime::never(), {}); }
 
   /// Blocks the caller while `word == old`, until `deadline`. Only a stopped executor may return earlier. In
   /// virtual time it runs other tasks instead. Never called while holding a strand.
@@ -44,7 +52,7 @@ class Executor {
   /// Returns whether the caller is a task of this executor. Such a task must not call `stop`.
   virtual bool runs_caller() const noexcept { return false; }
 
-  /// Returns the executor that owns the lanes. It is another executor if this one only adds a timer.
+  /// Returns the executor that owns the lanes. It is another executor if this one only decorates that.
   virtual const Executor& owner() const noexcept { return *this; }
 
   /// Lets running tasks finish, destroys queued tasks, and joins the threads. Must not be called from one of

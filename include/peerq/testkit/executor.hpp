@@ -5,9 +5,14 @@
 #include <array>
 #include <atomic>
 #include <deque>
+#include <memory>
 
 #include "peerq/port/executor.hpp"
 #include "peerq/testkit/scheduler.hpp"
+
+namespace peerq::runtime {
+class TimerSet;
+}  // namespace peerq::runtime
 
 namespace peerq::testkit {
 
@@ -43,7 +48,7 @@ class SimExecutor final : public port::Executor {
   SimExecutor& operator=(const SimExecutor&) = delete;
 
   void post(port::Lane lane, Task task) override;
-  void arm(SteadyTime at, Task task) override;
+  void set_timer(const void* owner, SteadyTime at, Task task) override;
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override;
   void wake(std::atomic<std::uint32_t>&) override {}
   bool callers_may_run() const noexcept override { return options_.callers_may_run; }
@@ -54,7 +59,7 @@ class SimExecutor final : public port::Executor {
   void set_paused(bool paused) noexcept { paused_ = paused; }
   bool paused() const noexcept { return paused_; }
 
-  /// Returns the number of queued tasks, excluding the timer.
+  /// Returns the number of queued tasks, excluding timers.
   std::size_t waiting() const noexcept;
   bool stopped() const noexcept { return stopped_; }
 
@@ -85,8 +90,7 @@ class SimExecutor final : public port::Executor {
   MachineTime time_;
   std::array<LaneState, lane_count> lanes_;
   /// In virtual time, like all times stored here.
-  SteadyTime timer_at_ = SteadyTime::never();
-  Task timer_;
+  std::unique_ptr<runtime::TimerSet> timers_;
   bool stopped_ = false;
   bool paused_ = false;
 };

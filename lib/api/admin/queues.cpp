@@ -63,7 +63,7 @@ void warn_about_options(const NodeState& state, std::string_view name, const Que
 /// **Errors** in_use if it has.
 Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& changed) {
   const auto update = node::make_command(engine::UpdateQueue{changed.name, changed.id, changed.options});
-  update->guard.expected_version = changed.version;
+  update->condition.expected_version = changed.version;
   auto updated = naming_queue(changed.name, detail::execute(state, update, state.call_timeout()));
   if (updated) warn_about_options(state, changed.name, changed.options);
   return detail::without_reply(std::move(updated));

@@ -43,7 +43,7 @@ WaitGraph& wait_graph() {
 }  // namespace
 
 void run_on_callback_lane(NodeState& node, Task task) {
-  auto request = std::make_shared<node::TimerRequest>();
+  auto request = std::make_shared<node::Notification>();
   request->on_done = [task = std::move(task)](node::Request&) mutable { task(); };
   node::Done finished{std::move(request)};
   node::complete(node.core().executor(), finished);

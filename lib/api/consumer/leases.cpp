@@ -58,11 +58,10 @@ void LeaseKeeper::arm(SteadyTime at) {
     if (at >= armed_at_) return;
     armed_at_ = at;
   }
-  const auto fired = [weak = weak_from_this(), at](node::Request& request) {
-    const auto self = weak.lock();
-    if (self != nullptr && request.error.code == errc::ok) self->check(at);
+  const auto fired = [weak = weak_from_this(), at] {
+    if (const auto self = weak.lock()) self->check(at);
   };
-  node().call_at(at, fired, RunOn::any_thread);
+  node().call_at(at, fired);
 }
 
 void LeaseKeeper::check(SteadyTime armed_for) {

@@ -241,10 +241,10 @@ void ConsumerPipeline::receive_failed(const ReceiveOptions& options, const Error
     if (pauses) intake_.set_paused(true);
   }
   if (pauses) {
-    const auto resume = [weak = weak_from_this()](node::Request&) {
+    const auto resume = [weak = weak_from_this()] {
       if (const auto self = weak.lock()) self->resume_receiving();
     };
-    node().call_at(node().core().clock().steady() + receive_retry, resume, RunOn::any_thread);
+    node().call_at(node().core().clock().steady() + receive_retry, resume);
   }
   advance();
 }
@@ -489,12 +489,12 @@ void ConsumerPipeline::watch_interrupted() {
     const std::lock_guard lock(mutex_);
     if (activity_.handlers == 0 || std::exchange(watching_, true)) return;
   }
-  const auto check = [weak = weak_from_this()](node::Request& timer) {
+  const auto check = [weak = weak_from_this()] {
     const auto self = weak.lock();
-    if (self == nullptr || timer.error.code != errc::ok) return;
+    if (self == nullptr) return;
     self->warn_of_running("; the consumer cannot stop until its handlers obey their stop tokens or finish");
   };
-  node().call_at(node().core().clock().steady() + interrupt_patience, check, RunOn::any_thread);
+  node().call_at(node().core().clock().steady() + interrupt_patience, check);
 }
 
 void ConsumerPipeline::interrupt_handlers() {
@@ -519,13 +519,13 @@ void ConsumerPipeline::interrupt_in_background(const HeldList& messages) {
 
 void ConsumerPipeline::interrupt_handlers_at(SteadyTime at) {
   if (at == SteadyTime::never() || running().empty()) return;
-  const auto interrupt = [weak = weak_from_this()](node::Request&) {
+  const auto interrupt = [weak = weak_from_this()] {
     const auto self = weak.lock();
     if (self == nullptr) return;
     self->watch_interrupted();
     self->interrupt_in_background(self->running());
   };
-  node().call_at(at, interrupt, RunOn::any_thread);
+  node().call_at(at, interrupt);
 }
 
 void ConsumerPipeline::abandon_handlers() {

@@ -71,7 +71,7 @@ void ConsumerState::start() {
 void ConsumerState::watch_for_failure() {
   node::ExceptionGuard* const guard = node_->core().environment().guard.get();
   if (guard == nullptr) return;
-  failure_watch_ = std::make_shared<node::TimerRequest>();
+  failure_watch_ = std::make_shared<node::Notification>();
   failure_watch_->inline_done = true;
   failure_watch_->on_done = [weak = std::weak_ptr(pipeline_)](node::Request&) {
     if (const auto pipeline = weak.lock()) pipeline->stop_after_failure();

@@ -87,32 +87,28 @@ Readiness readiness_of_node(const NodeState& state) {
 
 }  // namespace
 
-std::vector<std::shared_ptr<node::LocalNode>> NodeMonitor::replicas() const {
-  return parts_.replicas ? parts_.replicas() : std::vector<std::shared_ptr<node::LocalNode>>();
-}
-
 Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime deadline) {
-  const auto& root = parts_.root;
+  const auto& root = parts_.node->root();
   Metrics out;
   out.disk.send_room_bytes = port::StoreUsage().send_room;
   for (const ShardId shard : {catalog_shard, data_shard}) {
-    if (auto added = add_shard_metrics({root, shard, root, deadline}, out); !added) return added.error();
+    if (auto added = add_shard_metrics({root, shard, deadline}, out); !added) return added.error();
   }
   std::vector<ShardProbe> queue_shards;
   for (const ShardId shard : {data_shard, interval_shard, memory_shard})
-    queue_shards.push_back({root, shard, root, deadline});
-  for (const auto& replica : replicas()) {
-    const ShardProbe probe{replica, data_shard, root, deadline};
+    queue_shards.push_back({root, shard, deadline});
+  for (const node::RunningReplica& replica : parts_.node->replicas()) {
+    const ShardProbe probe{replica.host, data_shard, deadline};
     const auto added = add_shard_metrics(probe, out);
     if (added.error() == errc::closed) continue;  // it has moved to another peer
     if (!added) return added.error();
     queue_shards.push_back(probe);
   }
-  const auto catalog = root->board()->get(catalog_shard)->catalog;
+  const auto catalog = parts_.node->catalog();
   {
     const std::lock_guard lock(mutex_);
     const auto surveyed =
-        survey_.run(queue_shards, *catalog, root->clock().steady(), options.max_queues, out);
+        survey_.run(queue_shards, *catalog, root->environment().clock->steady(), options.max_queues, out);
     if (!surveyed) return surveyed.error();
   }
   const node::Meters& meters = *root->environment().meters;
@@ -126,8 +122,9 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, SteadyTime d
 }
 
 node::Health NodeMonitor::health() const {
-  node::Health gravest = parts_.root->check_health();
-  for (const auto& replica : replicas()) gravest = std::max(gravest, replica->check_health());
+  node::Health gravest = parts_.node->root()->check_health();
+  for (const node::RunningReplica& replica : parts_.node->replicas())
+    gravest = std::max(gravest, replica.host->check_health());
   return gravest;
 }
 

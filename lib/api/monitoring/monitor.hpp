@@ -12,9 +12,7 @@
 namespace peerq::detail {
 
 struct MonitorDependencies {
-  std::shared_ptr<node::LocalNode> root;
-  /// Returns the running replicas; null if the node cannot have any.
-  std::function<std::vector<std::shared_ptr<node::LocalNode>>()> replicas = nullptr;
+  std::shared_ptr<node::LocalNode> node;
   /// See `NodeDependencies::measure_host`.
   std::function<void(Metrics&)> measure_host = nullptr;
   node::SharedTotal waiting_bytes = nullptr;
@@ -31,8 +29,6 @@ class NodeMonitor {
   node::Health health() const;
 
  private:
-  std::vector<std::shared_ptr<node::LocalNode>> replicas() const;
-
   const MonitorDependencies parts_;
   /// Held while `survey_` runs.
   std::mutex mutex_;

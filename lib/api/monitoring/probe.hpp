@@ -12,7 +12,7 @@ namespace peerq::detail {
 
 struct ShardReading {
   ShardMetrics shard;
-  /// Only for a data shard: the store of its node.
+  /// Only for a data shard: its store.
   port::StoreUsage usage;
 };
 
@@ -22,10 +22,8 @@ struct ShardProbe {
   /// Returns one result for each id, without the name. It is empty if the queue cannot be read.
   Result<std::vector<std::optional<QueueMetrics>>> read_queues(std::vector<QueueId> ids) const;
 
-  std::shared_ptr<node::LocalNode> node;
+  std::shared_ptr<node::StoreHost> host;
   ShardId shard;
-  /// The root, on whose executor the caller waits.
-  std::shared_ptr<node::Service> root;
   SteadyTime deadline;
 };
 

@@ -18,7 +18,6 @@
 #include "calendar/system_calendar.hpp"
 #include "call/guard/adapters.hpp"
 #include "call/meters.hpp"
-#include "node/local_node.hpp"
 #include "os/memory.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
@@ -111,12 +110,6 @@ void measure_host(const port::StoreOptions& options, HostEnvironment& environmen
   if (const auto resident = os::resident_set()) out.memory.resident_bytes = resident->bytes;
   out.memory.budget_bytes = options.memory_budget;
   out.memory.unsaved_bytes = environment.memory->bytes.load();
-}
-
-std::vector<std::shared_ptr<node::LocalNode>> replica_nodes_of(const spread::ShardRouter& router) {
-  std::vector<std::shared_ptr<node::LocalNode>> out;
-  for (spread::RunningReplica& replica : router.replicas().all()) out.push_back(std::move(replica.node));
-  return out;
 }
 
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
@@ -231,22 +224,14 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
   resources.clock_records = std::move(parts.clock_records);
-  auto made = make_local_node(resources, parts.entropy, {parts.log_cache_bytes});
+  auto made = make_node_service(std::move(resources), parts);
   if (!made) return std::move(made).error();
-  const auto core = std::move(*made);
-  resources.store = nullptr;
-  std::shared_ptr<node::Service> service = core;
-  if (parts.make_service) service = parts.make_service(core);
-  MonitorDependencies monitored{.root = core,
-                                .measure_host = std::move(parts.measure_host),
-                                .waiting_bytes = parts.budgets.waiting_bytes};
-  if (parts.spread) {
-    const auto router = make_shard_router(parts, std::move(resources), core, std::move(service));
-    monitored.replicas = [router] { return replica_nodes_of(*router); };
-    service = router;
-  }
-  auto monitor = std::make_shared<NodeMonitor>(std::move(monitored));
-  service = node::make_guarded_service(std::move(service));
+  const std::shared_ptr<node::LocalNode> local(*made, &(*made)->local_node());
+  auto monitor =
+      std::make_shared<NodeMonitor>(MonitorDependencies{.node = local,
+                                                        .measure_host = std::move(parts.measure_host),
+                                                        .waiting_bytes = parts.budgets.waiting_bytes});
+  auto service = node::make_guarded_service(std::move(*made));
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
                                                                  .executor = std::move(parts.executor),
                                                                  .sealer = std::move(sealer),
@@ -258,7 +243,7 @@ Result<Node> assemble(NodeDependencies parts) {
                                                                  .monitor = std::move(monitor)});
   // From here on, tasks may be running, and only `state` can stop them.
   Result<void> recovered;
-  node::guarded(parts.guard.get(), [&] { recovered = core->recover(); });
+  node::guarded(parts.guard.get(), [&] { recovered = local->root()->recover(); });
   if (state->has_failed()) recovered = state->failure();
   if (!recovered) {
     state->discard();

@@ -19,26 +19,20 @@
 #include "peerq/port/observer.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/replica_stores.hpp"
-
-namespace peerq::node {
-class ExceptionGuard;
-class LocalNode;
-class Service;
-}  // namespace peerq::node
-
-namespace peerq::remote {
-class Client;
-class KnownPeers;
-}  // namespace peerq::remote
+#include "routing/shard_route.hpp"
 
 namespace peerq::detail {
 
-/// What a node needs to store spread queues; see `spread::Dependencies`.
+class PeerConnections;
+
+/// What a node needs to store spread queues.
 struct SpreadDependencies {
   std::shared_ptr<port::ReplicaStores> stores;
   /// The limits of the whole node.
   port::StoreOptions store_options;
+  /// Returns an executor with lanes of its own.
   std::function<std::shared_ptr<port::Executor>()> make_executor;
+  /// See `ShardManagement`.
   std::function<void()> stop_threads = nullptr;
 };
 
@@ -76,13 +70,9 @@ struct NodeDependencies {
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
   /// Lets tests simulate peers of other versions.
   engine::EntryVersions entry_versions = {};
-  /// Called with the root before any peer message is sent. Returns the service that takes the root's
-  /// requests: the root itself, or a router in front of it.
-  UniqueFunction<std::shared_ptr<node::Service>(const std::shared_ptr<node::LocalNode>&)> make_service = {};
-  /// As in `spread::Dependencies`. Clients can be made once `make_service` has been called.
-  std::shared_ptr<const remote::KnownPeers> known_peers = nullptr;
-  std::function<std::shared_ptr<remote::Client>(ShardId, std::function<void(SteadyTime, Task)>)>
-      make_shard_client = nullptr;
+  /// Without these two, a request that this peer cannot serve ends with no_quorum.
+  routing::Forwarding forwarding = {};
+  std::shared_ptr<PeerConnections> connections = nullptr;
 };
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -12,16 +13,15 @@
 #include <vector>
 
 #include "api/deadline.hpp"
+#include "api/node_service.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/bootstrap.hpp"
 #include "call/guard/exception_guard.hpp"
-#include "node/local_node.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/transport.hpp"
 #include "remote/peer/joining.hpp"
 #include "remote/peer/peer_certificate.hpp"
-#include "remote/peer/timer_executor.hpp"
 #include "remote/transport_for.hpp"
 #include "replication/configuration.hpp"
 #include "security/body_digest.hpp"
@@ -101,19 +101,6 @@ std::vector<std::string> sorted(std::vector<std::string> addresses) {
 
 Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
 
-std::shared_ptr<remote::Client> make_forwarding_client(const std::shared_ptr<node::LocalNode>& core,
-                                                       remote::ClientConfig config,
-                                                       remote::TimerExecutor::Source timers = nullptr) {
-  node::Environment environment = core->environment();
-  auto timer = std::make_shared<remote::TimerExecutor>(std::move(environment.executor));
-  timers ? timer->start(std::move(timers)) : timer->start(core);
-  environment.executor = std::move(timer);
-  auto client = std::make_shared<remote::Client>(std::move(environment), std::move(config));
-  if (const auto& guard = core->environment().guard)
-    guard->on_discard(client, [](remote::Client& failed) { failed.shut(); });
-  return client;
-}
-
 }  // namespace
 
 Result<LogMembers> members_of(port::Log& log) {
@@ -136,18 +123,12 @@ Result<LogMembers> members_of(port::Log& log) {
 
 struct PeerOpening::Joined {
   port::Identity identity;
-  /// Limits the sends that wait for another peer, as it limits those that wait on this one.
-  std::uint64_t max_waiting_bytes = 0;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<remote::KnownPeers> known = std::make_shared<remote::KnownPeers>();
   std::shared_ptr<const remote::PeerAuthenticator> authenticator;
   std::shared_ptr<const remote::BootstrapPeer> bootstrap;
   std::shared_ptr<const remote::JoinConfig> joining;
-  std::shared_ptr<remote::TimerExecutor> links_timer;
-  std::shared_ptr<remote::PeerLinks> links;
-  /// Set by `make_router`, and read by the function that makes the clients of spread shards.
-  std::shared_ptr<std::weak_ptr<node::LocalNode>> core = std::make_shared<std::weak_ptr<node::LocalNode>>();
-  std::shared_ptr<remote::Router> router;
+  std::shared_ptr<PeerConnections> connections;
 };
 
 Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
@@ -372,7 +353,6 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
   joined_ = std::make_shared<Joined>();
   Joined& joined = *joined_;
   joined.identity = parts.store->identity();
-  joined.max_waiting_bytes = parts.max_waiting_bytes;
   joined.entropy = parts.entropy;
   auto members = members_of(parts.store->log());
   if (!members) return std::move(members).error();
@@ -401,77 +381,57 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
       .identity = joined.identity});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       rules(joined.identity.cluster, joined.identity.peer), joined.known);
-  joined.links_timer = std::make_shared<remote::TimerExecutor>(parts.executor);
-  joined.links = std::make_shared<remote::PeerLinks>(
+  const auto links = std::make_shared<remote::PeerLinks>(
       remote::PeerLinksConfig{.link = {.clock = parts.clock,
                                        .entropy = parts.entropy,
                                        .observer = parts.observer,
                                        .protocol = protocol_,
                                        .authenticator = joined.authenticator},
-                              .executor = joined.links_timer,
+                              .executor = parts.executor,
                               .transports = transports_,
                               .joining_peers = std::move(joining_peers)});
-  parts.network = joined.links;
+  parts.network = links;
   parts.election_timeout = options_.election_timeout;
-  parts.make_service = [this](const std::shared_ptr<node::LocalNode>& core) { return make_router(core); };
-  parts.known_peers = joined.known;
-  parts.make_shard_client = [core = joined.core, config = forwarding_config(),
-                             waiting = parts.budgets.waiting_bytes](ShardId shard,
-                                                                    remote::TimerExecutor::Source timers) {
-    remote::ClientConfig own = config;
-    own.waiting_bytes = waiting;
-    own.spread_shard = shard;
-    own.no_quorum_detail = fmt::format(
-        "shard {0} has no leader that this peer can reach; if most of its replicas are lost for good, "
-        "run peerq cluster recover-shard {0}",
-        shard.value);
-    return make_forwarding_client(core->lock(), std::move(own), std::move(timers));
-  };
+  parts.forwarding = forwarding(parts);
+  parts.connections = joined.connections =
+      std::make_shared<PeerConnections>(joined.known, links, transports_);
   return {};
 }
 
-remote::ClientConfig PeerOpening::forwarding_config() const {
-  return {.protocol = protocol_,
-          .entropy = joined_->entropy,
-          .identification = remote::make_peer_identification(joined_->authenticator),
-          .forwards = true,
-          .transports = transports_,
-          .addresses = {},
-          .max_waiting_bytes = joined_->max_waiting_bytes};
-}
-
-/// Creates the router. It uses clients of its own to forward what the node cannot serve: to the leader, or to
-/// the home peer of a queue that is not replicated.
-std::shared_ptr<node::Service> PeerOpening::make_router(const std::shared_ptr<node::LocalNode>& core) {
-  Joined& joined = *joined_;
-  *joined.core = core;
-  joined.links_timer->start(core);
-  const remote::ClientConfig parts = forwarding_config();
-  auto leader_client = make_forwarding_client(core, parts);
-  auto make_home_client = [core, parts](PeerId home) {
-    remote::ClientConfig own = parts;
-    own.uses_session = false;
-    own.no_quorum_detail =
-        "the queue is stored only on peer " + std::to_string(home.value) + ", which does not answer";
-    return make_forwarding_client(core, std::move(own));
+routing::Forwarding PeerOpening::forwarding(const NodeDependencies& parts) const {
+  const remote::ClientConfig common{
+      .protocol = protocol_,
+      .entropy = parts.entropy,
+      .identification = remote::make_peer_identification(joined_->authenticator),
+      .forwards = true,
+      .transports = transports_,
+      .addresses = {},
+      .max_waiting_bytes = parts.max_waiting_bytes};
+  auto make_client = [common, waiting = parts.budgets.waiting_bytes](const node::Environment& environment,
+                                                                     ShardId shard, PeerId home) {
+    remote::ClientConfig config = common;
+    if (home != PeerId()) {
+      config.uses_session = false;
+      config.no_quorum_detail =
+          fmt::format("the queue is stored only on peer {}, which does not answer", home.value);
+    } else if (engine::is_spread(shard)) {
+      config.waiting_bytes = waiting;
+      config.spread_shard = shard;
+      config.no_quorum_detail = fmt::format(
+          "shard {0} has no leader that this peer can reach; if most of its replicas are lost for good, "
+          "run peerq cluster recover-shard {0}",
+          shard.value);
+    }
+    auto client = std::make_shared<remote::Client>(environment, std::move(config));
+    if (environment.guard != nullptr)
+      environment.guard->on_discard(client, std::mem_fn(&remote::Client::shut));
+    return client;
   };
-  joined.router =
-      std::make_shared<remote::Router>(remote::RouterConfig{.core = core,
-                                                            .leader_client = std::move(leader_client),
-                                                            .make_home_client = std::move(make_home_client),
-                                                            .known = joined.known,
-                                                            .links = joined.links,
-                                                            .transports = transports_});
-  core->set_forwarder(joined.router);
-  if (const auto& guard = core->environment().guard)
-    guard->on_discard(joined.router, [](remote::Router& failed) { failed.shut(); });
-  return joined.router;
+  return {joined_->known, std::move(make_client)};
 }
 
 Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenticator> authenticator) {
   const auto& service = Access::state(node)->service();
-  // A router for spread shards also takes their peer messages.
-  const auto listener = std::dynamic_pointer_cast<port::PeerListener>(service);
   const Joined& joined = *joined_;
   const port::Identity& identity = joined.identity;
   const bool trusts_all = options_.insecure && key_ == nullptr;
@@ -480,14 +440,14 @@ Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenti
       .protocol = protocol_,
       .sealer = security::make_receipt_sealer(identity.receipt_key),
       .entropy = joined.entropy,
-      .authenticator = make_client_authenticator(joined.router, trusts_all, std::move(authenticator)),
+      .authenticator = make_client_authenticator(service, trusts_all, std::move(authenticator)),
       .cluster = identity.cluster,
       .peer = identity.peer,
       .peers = joined.authenticator,
-      .peer_listener = listener != nullptr ? listener : joined.core->lock(),
+      .peer_listener = std::dynamic_pointer_cast<port::PeerListener>(service),
       .bootstrap = joined.bootstrap,
       .joining = joined.joining});
-  joined.router->serve(server);
+  joined.connections->attach(server);
   return listen(*server);
 }
 

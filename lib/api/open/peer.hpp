@@ -9,7 +9,7 @@
 #include "api/open/node_dependencies.hpp"
 #include "peerq/cluster.hpp"
 #include "remote/peer/bootstrap.hpp"
-#include "routing/peer_router.hpp"
+#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 
@@ -51,7 +51,7 @@ class PeerOpening {
   /// a joining peer.
   /// **Errors** invalid_argument; corrupt: no other peer has a copy of the corrupt data.
   Result<void> prepare(port::Store& store) const;
-  /// Adds the peer network and the router to the node's dependencies.
+  /// Adds the connections to the other peers to the node's dependencies.
   /// **Errors** invalid_argument: the directory belongs to another peer.
   Result<void> join(NodeDependencies& parts);
   /// Once the node runs: starts listening. For `authenticator` see `make_client_authenticator`.
@@ -72,8 +72,7 @@ class PeerOpening {
   remote::PeerRules rules(ClusterId cluster, PeerId self) const;
   remote::PeerRules bootstrap_rules(ClusterId cluster, PeerId place) const;
   Result<void> listen(remote::Server& server) const;
-  remote::ClientConfig forwarding_config() const;
-  std::shared_ptr<node::Service> make_router(const std::shared_ptr<node::LocalNode>& core);
+  routing::Forwarding forwarding(const NodeDependencies& parts) const;
 
   ClusterOptions options_;
   std::vector<std::shared_ptr<port::Transport>> transports_;

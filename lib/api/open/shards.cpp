@@ -23,6 +23,12 @@ using node::Persistence;
 /// One replica uses at most the memory budget divided by this. Its disk reserves are scaled likewise.
 constexpr std::size_t replica_shares = limits::replicas_per_peer_default;
 
+/// `RaftOptions::cache_bytes_max` and `RaftOptions::cache_share`.
+struct LogCache {
+  std::size_t bytes = 0;
+  std::function<std::size_t()> share = nullptr;
+};
+
 /// Counts a replica among those that divide a cache, for as long as it exists. **Thread** any.
 class CacheShare {
  public:
@@ -133,9 +139,9 @@ Result<std::shared_ptr<port::Store>> open_replica_store(port::ReplicaStores& sto
   return std::shared_ptr<port::Store>(std::move(*store));
 }
 
-}  // namespace
-
-Result<std::shared_ptr<node::LocalNode>> make_local_node(node::NodeResources resources,
+/// The result is the root, or a replica if `resources.spread` is set.
+Result<std::shared_ptr<node::StoreHost>> make_store_host(std::shared_ptr<node::Scheduler> scheduler,
+                                                         node::NodeResources resources,
                                                          std::shared_ptr<port::Entropy> entropy,
                                                          LogCache cache) {
   const node::ReopenShard reopen = [entropy = std::move(entropy), cache = std::move(cache)](
@@ -156,54 +162,75 @@ Result<std::shared_ptr<node::LocalNode>> make_local_node(node::NodeResources res
     if (auto opened = open_replicator(resources, ShardId(id.value++), reopen, shard); !opened)
       return std::move(opened).error();
   }
-  auto made = std::make_shared<node::LocalNode>(std::move(resources), std::move(shards), reopen);
-  // Before anything else owns the node, and may keep its store open after an exception.
+  auto made = std::make_shared<node::StoreHost>(std::move(scheduler), std::move(resources), std::move(shards),
+                                                reopen);
+  // Before anything else owns the host, and may keep its store open after an exception.
   if (const auto& guard = made->environment().guard)
-    guard->on_discard(made, [](node::LocalNode& failed) { failed.discard(); });
+    guard->on_discard(made, [](node::StoreHost& failed) { failed.discard(); });
   return made;
 }
 
-std::shared_ptr<spread::ShardRouter> make_shard_router(const NodeDependencies& parts,
-                                                       node::NodeResources resources,
-                                                       std::shared_ptr<node::LocalNode> core,
-                                                       std::shared_ptr<node::Service> root) {
+/// `resources` are those of the root, without its store.
+spread::ReplicaFactory replica_factory(const NodeDependencies& parts, node::NodeResources resources,
+                                       const std::shared_ptr<node::Scheduler>& scheduler,
+                                       node::StoreHost& root) {
   const SpreadDependencies& spread = *parts.spread;
   port::StoreOptions options = spread.store_options;
   options.memory_budget =
       std::max<std::size_t>(options.memory_budget / replica_shares, limits::memory_budget_min);
   options.opens_damaged = resources.network != nullptr;
-  options.identity = core->store().identity();
+  options.identity = root.store().identity();
   options.has_only_data = true;
-  spread::Dependencies dependencies{.core = std::move(core),
-                                    .root = std::move(root),
-                                    .self = options.identity->peer,
-                                    .stores = spread.stores,
-                                    .make_executor = spread.make_executor,
-                                    .open_store = nullptr,
-                                    .make_node = nullptr,
-                                    .stop_threads = spread.stop_threads,
-                                    .network = resources.network,
-                                    .known = parts.known_peers,
-                                    .make_client = parts.make_shard_client};
-  dependencies.open_store = [stores = spread.stores, options, clock = resources.clock](
-                                const engine::ShardPlace& place, ReplicaId replica) {
+  auto open_store = [stores = spread.stores, options, clock = resources.clock](
+                        const engine::ShardPlace& place, ReplicaId replica) {
     return open_replica_store(*stores, options, place, replica, clock->wall());
   };
-  resources.store = nullptr;
+
   resources.has_replica_stores = false;
   resources.entry_versions.common = engine::entry_version_shards;
-  dependencies.make_node = [resources, entropy = parts.entropy, cache_bytes = parts.log_cache_bytes,
-                            replicas =
-                                std::make_shared<std::atomic<std::size_t>>(0)](spread::ReplicaParts own) {
-    node::NodeResources all = resources;
-    all.executor = std::move(own.executor);
-    all.store = std::move(own.store);
-    all.network = std::move(own.network);
-    all.spread = std::move(own.replica);
+  auto make_replica =
+      [resources = std::move(resources), scheduler, self = options.identity->peer, board = root.board(),
+       make_lanes = spread.make_executor, entropy = parts.entropy, cache_bytes = parts.log_cache_bytes,
+       replicas = std::make_shared<std::atomic<std::size_t>>(0)](
+          port::ReplicaName name, std::shared_ptr<port::Store> store) -> Result<node::RunningReplica> {
+    node::RunningReplica replica{.name = name, .host = nullptr, .lanes = make_lanes(), .network = nullptr};
+    if (resources.network != nullptr)
+      replica.network = std::make_shared<node::ReplicaNetwork>(resources.network, name);
+    node::NodeResources own = resources;
+    own.own_lanes = replica.lanes;
+    own.store = std::move(store);
+    own.network = replica.network;
+    own.spread = std::make_shared<node::SpreadReplica>(node::SpreadReplica{name.shard, self, board});
     const auto share = std::make_shared<CacheShare>(cache_bytes, replicas);
-    return make_local_node(std::move(all), entropy, {cache_bytes / 2, [share] { return share->bytes(); }});
+    auto host = make_store_host(scheduler, std::move(own), entropy,
+                                {cache_bytes / 2, [share] { return share->bytes(); }});
+    if (!host) return std::move(host).error();
+    replica.host = std::move(*host);
+    return replica;
   };
-  return spread::ShardRouter::make(dependencies);
+  return {spread.stores, std::move(open_store), std::move(make_replica)};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<NodeService>> make_node_service(node::NodeResources resources,
+                                                       NodeDependencies& parts) {
+  const auto scheduler = std::make_shared<node::Scheduler>(resources);
+  const auto root = make_store_host(scheduler, resources, parts.entropy, {parts.log_cache_bytes});
+  if (!root) return root.error();
+  resources.store = nullptr;
+  const auto router = std::make_shared<routing::Router>(
+      std::make_shared<node::LocalNode>(scheduler, *root, resources.network != nullptr),
+      std::exchange(parts.forwarding, {}));
+  std::optional<ShardManagement> shards;
+  if (parts.spread) {
+    const auto executor = parts.spread->make_executor();
+    shards = {executor,
+              std::make_shared<spread::ReplicaKeeper>(
+                  router, executor, replica_factory(parts, std::move(resources), scheduler, **root)),
+              std::make_shared<spread::Balancer>(router, executor), parts.spread->stop_threads};
+  }
+  return NodeService::make(router, std::move(parts.connections), std::move(shards));
 }
 
 }  // namespace peerq::detail

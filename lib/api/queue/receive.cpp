@@ -150,8 +150,7 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
     }
     // A corrupt message is never delivered, and stops its shard unless that is on another peer. The intact
     // messages of the batch are still returned (S55).
-    const ShardId shard = engine::is_spread((*queue)->id) ? request.spread_shard.load() : request.shard;
-    if (request.home == PeerId()) (*queue)->node->core().report_damage(shard, delivery.error());
+    if (request.home == PeerId()) (*queue)->node->core().report_damage(request.shard, delivery.error());
     if (grants.size() == 1) return std::move(delivery).error();
   }
   return out;

@@ -390,7 +390,7 @@ void QueueService::receive_from_async(std::span<const WeightedQueue> queues, con
   rotate_by_weight(*state_, *parts);
   // The request that carries the result to the callback lane is made now, when a failure can still be thrown.
   const auto result = std::make_shared<Result<Deliveries>>(Deliveries());
-  auto carrier = std::make_shared<node::TimerRequest>();
+  auto carrier = std::make_shared<node::Notification>();
   carrier->on_done = [result, answer = std::move(answer)](node::Request&) mutable {
     answer(std::move(*result));
   };

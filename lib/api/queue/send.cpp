@@ -7,7 +7,6 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
-#include "call/item_details.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq {
@@ -119,10 +118,9 @@ Result<std::vector<Result<Sent>>> results_of(const QueueHandle& queue, const Sen
   if (send.error.code != errc::ok) return whole_error(queue, send.error);
   std::vector<Result<Sent>> out;
   out.reserve(send.reply.items.size());
-  std::string_view details = send.error.detail;
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {
     const engine::ItemReply& item = send.reply.items[i];
-    const std::string_view why = node::take_item_detail(details);
+    const std::string_view why = send.detail_of_item(i);
     if (item.code == errc::ok || why.empty()) {
       out.push_back(detail::sent_of(queue, send, i, item));
     } else {

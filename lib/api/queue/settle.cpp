@@ -7,7 +7,6 @@
 #include "api/arguments.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
-#include "call/item_details.hpp"
 
 namespace peerq {
 
@@ -185,9 +184,8 @@ Result<Results<T>> lease_results(const node::Request& request) {
   if (request.error.code != errc::ok) return request.error;
   Results<T> out;
   out.reserve(request.reply.items.size());
-  std::string_view details = request.error.detail;
   for (const auto& item : request.reply.items)
-    out.push_back(item_result<T>(item, node::take_item_detail(details)));
+    out.push_back(item_result<T>(item, request.detail_of_item(out.size())));
   return out;
 }
 
@@ -280,10 +278,11 @@ class ReceiptBatch {
                          results = std::move(results_)](node::Request& ended) mutable {
       detail::answer_with(answer, [&]() -> Result<Results<T>> {
         if (ended.error.code != errc::ok) return ended.error;
-        auto item = ended.reply.items.begin();
-        std::string_view details = ended.error.detail;
+        std::size_t item = 0;
         for (Result<T>& result : results) {
-          if (result) result = item_result<T>(*item++, node::take_item_detail(details));
+          if (!result) continue;
+          result = item_result<T>(ended.reply.items[item], ended.detail_of_item(item));
+          ++item;
         }
         return std::move(results);
       });

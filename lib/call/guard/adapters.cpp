@@ -8,12 +8,6 @@
 namespace peerq::node {
 namespace {
 
-/// A timer for a later time is dropped when its node ends. Any other is the answer to a call.
-bool needs_answer(const Request& request) noexcept {
-  const auto* timer = request.as<TimerRequest>();
-  return request.on_done && (timer == nullptr || timer->at == SteadyTime());
-}
-
 class GuardedService final : public Service, public port::PeerListener {
  public:
   explicit GuardedService(std::shared_ptr<Service> inner) noexcept
@@ -21,10 +15,10 @@ class GuardedService final : public Service, public port::PeerListener {
 
   void submit(RequestPointer request) override {
     guard_.run([&] {
-      if (needs_answer(*request)) guard_.track(request);
+      if (request->on_done) guard_.track(request);
       inner_->submit(std::exchange(request, nullptr));
     });
-    if (request != nullptr && needs_answer(*request)) guard_.end(request);
+    if (request != nullptr && request->on_done) guard_.end(request);
   }
 
   void submit_all(std::span<RequestPointer> requests) override {
@@ -32,13 +26,13 @@ class GuardedService final : public Service, public port::PeerListener {
     guard_.run([&] {
       is_taken = true;
       for (const RequestPointer& request : requests) {
-        if (needs_answer(*request)) guard_.track(request);
+        if (request->on_done) guard_.track(request);
       }
       inner_->submit_all(requests);
     });
     if (is_taken) return;
     for (RequestPointer& request : requests) {
-      if (needs_answer(*request)) guard_.end(std::exchange(request, nullptr));
+      if (request->on_done) guard_.end(std::exchange(request, nullptr));
     }
   }
 
@@ -129,7 +123,9 @@ class GuardedExecutor final : public port::Executor {
   void post(port::Lane lane, Task task) override {
     inner_->post(lane, lane == port::Lane::callback ? outside(std::move(task)) : inside(std::move(task)));
   }
-  void arm(SteadyTime at, Task task) override { inner_->arm(at, inside(std::move(task))); }
+  void set_timer(const void* owner, SteadyTime at, Task task) override {
+    inner_->set_timer(owner, at, task ? inside(std::move(task)) : Task());
+  }
   void wait(std::atomic<std::uint32_t>& word, std::uint32_t old, SteadyTime deadline) override {
     guard_->wait(*inner_, word, old, deadline);
   }

@@ -252,7 +252,7 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
     auto& part = transact.parts[i];
     const auto* config = machine.config(part.queue);
     if (config == nullptr) {
-      transact.reply.count = i;  // tells a client which name to report
+      transact.deleted_part = i;
       return Error(errc::queue_deleted, part.name);
     }
     part.name = config->name;  // a client sends no names

@@ -8,10 +8,12 @@
 
 namespace peerq::node {
 
-void Router::route(const RequestPointer& request) {
+void Dispatcher::dispatch(const RequestPointer& request) {
+  PEERQ_ASSERT(shard_.services.strand.is_current());
   Results& results = context_.results;
+  if (request->kind == Kind::notification) return results.finish(request);
   context_.note_deadline(request->deadline);
-  if (request->stage == Stage::forwarded) request->stage = Stage::fresh;
+  if (request->stage == Stage::forwarded) request->move_to(Stage::fresh);
   if (request->cancelled) return results.finish(request, errc::cancelled);
   if (context_.life.is_closing() && !asks(*request, port::Question::cluster))
     return results.finish(request, errc::closed);
@@ -31,7 +33,7 @@ void Router::route(const RequestPointer& request) {
   }
 }
 
-void Router::admit_to_queues(const RequestPointer& request) {
+void Dispatcher::admit_to_queues(const RequestPointer& request) {
   if (asks(*request, port::Question::backup)) {
     return to_.backups != nullptr ? to_.backups->admit(request)
                                   : context_.results.finish(request, errc::invalid_argument);
@@ -40,19 +42,19 @@ void Router::admit_to_queues(const RequestPointer& request) {
     return to_.spread->reporter.answer(request);
   if (to_.spread != nullptr && awaits_configuration(request->queue))
     return context_.results.finish(request, errc::no_quorum);
-  if (to_.spread == nullptr || to_.spread->sessions.admit(request)) to_.admission.admit(request);
+  if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
 }
 
 /// A recovered shard may lack a queue until the catalog's leader has configured it again. It must not report
 /// that queue as deleted.
-bool Router::awaits_configuration(QueueId queue) const {
+bool Dispatcher::awaits_configuration(QueueId queue) const {
   if (shard_.replica.is_stopped() || shard_.replica.queues->config(queue) != nullptr) return false;
   const engine::ShardPlace* const place = view_.place();
   return place != nullptr && place->origin() != nullptr &&
          view_.catalog().queues.contains(engine::queue_of(queue));
 }
 
-void Router::admit_to_catalog(const RequestPointer& request) {
+void Dispatcher::admit_to_catalog(const RequestPointer& request) {
   if (request->kind == Kind::command &&
       !to_.catalog->cluster.feature_admission().admit(pointer_as<CommandRequest>(request)))
     return;
@@ -63,14 +65,14 @@ void Router::admit_to_catalog(const RequestPointer& request) {
 /// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns
 /// whether it did. A peer can be asked before it has applied the queue's creation; the request is held until
 /// then.
-bool Router::route_to_home(const RequestPointer& request) {
+bool Dispatcher::route_to_home(const RequestPointer& request) {
   const Placement placement(context_, view_);
   if (holds<engine::CreateQueue>(*request))
     placement.choose_home(std::get<engine::CreateQueue>(request->get<CommandRequest>().body));
   if (shard_.replica.group != nullptr || request->kind == Kind::session) return false;
   if (shard_.replica.queues->config(request->queue) != nullptr) {
     const bool can_check = request->origin.principal == PrincipalId() || view_.knows_access();
-    if (can_check && to_.sessions.open_at_home(*request)) return false;
+    if (can_check) return false;
     to_.sequencer.hold(request);
     return true;
   }
@@ -93,7 +95,7 @@ bool Router::route_to_home(const RequestPointer& request) {
 }
 
 /// A home never changes, so a request that another peer forwarded here has reached the wrong one.
-void Router::forward_to_home(const RequestPointer& request, PeerId home) {
+void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   if (!Placement(context_, view_).is_member(home)) {
     return context_.results.finish(
         request, Error(errc::no_quorum, "the queue is stored on " + home_text(home.value) +
@@ -108,7 +110,7 @@ void Router::forward_to_home(const RequestPointer& request, PeerId home) {
 
 /// A user's rights are in the catalog. A peer that leads only the data shard may have an old copy of it, and
 /// would refuse what was granted.
-bool Router::is_served_here(const Request& request) const {
+bool Dispatcher::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
   const bool needs_rights = request.origin.principal != PrincipalId() && request.shard == data_shard;
@@ -116,7 +118,7 @@ bool Router::is_served_here(const Request& request) const {
   return needs_both ? view_.serves_both() : shard_.replica.serves;
 }
 
-void Router::forward_to_leader(const RequestPointer& request) {
+void Dispatcher::forward_to_leader(const RequestPointer& request) {
   Results& results = context_.results;
   if (request->cancelled) return results.finish(request, errc::cancelled);
   if (request->kind == Kind::backup)
@@ -130,13 +132,13 @@ void Router::forward_to_leader(const RequestPointer& request) {
   to_.sequencer.must_wait(*request) ? to_.sequencer.hold(request) : forward(request);
 }
 
-void Router::forward(const RequestPointer& request) {
-  request->stage = Stage::forwarded;
+void Dispatcher::forward(const RequestPointer& request) {
+  request->move_to(Stage::forwarded);
   context_.forwards.emplace_back(request);
 }
 
 /// Refuses what this peer would answer from tables that may be older than they were before its restart.
-Error Router::check_caught_up(const Request& request) const {
+Error Dispatcher::check_caught_up(const Request& request) const {
   const auto is_behind = [this](ShardId shard) {
     const Role role = view_.role(shard);
     return !role.is_stopped() && !role.covers_state;
@@ -150,7 +152,7 @@ Error Router::check_caught_up(const Request& request) const {
           "changes that it had already applied"};
 }
 
-void Router::answer_about_node(const RequestPointer& request) {
+void Dispatcher::answer_about_node(const RequestPointer& request) {
   const bool wants_usage = asks(*request, port::Question::usage);
   const char* const action = wants_usage ? "read the node's disk usage" : "inspect or change the cluster";
   if (context_.results.refuse(request, shard_.access.check_administrator(*request, action))) return;
@@ -163,7 +165,7 @@ void Router::answer_about_node(const RequestPointer& request) {
   context_.results.finish(request);
 }
 
-void Router::cancel(Cancellation cancellation) {
+void Dispatcher::cancel(Cancellation cancellation) {
   const RequestPointer target = cancellation.target;
   switch (target->stage) {
     case Stage::forwarded:
@@ -172,6 +174,7 @@ void Router::cancel(Cancellation cancellation) {
     case Stage::pending:
     case Stage::waiting: return shard_.cancel(target);
     case Stage::held: return to_.sequencer.cancel(target);
+    case Stage::unopened: return to_.copier->cancel(target);
     default:
       // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled
       // twice: by its caller, and by the end of its connection.
@@ -180,13 +183,13 @@ void Router::cancel(Cancellation cancellation) {
   }
 }
 
-bool Router::drain() {
+bool Dispatcher::drain() {
   bool has_any = false;
   while (const auto item = context_.results.take_handed_back()) {
     has_any = true;
     switch (item->next) {
       case Results::Next::forward: forward_to_leader(item->request); break;
-      case Results::Next::route: route(item->request); break;
+      case Results::Next::route: dispatch(item->request); break;
       case Results::Next::applied: applied(item->request); break;
       case Results::Next::notify:
         item->request->get<CommandRequest>().on_outcome(item->request->get<CommandRequest>());
@@ -195,12 +198,12 @@ bool Router::drain() {
   return has_any;
 }
 
-void Router::applied(const RequestPointer& request) {
+void Dispatcher::applied(const RequestPointer& request) {
   Results& results = context_.results;
   if (request->kind == Kind::session) return to_.sessions.applied(pointer_as<SessionRequest>(request));
-  if (request->kind == Kind::query) return route(request);  // the entry was its read barrier
-  if (std::exchange(request->guard.skipped, false)) {
-    if (!results.refuse(request, to_.catalog->guard.check(*request))) route(request);
+  if (request->kind == Kind::query) return dispatch(request);  // the entry was its read barrier
+  if (std::exchange(request->is_skipped, false)) {
+    if (!results.refuse(request, to_.catalog->guard.check(*request))) dispatch(request);
     return;
   }
   if (results.refuse(request, result_of_reply(*request))) return;

@@ -13,7 +13,7 @@
 #include "cluster/replica_manager.hpp"
 #include "cluster/shard_reporter.hpp"
 #include "node/admission/admission.hpp"
-#include "node/admission/session_mirror.hpp"
+#include "node/admission/session_copier.hpp"
 #include "node/disk/table_collector.hpp"
 
 namespace peerq::node {
@@ -22,12 +22,10 @@ namespace peerq::node {
 struct SpreadServices {
   /// `raft` is null on a single node, and then so is `manager`.
   SpreadServices(ShardRunner& shard, RaftHost* raft)
-      : sessions(shard),
-        manager(raft != nullptr ? std::make_unique<ReplicaManager>(shard, *raft) : nullptr),
+      : manager(raft != nullptr ? std::make_unique<ReplicaManager>(shard, *raft) : nullptr),
         reporter(shard, raft),
         collector(shard.services, shard.replica.id) {}
 
-  SessionMirror sessions;
   const std::unique_ptr<ReplicaManager> manager;
   ShardReporter reporter;
   TableCollector collector;
@@ -55,14 +53,8 @@ struct CatalogServices {
 
 class BackupSource;
 
-/// The shard on whose strand the request stays until it ends or is forwarded.
-inline ShardId strand_of(const Request& request) noexcept {
-  if (request.scope == Scope::queue) return request.shard;
-  return request.scope == Scope::node ? data_shard : catalog_shard;
-}
-
-/// The components that a router passes requests to.
-struct Routes {
+/// The components that a dispatcher passes requests to.
+struct Destinations {
   SendSequencer& sequencer;
   SessionKeeper& sessions;
   Admission& admission;
@@ -75,15 +67,17 @@ struct Routes {
   SpreadServices* spread = nullptr;
   /// Null except for the data shard.
   BackupSource* backups = nullptr;
+  /// Null unless the shard has copies of sessions.
+  SessionCopier* copier = nullptr;
 };
 
 /// **Thread** the shard's strand.
-class Router {
+class Dispatcher {
  public:
-  Router(ShardRunner& shard, const Routes& routes) noexcept
-      : context_(shard.services.context), shard_(shard), view_(shard.view), to_(routes) {}
+  Dispatcher(ShardRunner& shard, const Destinations& destinations) noexcept
+      : context_(shard.services.context), shard_(shard), view_(shard.view), to_(destinations) {}
 
-  void route(const RequestPointer& request);
+  void dispatch(const RequestPointer& request);
   void cancel(Cancellation cancellation);
   /// Continues the requests that the runner has handed back. It must be called before the next request is
   /// routed, or that one could overtake them. Returns whether there were any.
@@ -105,7 +99,7 @@ class Router {
   Context& context_;
   ShardRunner& shard_;
   const NodeView& view_;
-  Routes to_;
+  Destinations to_;
 };
 
 }  // namespace peerq::node

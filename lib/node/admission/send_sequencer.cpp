@@ -103,7 +103,6 @@ std::vector<RequestPointer> SendSequencer::take_released() {
 }
 
 std::size_t SendSequencer::expire() {
-  has_progressed_ = true;  // a request may have waited long enough for its session
   std::size_t examined = 0;
   for (ReorderBuffer* buffer : buffers()) {
     examined += buffer->size();

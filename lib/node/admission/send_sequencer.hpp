@@ -7,7 +7,7 @@
 // - after it has stepped down, until it knows which of the sends that it proposed have to be resent.
 // Each of these ends by itself, the last one at the latest by the deadlines of the proposed sends.
 //
-// It also holds the requests for a home that has not yet learned of their queue or session (S82).
+// It also holds the requests for a home that has not yet learned of their queue or user (S82).
 
 #include <array>
 #include <atomic>
@@ -45,7 +45,7 @@ class SendSequencer {
   std::size_t expire();
   void end_all(const Error& error);
 
-  /// An entry of any shard was applied, so requests that wait for a queue or a session try again.
+  /// An entry of any shard was applied, so requests that wait for a queue or a user try again.
   void note_progress() noexcept { has_progressed_ = true; }
   /// This peer has stopped serving the data shard.
   void stepped_down() { has_undecided_ = forwards_.has_forwarder() && find_undecided(); }

@@ -12,9 +12,6 @@ namespace {
 
 using SessionVerb = SessionRequest::Verb;
 
-/// How long a home waits to learn of a session. Replication takes far less.
-constexpr auto session_patience = std::chrono::seconds(1);
-
 void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& info, SteadyTime touched_at) {
   if (shard.sessions.size() >= limits::sessions_max && !shard.sessions.contains(session)) {
     std::erase_if(shard.sessions, [now = shard.services.context.now](const auto& one) {
@@ -27,10 +24,6 @@ void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& 
 /// The session was used on another shard. This one gets an entry ten times within the idle time.
 void refresh_session(ShardRunner& shard, SessionId session, const SessionInfo& info) {
   const Context& context = shard.services.context;
-  // A session that is used at a home belongs to the data shard, where another peer may have opened it.
-  if (shard.replica.group != nullptr && !shard.sessions.contains(session) &&
-      shard.view[data_shard].sessions.contains(session))
-    remember_session(shard, session, info, context.now + (-info.idle / 10));
   const auto found = shard.sessions.find(session);
   if (found == shard.sessions.end() || found->second.touched_at + info.idle / 10 > context.now) return;
   found->second.touched_at = context.now;
@@ -52,8 +45,7 @@ void propose_session(ShardRunner& shard, SessionVerb verb, SessionId session, Pr
 void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
   Results& results = context_.results;
   const Replica& replica = shard_.replica;
-  if (context_.is_clustered() && replica.group == nullptr)
-    return results.finish(request);  // see `open_at_home`
+  if (copies_sessions(shard_)) return results.finish(request);  // the copy is made when it is needed
   // A session's rows end where those of the next id begin.
   if (request->session.value == ~std::uint64_t{0})
     return results.finish(request,
@@ -83,7 +75,7 @@ void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
   if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))
     return context_.results.finish(request, explain_reply(code, request->reply.detail));
-  if (request->verb != SessionVerb::close && !context_.is_spread())
+  if (request->verb != SessionVerb::close && !copies_sessions(shard_))
     note_open(request->session, request->origin.principal);
   context_.results.finish(request);
 }
@@ -104,6 +96,7 @@ void SessionKeeper::touch(const Request& request) {
   if (found == shard_.sessions.end() || found->second.info.principal != request.origin.principal) return;
   SessionUse& use = found->second;
   use.touched_at = context_.now;
+  if (context_.is_clustered()) return;
   if (use.announced_at != SteadyTime() && use.announced_at + use.info.idle / 100 > context_.now) return;
   use.announced_at = context_.now;
   for (ShardId other = data_shard; other.value < shard_.view.shards(); ++other.value) {
@@ -111,37 +104,6 @@ void SessionKeeper::touch(const Request& request) {
     shard_.tell(other, [session = found->first, info = use.info](ShardRunner& shard) {
       refresh_session(shard, session, info);
     });
-  }
-}
-
-/// A session that the data shard does not know in time has ended, and the engine says so.
-bool SessionKeeper::open_at_home(Request& request) {
-  const SessionId session = request.origin.session;
-  if (session == SessionId()) return true;
-  if (const auto open = shard_.replica.queues->session(session)) {
-    if (!shard_.sessions.contains(session)) note_open(session, open->principal);  // from an earlier run
-    return true;
-  }
-  if (const auto* known = shard_.view[data_shard].sessions.find(session)) {
-    remember_session(shard_, session, *known, context_.now);
-    propose_session(shard_, SessionVerb::open, session, known->principal);
-    return true;
-  }
-  if (request.session_known_by == SteadyTime()) request.session_known_by = context_.now + session_patience;
-  if (request.session_known_by <= context_.now) return true;
-  context_.note_deadline(request.session_known_by);
-  return false;
-}
-
-void SessionKeeper::close_at_home(SessionId session) {
-  shard_.sessions.erase(session);
-  const auto close = [session](ShardRunner& home) {
-    home.sessions.erase(session);
-    const auto open = home.stop_if_damaged() ? std::nullopt : home.replica.queues->session(session);
-    if (open) propose_session(home, SessionVerb::close, session, open->principal);
-  };
-  for (ShardId shard(0); shard.value < shard_.view.shards(); ++shard.value) {
-    if (shard_.view[shard].raft == nullptr) shard_.tell(shard, close);
   }
 }
 

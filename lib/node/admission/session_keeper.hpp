@@ -1,9 +1,7 @@
 #pragma once
-// Keeps a session (S18) open and alive on every shard that it uses. A request refreshes it only on its own
-// shard.
-//
-// In a cluster the data shard decides how long a session lives. A home opens it with its first request there
-// and closes it when the data shard does. So a session that is new to a home has done nothing there yet.
+// Opens, keeps and closes the sessions (S18) of a shard. A request refreshes its session only on its own
+// shard, so the shards of a single node's root tell each other. Other shards have copies; see
+// `SessionCopier`.
 
 #include <memory>
 
@@ -15,6 +13,12 @@ namespace peerq::node {
 /// closed.
 void propose_session(ShardRunner& shard, SessionRequest::Verb verb, SessionId session, PrincipalId principal);
 
+/// Whether the shard's sessions are copies of those of the root's data shard: it is spread, or a home.
+inline bool copies_sessions(const ShardRunner& shard) noexcept {
+  const Context& context = shard.services.context;
+  return context.is_spread() || (context.is_clustered() && shard.replica.group == nullptr);
+}
+
 /// One for each shard. **Thread** its strand.
 class SessionKeeper {
  public:
@@ -24,12 +28,6 @@ class SessionKeeper {
   void applied(const std::shared_ptr<SessionRequest>& request);
   /// A request of a session has arrived: refreshes the session on its other shards, if that is due.
   void touch(const Request& request);
-
-  /// At a home: opens the request's session on its shard if necessary. False if the request must wait because
-  /// the data shard may not have applied the session's opening yet.
-  bool open_at_home(Request& request);
-  /// On the data shard of a cluster: closes a session that has ended on the shards that only this peer has.
-  void close_at_home(SessionId session);
 
  private:
   void note_open(SessionId session, PrincipalId principal);

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "call/certain_task.hpp"
+#include "call/tasks.hpp"
 
 namespace peerq::node {
 namespace {
@@ -91,7 +91,7 @@ void BackupSource::pin(const RequestPointer& request, Backup& backup) {
 }
 
 void BackupSource::offload(const RequestPointer& request, const Backup& backup) {
-  request->stage = Stage::fetching;
+  request->move_to(Stage::fetching);
   auto step = [executor = context_.executor.get(), alive = shard_.services.strand.keep_alive(),
                request = request, copier = context_.store->copier(),
                pinned = backup.pinned](bool is_stopped) {
@@ -101,7 +101,7 @@ void BackupSource::offload(const RequestPointer& request, const Backup& backup) 
     Done done{request};
     complete(*executor, done);
   };
-  context_.executor->post(port::Lane::helper, CertainTask(std::move(step)));
+  context_.lanes().post(port::Lane::helper, CertainTask(std::move(step)));
 }
 
 void BackupSource::poll() {

@@ -6,6 +6,7 @@
 
 #include "call/retries.hpp"
 #include "remote/client/calls.hpp"
+#include "remote/encodings.hpp"
 #include "remote/releases.hpp"
 
 namespace peerq::remote {
@@ -51,12 +52,6 @@ bool needs_attempt_id(const Request& request) {
   const auto& receive = request.get<node::ReceiveRequest>();
   const bool is_never_resent = receive.erase && receive.origin.session.value == 0;
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
-}
-
-/// The leader's final refusal of a membership change carries a reason. Other peers answer without one.
-bool would_cost_majority(const Request& request, const Error& error) {
-  return node::holds<engine::ChangeMembers>(request) && error.code == errc::no_quorum &&
-         !error.detail.empty();
 }
 
 /// The outcome of a conditional change at a server that would ignore the condition.
@@ -188,10 +183,10 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   if (config_.forwards && backoff_.defer(*call, clock_.steady()))
     return timer_.fire_by(backoff_.next_deadline());
   Request& request = *call->request;
-  if (call->sent_before && node::can_undo_later_change(request)) request.guard.repeated = true;
+  if (call->sent_before && node::can_undo_later_change(request)) request.condition.repeated = true;
   // An older server ignores `repeated` and applies the change, as it does for its own clients. Failing
   // instead would fail calls at each change of leader during an upgrade.
-  if (request.guard.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
+  if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if ((link.features & port::feature_shards) == 0 && needs_shards(request))
     return calls_.fail_unanswered(*call, lacks_shards(request), done);
@@ -206,10 +201,10 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   if (auto* receive = request.as<node::ReceiveRequest>();
       receive != nullptr && engine::is_spread(request.queue))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
-  if (node::has_change_id(request) && request.origin.sequence == 0) {
-    request.origin.sequence = config_.entropy->number() | 1U;
+  if (node::has_change_id(request) && request.condition.change_id == 0) {
+    request.condition.change_id = config_.entropy->number() | 1U;
     // A peer or client that sent it before gave it no id, so that attempt would not be recognised.
-    if (!request.guard.repeated) request.guard.first_sent_at = clock_.steady();
+    if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
   if (&queue == &unsequenced_) session_.assign(*call);
   call->sent = true;
@@ -227,7 +222,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
     const auto& grants = answer.reply.grants;
     if (!is_repeatable_by_caller(*call.request) && !call.is_deleting_receive() &&
         answer.proofs.size() == grants.size())
-      releases = releases_of(grants, answer.proofs, call.request->shard, clock_.steady());
+      releases = releases_of(grants, answer.proofs, node::shard_for_caller(*call.request), clock_.steady());
   } else if (should_resend(call, answer.error)) {
     enqueue(call);
     return releases;
@@ -247,7 +242,7 @@ bool CallDispatcher::should_resend(PendingCall& call, Error& error) {
     call.is_recalled = call.sent = false;
     return true;
   }
-  if (config_.forwards && !would_cost_majority(*call.request, error)) {
+  if (config_.forwards && !is_refused_for_majority(*call.request, error)) {
     const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
     timer_.fire_by(backoff_.next_deadline());
     if (retries) return true;

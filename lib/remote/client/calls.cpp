@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "call/request.hpp"
+#include "remote/encodings.hpp"
 
 namespace peerq::remote {
 
@@ -35,6 +36,7 @@ port::Ask ask_of(const node::QueryRequest& request) {
   port::Ask ask = request.ask;
   ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
   ask.stale_ok = request.stale_ok;
+  if (ask.question == Question::available) encode_question(request.availability, ask);
   return ask;
 }
 
@@ -90,7 +92,7 @@ bool take_outcome(Request& request, port::Answer& answer) {
 
 /// The server does not know the name of a queue that was deleted.
 void name_deleted(node::TransactRequest& request) {
-  const std::uint64_t part = request.reply.count;
+  const std::size_t part = request.deleted_part;
   if (request.error.code != errc::queue_deleted || !request.error.detail.empty()) return;
   if (part >= request.parts.size()) return;
   request.error.detail = "queue \"" + request.parts[part].name + "\" was deleted";
@@ -119,10 +121,10 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   }
   call.body = engine::Command{node::origin_of(request), request.command()};
   call.proofs = proofs;
-  call.expected_version = request.guard.expected_version;
+  call.expected_version = request.condition.expected_version;
   call.in_order = request.in_order;
-  call.repeated = request.guard.repeated;
-  call.first_sent_at = time.to_server(request.guard.first_sent_at);
+  call.repeated = request.condition.repeated;
+  call.first_sent_at = time.to_server(request.condition.first_sent_at);
   if (call.timeout_ms != 0) call.deadline = time.to_server(request.deadline);
   return call;
 }
@@ -132,6 +134,7 @@ void take_answer(Request& request, port::Answer&& answer, const ServerTime& time
   request.reply = std::move(answer.reply);
   request.stamped_at = time.to_local(answer.stamped_at);
   request.stamped_lease = answer.stamped_lease;
+  decode_result(request);
   if (auto* transact = request.as<node::TransactRequest>()) name_deleted(*transact);
   if (request.error.code != errc::ok || take_outcome(request, answer)) return;
   request.error = Error(errc::frame_invalid, "the server's response does not match the request");

@@ -37,7 +37,7 @@ Client::Client(node::Environment environment, ClientConfig config)
     : Service(std::move(environment)),
       config_(std::move(config)),
       timer_([this](SteadyTime at) {
-        executor().arm(at, [weak = weak_from_this()] {
+        executor().set_timer(this, at, [weak = weak_from_this()] {
           if (const auto self = weak.lock()) self->on_timer();
         });
       }),
@@ -92,11 +92,8 @@ void Client::submit(std::shared_ptr<Request> request) {
 Error Client::admit(const std::shared_ptr<Request>& request, node::Done& done) {
   if (is_closed()) return errc::closed;
   if (request->cancelled) return errc::cancelled;
-  if (const auto* timer = request->as<node::TimerRequest>()) {
-    const SteadyTime at = timer->at;
-    if (at <= clock().steady()) return done.push_back(request), Error();
-    scheduled_.emplace(at, request);
-    timer_.fire_by(at);
+  if (request->kind == Kind::notification) {
+    done.push_back(request);
     return {};
   }
   if (is_closing_) return errc::closed;
@@ -240,8 +237,6 @@ void Client::on_timer() {
     if (is_closed()) return;
     const SteadyTime now = clock().steady();
     timer_.fired();
-    while (!scheduled_.empty() && scheduled_.begin()->first <= now)
-      effects.done.push_back(std::move(scheduled_.extract(scheduled_.begin()).mapped()));
     dispatcher_.expire(now, connections_.timeout_error(), effects.done);
     replaced = connections_.maybe_switch(now, effects.done);
     flushes = dispatcher_.resume_deferred(now) || replaced != nullptr;
@@ -249,8 +244,7 @@ void Client::on_timer() {
     actions = connections_.poll(now);
     // Only forwarded calls have observers. Checking them with each ping is often enough.
     if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
-    timer_.fire_by(std::min({dispatcher_.next_deadline(), connections_.next_deadline(),
-                             scheduled_.empty() ? SteadyTime::never() : scheduled_.begin()->first}));
+    timer_.fire_by(std::min(dispatcher_.next_deadline(), connections_.next_deadline()));
   }
   if (replaced != nullptr) replaced->cancel();
   if (actions.silent_link != 0)
@@ -478,10 +472,6 @@ void Client::abandon() {
     released = connections_.close();
     effects.done.swap(answered_);  // The client may be gone when their burst ends.
     dispatcher_.fail_all(errc::closed, effects.done);
-    for (const auto& [at, request] : std::exchange(scheduled_, {})) {
-      request->error = errc::closed;
-      effects.done.push_back(request);
-    }
     effects.ends_first_connect = true;
   });
 }

@@ -117,8 +117,6 @@ class Client final : public node::Service, public DialListener, public std::enab
   std::minstd_rand random_;
   CallDispatcher dispatcher_;
   ConnectionManager connections_;
-  /// The timer requests, which never reach the server.
-  std::multimap<SteadyTime, std::shared_ptr<node::Request>> scheduled_;
   /// The link that is delivering a burst, or 0, and the requests to complete when the burst ends or
   /// the client closes.
   std::uint64_t burst_link_ = 0;

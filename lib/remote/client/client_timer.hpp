@@ -8,7 +8,7 @@
 
 namespace peerq::remote {
 
-/// Keeps an executor's timer armed for the earliest requested time. Later times are not remembered: when the
+/// Keeps the client's timer set for the earliest requested time. Later times are not remembered: when the
 /// timer fires, the owner asks every component for its next deadline. **Thread** one at a time.
 class ClientTimer {
  public:

@@ -29,7 +29,7 @@ constexpr std::chrono::seconds spare_silence_max{1};
 bool needs_leader(const PendingCall& call) {
   if (call.is_abandoned) return false;
   const node::Request& request = *call.request;
-  const bool is_replicated = request.shard == catalog_shard || request.shard == data_shard;
+  const bool is_replicated = node::shard_for_caller(request) <= data_shard;
   return is_replicated && !request.stale_ok && !node::asks(request, port::Question::cluster);
 }
 

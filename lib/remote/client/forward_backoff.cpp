@@ -35,7 +35,7 @@ bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) 
   if (may_have_happened ? !call.may_resend() : code != errc::no_quorum && code != errc::closed) return false;
   call.sent_before = call.sent_before || may_have_happened;
   call.sent = false;
-  pause(call.request->shard, now);
+  pause(node::shard_for_caller(*call.request), now);
   return true;
 }
 
@@ -63,12 +63,12 @@ bool ForwardBackoff::postpone_restart(SteadyTime now) noexcept {
 }
 
 bool ForwardBackoff::defer(const PendingCall& call, SteadyTime now) {
-  const auto last = pauses_.find(call.request->shard);
+  const auto last = pauses_.find(node::shard_for_caller(*call.request));
   if (last != pauses_.end() && last->second.until > now) {
-    deferred_shards_.insert(call.request->shard);
+    deferred_shards_.insert(node::shard_for_caller(*call.request));
     resume_at_ = std::min(resume_at_, last->second.until);
   }
-  if (!deferred_shards_.contains(call.request->shard)) return false;
+  if (!deferred_shards_.contains(node::shard_for_caller(*call.request))) return false;
   deferred_.push_back(call.number);
   return true;
 }

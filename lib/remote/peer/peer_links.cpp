@@ -54,7 +54,7 @@ void PeerLinks::arm(SteadyTime at) {
   const std::lock_guard lock(timer_mutex_);
   if (at >= armed_at_) return;
   armed_at_ = at;
-  config_.executor->arm(at, [weak = weak_from_this()] {
+  config_.executor->set_timer(this, at, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->poll();
   });
 }

@@ -16,7 +16,6 @@ namespace peerq::remote {
 
 struct PeerLinksConfig {
   PeerLinkConfig link;
-  /// Its timer must not be used by anything else (`TimerExecutor`).
   std::shared_ptr<port::Executor> executor;
   std::vector<std::shared_ptr<port::Transport>> transports;
   /// Updated with the peers that were added and may now join, by their provisional ids. May be null.

@@ -193,7 +193,7 @@ void CallHandler::release(const node::Request& receive) const {
   const auto& grants = request.reply.grants;
   std::vector<port::LeaseProof> proofs;
   for (std::size_t i = 0; i < grants.size(); ++i) proofs.push_back({request.epoch_of(i), request.seal_of(i)});
-  for (auto& settle : releases_of(grants, proofs, request.shard, channel_->now()))
+  for (auto& settle : releases_of(grants, proofs, node::shard_for_caller(request), channel_->now()))
     channel_->service().submit(std::move(settle));
 }
 

@@ -25,9 +25,8 @@ class ShardTally {
  public:
   /// The request has finished.
   void add(const node::Request& request) {
-    const ShardId shard = request.spread_shard;
-    const bool was_split = shard == ShardId() && request.is_routed;
-    if (!was_split) ++calls_[shard];
+    const ShardId shard = request.shard;
+    if (shard != node::undecided_shard) ++calls_[engine::is_spread(shard) ? shard : ShardId()];
     if (++total_ < calls_max) return;
     total_ /= 2;
     for (auto at = calls_.begin(); at != calls_.end();) (at->second /= 2) == 0 ? at = calls_.erase(at) : ++at;

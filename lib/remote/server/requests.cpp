@@ -12,6 +12,7 @@
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
+#include "remote/encodings.hpp"
 
 namespace peerq::remote {
 
@@ -339,10 +340,14 @@ class RequestMaker {
 /// outcome counts against no memory limit.
 RequestPointer query_of(port::Ask ask) {
   using port::Question;
-  if (ask.question != Question::available) ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
+  if (ask.question == Question::available) {
+    auto query = node::make_query({.question = ask.question, .queue = ask.queue, .stale_ok = ask.stale_ok});
+    query->availability = decode_question(ask);
+    return query;
+  }
+  ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
   ask.page.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
-  const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues ||
-                        ask.question == Question::available;
+  const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues;
   if (!has_name) ask.name = {};
   if (ask.question == Question::outcome) ask.after = {};
   return node::make_query(ask);
@@ -395,15 +400,16 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   if (!names_spread && call.shard > data_shard && node::involves_spread(request))
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
   request.source = frame;
-  request.shard = node::is_for_node(request) ? catalog_shard : names_spread ? data_shard : call.shard;
   // The client of a spread shard opens its sessions at the peer that it has dialled, which need not lead the
   // root.
   const bool is_for_root = names_spread && request.kind == Kind::session;
   request.is_forwarded = context.is_forwarded && !is_for_root;
-  if (names_spread && !is_for_root) request.spread_shard = call.shard;
-  if (node::holds<engine::UpdateQueue>(request)) request.guard.expected_version = call.expected_version;
-  request.guard.repeated = call.repeated && node::can_undo_later_change(request);
-  if (call.first_sent_at > SteadyTime()) request.guard.first_sent_at = std::min(call.first_sent_at, now);
+  request.shard = node::is_for_node(request) ? catalog_shard : is_for_root ? data_shard : call.shard;
+  if (node::has_change_id(request) && request.origin.session == SessionId())
+    request.condition.change_id = std::exchange(request.origin.sequence, 0);
+  if (node::holds<engine::UpdateQueue>(request)) request.condition.expected_version = call.expected_version;
+  request.condition.repeated = call.repeated && node::can_undo_later_change(request);
+  if (call.first_sent_at > SteadyTime()) request.condition.first_sent_at = std::min(call.first_sent_at, now);
   request.in_order = call.in_order && request.kind == Kind::send && request.origin.session.value != 0;
   request.origin.principal = context.principal;
   if (call.timeout_ms > 0)
@@ -428,6 +434,7 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (request.kind != Kind::receive || answer.error.code == errc::ok) answer.reply = std::move(request.reply);
   answer.stamped_at = request.stamped_at;
   answer.stamped_lease = request.stamped_lease;
+  encode_result(request, answer);
   if (answer.error.code != errc::ok) return answer;
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     put_grants(*receive, context, answer);

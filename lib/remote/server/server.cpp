@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "call/tasks.hpp"
 #include "remote/server/server_connection.hpp"
 
 namespace peerq::remote {
@@ -73,13 +74,8 @@ std::vector<std::shared_ptr<ServerConnection>> Server::live_connections() const 
 
 /// One timer serves all connections.
 void Server::schedule_poll() {
-  auto request = std::make_shared<node::TimerRequest>();
-  request->at = service().clock().steady() + poll_interval;
-  request->on_done = [weak = weak_from_this()](node::Request& ended) {
-    const auto self = weak.lock();
-    if (self != nullptr && ended.error.code == errc::ok) self->poll();
-  };
-  service().submit(std::move(request));
+  service().executor().set_timer(this, service().clock().steady() + poll_interval,
+                                 node::while_alive(*this, &Server::poll));
 }
 
 void Server::poll() {

@@ -9,13 +9,12 @@
 #include <utility>
 
 #include "call/content_ids.hpp"
-#include "call/item_details.hpp"
 #include "call/retries.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "routing/parts/parts.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 using node::SendRequest;
@@ -34,11 +33,11 @@ std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, const
 }
 
 /// For messages without a key. A retry through any peer must meet the same part.
-std::size_t any_part(ShardRoutes& routes, const node::Request& request, const engine::QueueConfig& queue) {
+std::size_t any_part(Router& router, const node::Request& request, const engine::QueueConfig& queue) {
   const engine::Origin& origin = request.origin;
   const std::uint64_t number = origin.session != SessionId()
                                    ? origin.session.value ^ engine::mix(origin.sequence)
-                                   : routes.next_turn();
+                                   : router.next_turn();
   return engine::mix(number) % queue.shards.size();
 }
 
@@ -85,16 +84,16 @@ Error item_error(const node::Request& part) {
                             name_of(error.code), why)};
 }
 
-void join_items(ShardRoutes& routes, const RequestPointer& whole, const Requests& parts,
+void join_items(Router& router, const RequestPointer& whole, const Requests& parts,
                 const Positions& positions) {
   const auto has_failed = [](const RequestPointer& part) { return part->error != errc::ok; };
-  if (std::ranges::all_of(parts, has_failed)) return routes.end(whole, joint_result(parts));
+  if (std::ranges::all_of(parts, has_failed)) return router.end(whole, joint_result(parts));
   if (const auto failed = std::ranges::find_if(parts, has_failed);
       failed != parts.end() && PEERQ_PLANTED(split_send_disowned))
-    return routes.end(whole, (*failed)->error);
+    return router.end(whole, (*failed)->error);
   whole->reply.items.resize(node::items_of(*whole));
   whole->stamped_at = SteadyTime::never();
-  std::vector<std::string> details;
+  std::vector<std::string>& details = whole->item_details;
   auto part = parts.begin();
   for (const auto& [number, own] : positions) {
     const node::Request& ended = **part++;
@@ -111,12 +110,12 @@ void join_items(ShardRoutes& routes, const RequestPointer& whole, const Requests
     // Extensions count from the earliest entry, so that no lease seems too long.
     whole->stamped_at = std::min(whole->stamped_at, ended.stamped_at);
   }
-  routes.end(whole, Error(errc::ok, node::join_item_details(details)));
+  router.end(whole);
 }
 
 /// `add(part, position)` copies one item.
 template <class Part, class Add>
-void split_batch(ShardRoutes& routes, const RequestPointer& whole, const engine::QueueConfig& queue,
+void split_batch(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                  Positions positions, Add add) {
   Requests parts;
   for (const auto& [number, own] : positions) {
@@ -124,9 +123,9 @@ void split_batch(ShardRoutes& routes, const RequestPointer& whole, const engine:
     for (const std::size_t position : own) add(*part, position);
     parts.push_back(part);
   }
-  routes.fan_out(whole, std::move(parts),
-                 [&routes, whole, positions = std::move(positions)](const Requests& ended) {
-                   join_items(routes, whole, ended, positions);
+  router.fan_out(whole, std::move(parts),
+                 [&router, whole, positions = std::move(positions)](const Requests& ended) {
+                   join_items(router, whole, ended, positions);
                  });
 }
 
@@ -144,7 +143,7 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
   for (std::size_t i = 0; i < transact.parts.size(); ++i) {
     const node::QueuePlace* const place = catalog.queues.find(transact.parts[i].queue);
     if (place == nullptr) {
-      transact.reply.count = i;  // tells a client which name to report
+      transact.deleted_part = i;
       return {errc::queue_deleted, transact.parts[i].name};
     }
     if (first == nullptr) first = place;
@@ -179,26 +178,25 @@ Result<std::optional<std::size_t>> part_of_transaction(node::TransactRequest& tr
 
 }  // namespace
 
-void route_send(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
-                Caller caller) {
+void route_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
   auto& send = request->get<SendRequest>();
-  node::identify_by_content(routes.environment(), queue.options, send);
+  node::identify_by_content(router.environment(), queue.options, send);
   if (Error error = check_deduplication(queue, send); error != errc::ok)
-    return routes.end(request, std::move(error));
+    return router.end(request, std::move(error));
   const auto keyed = std::ranges::find_if(
       send.items, [&](const auto& item) { return part_for_item(queue, item).has_value(); });
   const std::size_t first =
-      keyed != send.items.end() ? *part_for_item(queue, *keyed) : any_part(routes, send, queue);
+      keyed != send.items.end() ? *part_for_item(queue, *keyed) : any_part(router, send, queue);
   const auto goes_to_first = [&](const engine::SendItem& item) {
     const auto part = part_for_item(queue, item);
     return part ? *part == first : send.items.size() <= undivided_batch_max;
   };
   // The part refuses an atomic batch for several partitions.
   if (send.atomic || send.items.size() == 1 || std::ranges::all_of(send.items, goes_to_first))
-    return submit_to_part(routes, std::move(request), queue, first, caller);
+    return submit_to_part(router, std::move(request), queue, first, caller);
   Positions positions = divide_items(queue, send, first);
-  if (positions.size() <= 1) return submit_to_part(routes, std::move(request), queue, first, caller);
-  split_batch<SendRequest>(routes, request, queue, std::move(positions),
+  if (positions.size() <= 1) return submit_to_part(router, std::move(request), queue, first, caller);
+  split_batch<SendRequest>(router, request, queue, std::move(positions),
                            [&send](SendRequest& part, std::size_t i) {
                              part.items.push_back(send.items[i]);
                              part.payloads.push_back(send.payloads[i]);
@@ -207,20 +205,19 @@ void route_send(ShardRoutes& routes, RequestPointer request, const engine::Queue
                            });
 }
 
-void route_settle(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
-                  Caller caller) {
+void route_settle(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
   auto& settle = request->get<SettleRequest>();
-  if (settle.epochs.empty()) return routes.end(request, errc::invalid_receipt);
+  if (settle.epochs.empty()) return router.end(request, errc::invalid_receipt);
   const std::size_t first = part_in_epoch(std::ranges::min(settle.epochs));
   const std::size_t last = part_in_epoch(std::ranges::max(settle.epochs));
-  if (last >= queue.shards.size()) return routes.end(request, errc::invalid_receipt);
+  if (last >= queue.shards.size()) return router.end(request, errc::invalid_receipt);
   Positions positions;
   for (std::size_t i = 0; i < settle.epochs.size(); ++i) {
     if (first != last) positions[part_in_epoch(settle.epochs[i])].push_back(i);
     settle.epochs[i] = epoch_without_part(settle.epochs[i]);
   }
-  if (first == last) return submit_to_part(routes, std::move(request), queue, first, caller);
-  split_batch<SettleRequest>(routes, request, queue, std::move(positions),
+  if (first == last) return submit_to_part(router, std::move(request), queue, first, caller);
+  split_batch<SettleRequest>(router, request, queue, std::move(positions),
                              [&settle](SettleRequest& part, std::size_t i) {
                                part.verb = settle.verb;
                                part.items.push_back(settle.items[i]);
@@ -231,22 +228,22 @@ void route_settle(ShardRoutes& routes, RequestPointer request, const engine::Que
                              });
 }
 
-void route_transaction(ShardRoutes& routes, RequestPointer request, const node::CatalogView& catalog,
+void route_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
                        Caller caller) {
   auto& transact = request->get<node::TransactRequest>();
   if (Error error = check_family(transact, catalog); error != errc::ok)
-    return routes.end(request, std::move(error));
+    return router.end(request, std::move(error));
   const SpreadQueue first = find_spread(catalog, transact.parts.front().queue);
-  if (first->shards.size() == 1) return submit_to_part(routes, std::move(request), *first, 0, caller);
-  const auto named = part_of_transaction(transact, catalog, routes.environment());
-  if (!named) return routes.end(request, named.error());
-  const std::size_t number = named->value_or(any_part(routes, transact, *first));
-  if (number >= first->shards.size()) return routes.end(request, errc::invalid_receipt);
+  if (first->shards.size() == 1) return submit_to_part(router, std::move(request), *first, 0, caller);
+  const auto named = part_of_transaction(transact, catalog, router.environment());
+  if (!named) return router.end(request, named.error());
+  const std::size_t number = named->value_or(any_part(router, transact, *first));
+  if (number >= first->shards.size()) return router.end(request, errc::invalid_receipt);
   for (auto& part : transact.parts) {
     part.queue = engine::part_id(part.queue, number);
     for (std::uint32_t& epoch : part.epochs) epoch = epoch_without_part(epoch);
   }
-  submit_to_part(routes, std::move(request), *first, number, caller);
+  submit_to_part(router, std::move(request), *first, number, caller);
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

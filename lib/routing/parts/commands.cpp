@@ -7,7 +7,7 @@
 
 #include "routing/parts/parts.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 using node::CommandRequest;
@@ -20,8 +20,8 @@ RequestPointer command_for_part(const RequestPointer& whole, const engine::Queue
 }
 
 /// A message is in at most one part. The others report that they do not have it.
-void join_commands(ShardRoutes& routes, const RequestPointer& whole, const Requests& parts) {
-  if (Error error = joint_result(parts); error != errc::ok) return routes.end(whole, std::move(error));
+void join_commands(Router& router, const RequestPointer& whole, const Requests& parts) {
+  if (Error error = joint_result(parts); error != errc::ok) return router.end(whole, std::move(error));
   engine::Reply& reply = whole->reply;
   for (const RequestPointer& part : parts) {
     reply.count += part->reply.count;
@@ -31,42 +31,42 @@ void join_commands(ShardRoutes& routes, const RequestPointer& whole, const Reque
       if (item.code != errc::message_not_found && !item.already_gone) reply.items[i] = item;
     }
   }
-  routes.end(whole);
+  router.end(whole);
 }
 
-void run_commands(ShardRoutes& routes, const RequestPointer& whole, Requests parts) {
-  routes.fan_out(whole, std::move(parts),
-                 [&routes, whole](const Requests& ended) { join_commands(routes, whole, ended); });
+void run_commands(Router& router, const RequestPointer& whole, Requests parts) {
+  router.fan_out(whole, std::move(parts),
+                 [&router, whole](const Requests& ended) { join_commands(router, whole, ended); });
 }
 
 /// One part after the other, until the limit is reached.
-void kick_from(ShardRoutes& routes, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
+void kick_from(Router& router, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
   engine::Kick kick = *node::command_if<engine::Kick>(*whole);
   for (const RequestPointer& part : done) kick.max_messages -= static_cast<std::uint32_t>(part->reply.count);
   const bool is_over = !done.empty() && (kick.max_messages == 0 || done.back()->error != errc::ok);
-  if (is_over || done.size() == queue->shards.size()) return join_commands(routes, whole, done);
+  if (is_over || done.size() == queue->shards.size()) return join_commands(router, whole, done);
   Requests next{command_for_part(whole, *queue, done.size(), kick)};
-  routes.fan_out(whole, std::move(next),
-                 [&routes, whole, queue, done = std::move(done)](const Requests& ended) mutable {
+  router.fan_out(whole, std::move(next),
+                 [&router, whole, queue, done = std::move(done)](const Requests& ended) mutable {
                    done.push_back(ended.front());
-                   kick_from(routes, whole, queue, std::move(done));
+                   kick_from(router, whole, queue, std::move(done));
                  });
 }
 
 class CommandRouter {
  public:
-  CommandRouter(ShardRoutes& routes, const RequestPointer& whole, const SpreadQueue& queue) noexcept
-      : routes_(routes), whole_(whole), queue_(queue) {}
+  CommandRouter(Router& router, const RequestPointer& whole, const SpreadQueue& queue) noexcept
+      : router_(router), whole_(whole), queue_(queue) {}
 
   void operator()(const engine::Purge& command) const { to_all(command); }
   void operator()(const engine::Cancel& command) const { to_all(command); }
   void operator()(const engine::StopRedrive& command) const { to_all(command); }
   void operator()(const engine::RemoveSchedule& command) const { to_all(command); }
   void operator()(const engine::Kick& command) const {
-    command.ids.empty() ? kick_from(routes_, whole_, queue_, {}) : to_all(command);
+    command.ids.empty() ? kick_from(router_, whole_, queue_, {}) : to_all(command);
   }
   void operator()(const engine::ChangeGroup& command) const {
-    run_commands(routes_, whole_,
+    run_commands(router_, whole_,
                  {command_for_part(whole_, *queue_, part_for_key(*queue_, command.group_id), command)});
   }
 
@@ -79,23 +79,23 @@ class CommandRouter {
       if (part != home)
         removals.push_back(command_for_part(whole_, *queue_, part, engine::RemoveSchedule{{}, command.name}));
     }
-    auto then = [&routes = routes_, whole = whole_,
+    auto then = [&router = router_, whole = whole_,
                  removals = std::move(removals)](const Requests& put) mutable {
-      if (put.front()->error != errc::ok) return routes.end(whole, put.front()->error);
+      if (put.front()->error != errc::ok) return router.end(whole, put.front()->error);
       whole->reply = put.front()->reply;
-      routes.fan_out(whole, std::move(removals), [&routes, whole, all = put](const Requests& ended) mutable {
+      router.fan_out(whole, std::move(removals), [&router, whole, all = put](const Requests& ended) mutable {
         all.insert(all.end(), ended.begin(), ended.end());
-        routes.end(whole, joint_result(all));
+        router.end(whole, joint_result(all));
       });
     };
-    routes_.fan_out(whole_, {command_for_part(whole_, *queue_, home, command)}, std::move(then));
+    router_.fan_out(whole_, {command_for_part(whole_, *queue_, home, command)}, std::move(then));
   }
 
-  void operator()(const engine::StartRedrive&) const { route_redrive(routes_, whole_, queue_); }
+  void operator()(const engine::StartRedrive&) const { route_redrive(router_, whole_, queue_); }
 
   template <class Other>
   void operator()(const Other&) const {
-    routes_.end(whole_, errc::not_supported);
+    router_.end(whole_, errc::not_supported);
   }
 
  private:
@@ -104,18 +104,18 @@ class CommandRouter {
     Requests parts;
     for (std::size_t part = 0; part < queue_->shards.size(); ++part)
       parts.push_back(command_for_part(whole_, *queue_, part, command));
-    run_commands(routes_, whole_, std::move(parts));
+    run_commands(router_, whole_, std::move(parts));
   }
 
-  ShardRoutes& routes_;
+  Router& router_;
   const RequestPointer& whole_;
   const SpreadQueue& queue_;
 };
 
 }  // namespace
 
-void route_command(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
-  std::visit(CommandRouter(routes, request, queue), request->get<CommandRequest>().body);
+void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
+  std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -6,9 +6,10 @@
 
 #include "call/reply_queues.hpp"
 #include "call/retries.hpp"
+#include "call/tasks.hpp"
 #include "peerq/engine/wording.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 using node::QueryRequest;
@@ -45,7 +46,7 @@ void take_grants(ReceiveRequest& whole, ReceiveRequest& part) {
   whole.epoch = whole.epochs.front();
   whole.stamped_at = part.stamped_at;
   whole.stamped_lease = part.stamped_lease;
-  whole.spread_shard = part.spread_shard.load();
+  whole.shard = part.shard.load();
 }
 
 }  // namespace
@@ -90,7 +91,7 @@ void PartReceiver::receive(const RequestPointer& request, const node::CatalogVie
 }
 
 PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::QueuePlace& place) {
-  const SteadyTime now = routes_->timers().now();
+  const SteadyTime now = router_.now();
   if (queues_.size() >= sweep_at_size_) {
     std::erase_if(queues_, [now](const auto& one) {
       return one.second.use_count() == 1 && one.second->used_at + watch_time < now;
@@ -102,7 +103,7 @@ PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::Queue
     queue = std::make_shared<Queue>(
         Queue{.id = id, .is_fifo = place.spread != nullptr && place.spread->options.type == QueueType::fifo});
     for (std::size_t part = 0; part < place.parts(); ++part)
-      queue->parts.push_back({.shard = place.spread != nullptr ? place.spread->shards[part] : ShardId()});
+      queue->parts.push_back({.shard = place.spread != nullptr ? place.spread->shards[part] : place.shard});
   }
   queue->used_at = now;
   return queue;
@@ -115,7 +116,7 @@ void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
     return finish(receive, is_closed_ ? errc::closed : errc::cancelled, actions);
   }
   if (const auto source = pick(*receive)) return try_part(receive, *source, actions);
-  if (routes_->timers().now() < std::min(request.wait_until, request.deadline)) return wait(receive, actions);
+  if (router_.now() < std::min(request.wait_until, request.deadline)) return wait(receive, actions);
   receive->has_probed ? finish(receive, receive->failure, actions) : probe(receive, false, actions);
 }
 
@@ -145,21 +146,28 @@ void PartReceiver::try_part(const ReceivePointer& receive, const Source& source,
   part->erase = whole.erase;
   part->bind_to_session = whole.bind_to_session;
   part->attempt_id = whole.attempt_id;
-  if (!binds_part(whole)) part->deadline = std::min(whole.deadline, routes_->timers().now() + part_patience);
+  if (!binds_part(whole)) part->deadline = std::min(whole.deadline, router_.now() + part_patience);
   part->inline_done = true;
   part->on_done = [self = shared_from_this(), receive, source](node::Request& ended) {
     self->update([&](Actions& next) { self->tried(receive, source, ended.get<ReceiveRequest>(), next); });
   };
   receive->trying = part;
   ++source.part().tries;
-  actions.emplace_back([this, part] { routes_->submit(part); });
+  actions.emplace_back([this, part] { router_.send(part); });
 }
 
 void PartReceiver::tried(const ReceivePointer& receive, const Source& source, ReceiveRequest& ended,
                          Actions& actions) {
   actions.emplace_back([keep = std::move(receive->trying)] {});
   Part& part = source.part();
+  PEERQ_ASSERT(part.tries > 0);
   --part.tries;
+  // A shard remembers a session's call, not its queue. The stored leases may be those of another of the
+  // queues.
+  if (ended.error == errc::invalid_argument && !receive->first.empty()) {
+    maybe_watch(source, actions);
+    return advance(receive, actions);
+  }
   const bool has_grants = ended.error == errc::ok && !ended.reply.grants.empty();
   // Only a receive that deletes is told whether an unanswered attempt can have been applied.
   const bool may_be_applied =
@@ -183,11 +191,10 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
 /// Asks all parts that have not been passed, at once.
 void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Actions& actions) {
   const ReceiveRequest& whole = *receive->request;
-  port::Ask ask{.question = port::Question::available};
-  if (finds_attempt) {
-    ask.name = whole.attempt_id;
-    ask.id = {QueueId(whole.origin.session.value), Sequence{whole.origin.sequence}};
-  }
+  const port::Ask ask{.question = port::Question::available};
+  const node::Availability asked =
+      finds_attempt ? node::Availability{.attempt_id = whole.attempt_id, .retried = whole.origin}
+                    : node::Availability();
   // Leases that only an attempt id could find simply lapse, so such a receive does not wait for a silent
   // part.
   const bool skips_silent = finds_attempt && whole.origin.session == SessionId();
@@ -202,21 +209,22 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
         continue;
       const auto& question = questions.emplace_back(
           make_part<QueryRequest>(receive->request, source.id(), source.part().shard, ask));
+      question->get<QueryRequest>().availability = asked;
       question->origin = {};
-      question->deadline = std::min(whole.deadline, routes_->timers().now() + part_patience);
+      question->deadline = std::min(whole.deadline, router_.now() + part_patience);
       sources.push_back(source);
       if (!finds_attempt) queue->prober = receive;
     }
   }
   actions.emplace_back([self = shared_from_this(), receive, sources = std::move(sources),
                         questions = std::move(questions)]() mutable {
-    self->routes_->fan_out(receive->request, std::move(questions),
-                           [self, receive, sources = std::move(sources)](const Requests& ended) {
-                             self->update([&](Actions& next) {
-                               self->probed(receive, sources, ended, next);
-                               self->release_joiners(receive, next);
-                             });
-                           });
+    self->router_.fan_out(receive->request, std::move(questions),
+                          [self, receive, sources = std::move(sources)](const Requests& ended) {
+                            self->update([&](Actions& next) {
+                              self->probed(receive, sources, ended, next);
+                              self->release_joiners(receive, next);
+                            });
+                          });
   });
 }
 
@@ -228,13 +236,14 @@ void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Sourc
     if (error != errc::ok && (needs_all || !is_of_part(error))) return finish(receive, error, actions);
     Part& part = sources[i].part();
     part.is_unreachable = error != errc::ok;
-    const std::uint64_t count = error == errc::ok ? ended[i]->reply.count : 0;
-    if (count == node::receive_is_remembered) {
+    const node::Availability& found = ended[i]->get<QueryRequest>().availability;
+    const std::uint64_t count = error == errc::ok ? found.count : 0;
+    if (error == errc::ok && found.is_remembered) {
       receive->first.push_back(sources[i]);
       continue;
     }
     part.may_have = count != 0;
-    part.probed_at = routes_->timers().now();
+    part.probed_at = router_.now();
     part.empty_for_ticket = error == errc::ok && count == 0 ? receive->ticket_at_probe : 0;
     if (count == 0) receive->passed.push_back(sources[i].id());
     if (count != 0 && receive->has_probed)
@@ -247,7 +256,7 @@ void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Sourc
 
 void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
   // `check_rights` skips a receive that is with a part.
-  if (Error error = check_may_receive(*receive->request, *routes_->catalog()); error != errc::ok)
+  if (Error error = check_may_receive(*receive->request, *router_.catalog()); error != errc::ok)
     return finish(receive, std::move(error), actions);
   receive->passed.clear();
   receive->failure = {};
@@ -260,20 +269,21 @@ void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
 }
 
 void PartReceiver::set_timer(const ReceivePointer& receive, SteadyTime until) {
-  Task expire = while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
+  Task expire = node::while_alive(*this, [weak = std::weak_ptr(receive)](PartReceiver& self) {
     const ReceivePointer late = weak.lock();
     self.update([&](Actions& next) {
-      if (late != nullptr && late->timer && !self.join_probe(late)) self.end_wait(late, next);
+      if (late != nullptr && late->is_waiting && !self.join_probe(late)) self.end_wait(late, next);
     });
   });
-  receive->timer = routes_->timers().at(until, std::move(expire));
+  receive->is_waiting = true;
+  router_.environment().executor->set_timer(receive.get(), until, std::move(expire));
 }
 
 /// Extends an expired wait, once, if a pending probe can answer for it and time remains for a probe of its
 /// own.
 bool PartReceiver::join_probe(const ReceivePointer& receive) {
   const ReceivePointer prober = receive->queues.front()->prober.lock();
-  const SteadyTime until = routes_->timers().now() + probe_join_time;
+  const SteadyTime until = router_.now() + probe_join_time;
   if (receive->has_joined || prober == nullptr || prober->ticket_at_probe < receive->ticket ||
       receive->request->deadline < until + part_patience)
     return false;
@@ -289,14 +299,14 @@ void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& action
   }
   for (const std::weak_ptr<Receive>& weak : std::exchange(prober->joiners, {})) {
     const ReceivePointer joiner = weak.lock();
-    if (joiner != nullptr && joiner->timer) end_wait(joiner, actions);
+    if (joiner != nullptr && joiner->is_waiting) end_wait(joiner, actions);
   }
 }
 
 /// Waits that began together also end together. If each asked every part, that would delay the deliveries.
 void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
   stop_waiting(*receive);
-  const SteadyTime now = routes_->timers().now();
+  const SteadyTime now = router_.now();
   for (const QueuePointer& queue : receive->queues) {
     for (Source source{queue, 0}; source.number < queue->parts.size(); ++source.number) {
       const Part& part = source.part();
@@ -309,14 +319,16 @@ void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
 }
 
 void PartReceiver::stop_waiting(Receive& receive) {
-  routes_->timers().cancel(*std::exchange(receive.timer, std::nullopt));
+  PEERQ_ASSERT(receive.is_waiting);
+  receive.is_waiting = false;
+  router_.environment().executor->cancel_timer(&receive);
   for (const QueuePointer& queue : receive.queues) queue->waiters.erase(receive.ticket);
 }
 
 void PartReceiver::finish(const ReceivePointer& receive, Error error, Actions& actions) {
+  PEERQ_ASSERT(!receive->is_waiting);
   receives_.erase(receive->request.get());
-  actions.emplace_back(
-      [routes = routes_, receive, error = std::move(error)] { routes->end(receive->request, error); });
+  actions.emplace_back([this, receive, error = std::move(error)] { router_.end(receive->request, error); });
 }
 
 /// A part needs a watch if it is skipped by the rotation or receives are waiting, unless it is being tried.
@@ -325,24 +337,23 @@ void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
   if (part.is_watched || part.tries != 0 || is_closed_ || (part.may_have && source.queue->waiters.empty()))
     return;
   part.is_watched = true;
-  Task start = while_alive(*this, [source](PartReceiver& self) { self.watch(source); });
+  Task start = node::while_alive(*this, [source](PartReceiver& self) { self.watch(source); });
   if (part.misses <= 2) return actions.push_back(std::move(start));
-  routes_->timers().after(std::min(part.misses - 2, 10U) * miss_pause, std::move(start));
+  router_.environment().executor->set_timer(
+      nullptr, router_.now() + std::min(part.misses - 2, 10U) * miss_pause, std::move(start));
 }
 
 /// Without the lock: a part's shard never changes.
 void PartReceiver::watch(const Source& source) {
-  const auto query = node::make_query({.question = port::Question::available,
-                                       .queue = source.id(),
-                                       .max = static_cast<std::uint32_t>(Milliseconds(watch_time).count())});
-  query->shard = data_shard;
-  query->spread_shard = source.part().shard;
-  query->deadline = routes_->timers().now() + watch_time + part_patience;
+  const auto query = node::make_query({.question = port::Question::available, .queue = source.id()});
+  query->availability.wait = watch_time;
+  query->shard = source.part().shard;
+  query->deadline = router_.now() + watch_time + part_patience;
   query->inline_done = true;
   query->on_done = [self = shared_from_this(), source](node::Request& ended) {
     self->update([&](Actions& actions) { self->watched(source, ended, actions); });
   };
-  routes_->submit(query);
+  router_.send(query);
 }
 
 /// Wakes as many receives as the part can serve. All of them learn by trying that the queue was deleted.
@@ -352,9 +363,11 @@ void PartReceiver::watched(const Source& source, const node::Request& ended, Act
   part.is_watched = false;
   part.is_unreachable = ended.error != errc::ok;
   const bool is_final = ended.error == errc::queue_deleted || ended.error == errc::closed;
-  std::uint64_t left = is_final ? ~std::uint64_t{0} : ended.error == errc::ok ? ended.reply.count : 0;
+  std::uint64_t left = is_final                  ? ~std::uint64_t{0}
+                       : ended.error == errc::ok ? ended.get<QueryRequest>().availability.count
+                                                 : 0;
   if (ended.error != errc::ok) part.misses += 3;
-  const bool is_used = !queue.waiters.empty() || queue.used_at + watch_time > routes_->timers().now();
+  const bool is_used = !queue.waiters.empty() || queue.used_at + watch_time > router_.now();
   part.may_have = left != 0 || !is_used;
   while (left != 0 && !queue.waiters.empty()) {
     const ReceivePointer receive = queue.waiters.begin()->second;
@@ -375,13 +388,13 @@ bool PartReceiver::cancel(const node::Cancellation& cancellation) {
     if (!is_here) return;
     const ReceivePointer receive = found->second;
     receive->request->cancelled = true;
-    if (receive->timer) {
+    if (receive->is_waiting) {
       stop_waiting(*receive);
       return advance(receive, actions);
     }
     actions.emplace_back([this, cancellation, trying = receive->trying] {
-      trying != nullptr ? routes_->cancel_part({trying, cancellation.may_ask_again})
-                        : void(routes_->cancel(cancellation));
+      trying != nullptr ? router_.cancel_sent({trying, cancellation.may_ask_again})
+                        : void(router_.cancel_split(cancellation));
     });
   });
   return is_here;
@@ -391,7 +404,7 @@ void PartReceiver::check_rights(const node::CatalogView& catalog) {
   update([&](Actions& actions) {
     for (auto next = receives_.begin(); next != receives_.end();) {
       const ReceivePointer receive = (next++)->second;
-      Error error = receive->timer ? check_may_receive(*receive->request, catalog) : Error();
+      Error error = receive->is_waiting ? check_may_receive(*receive->request, catalog) : Error();
       if (error == errc::ok) continue;
       stop_waiting(*receive);
       finish(receive, std::move(error), actions);
@@ -412,4 +425,4 @@ void PartReceiver::close() {
   });
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -17,16 +17,20 @@
 
 #include "routing/parts/parts.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 
 /// Whether the user may receive from the request's queues, as far as this peer can tell. The shards check
 /// again. **Errors** permission_denied.
 Error check_may_receive(const node::ReceiveRequest& receive, const node::CatalogView& catalog);
 
-/// **Thread** any.
-class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
+/// It is a part of its router. **Thread** any.
+class PartReceiver {
  public:
-  explicit PartReceiver(std::shared_ptr<ShardRoutes> routes) noexcept : routes_(std::move(routes)) {}
+  explicit PartReceiver(Router& router) noexcept : router_(router) {}
+
+  /// They share the ownership of the router.
+  std::shared_ptr<PartReceiver> shared_from_this() { return {router_.shared_from_this(), this}; }
+  std::weak_ptr<PartReceiver> weak_from_this() { return shared_from_this(); }
 
   /// Its queues must be in the catalog, and have durability `sync`.
   void receive(const RequestPointer& request, const node::CatalogView& catalog);
@@ -42,7 +46,6 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
   using ReceivePointer = std::shared_ptr<Receive>;
 
   struct Part {
-    /// 0 for a queue of the root.
     ShardId shard;
     /// False from an empty answer until a watch or a probe says otherwise.
     bool may_have = true;
@@ -100,8 +103,8 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
     bool has_joined = false;
     /// The receive that a part is working on.
     RequestPointer trying = nullptr;
-    /// Set while it waits.
-    std::optional<Timers::Id> timer = {};
+    /// It is among the waiters of its queues, and has a timer.
+    bool is_waiting = false;
   };
 
   /// What is to be done once the lock is released.
@@ -129,7 +132,7 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
   void watch(const Source& source);
   void watched(const Source& source, const node::Request& ended, Actions& actions);
 
-  const std::shared_ptr<ShardRoutes> routes_;
+  Router& router_;
   std::mutex mutex_;
   std::map<QueueId, QueuePointer> queues_;
   /// Unused queues are forgotten when there are this many.
@@ -139,4 +142,4 @@ class PartReceiver : public std::enable_shared_from_this<PartReceiver> {
   bool is_closed_ = false;
 };
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -7,17 +7,18 @@
 
 #include "peerq/engine/commands/partition.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 
 std::size_t part_for_key(const engine::QueueConfig& queue, Bytes key) {
   return engine::partition_hash(key) % queue.options.partitions % queue.shards.size();
 }
 
-void submit_to_part(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
+void submit_to_part(Router& router, RequestPointer request, const engine::QueueConfig& queue,
                     std::size_t part, Caller caller) {
+  PEERQ_ASSERT(request->shard == node::undecided_shard && part < queue.shards.size());
   if (part != 0) request->queue = engine::part_id(queue.id, part);
-  request->spread_shard = queue.shards[part];
-  routes.submit(std::move(request), caller);
+  request->shard = queue.shards[part];
+  router.send(std::move(request), caller);
 }
 
 Error joint_result(const Requests& parts) {
@@ -35,4 +36,4 @@ Error joint_result(const Requests& parts) {
                       std::ranges::count_if(parts, has_failed), parts.size(), error.text())};
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -4,9 +4,9 @@
 
 #include <cstdint>
 
-#include "routing/shard_routes.hpp"
+#include "routing/router.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 
 /// A spread queue's configuration, of which only the fixed fields may be used.
 using SpreadQueue = std::shared_ptr<const engine::QueueConfig>;
@@ -31,7 +31,7 @@ constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
 std::size_t part_for_key(const engine::QueueConfig& queue, Bytes key);
 
 /// Passes the request itself to one part.
-void submit_to_part(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
+void submit_to_part(Router& router, RequestPointer request, const engine::QueueConfig& queue,
                     std::size_t part, Caller caller);
 
 /// As `make_part`, for a part of the queue.
@@ -47,15 +47,14 @@ Error joint_result(const Requests& parts);
 
 // For queues with several parts.
 
-void route_send(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue, Caller caller);
-void route_settle(ShardRoutes& routes, RequestPointer request, const engine::QueueConfig& queue,
-                  Caller caller);
-void route_command(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue);
-void route_redrive(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue);
-void route_query(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue);
+void route_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller);
+void route_settle(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller);
+void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue);
+void route_redrive(Router& router, const RequestPointer& request, const SpreadQueue& queue);
+void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue);
 
 /// For a transaction that names any spread queue.
-void route_transaction(ShardRoutes& routes, RequestPointer request, const node::CatalogView& catalog,
+void route_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
                        Caller caller);
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

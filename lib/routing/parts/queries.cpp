@@ -9,7 +9,7 @@
 
 #include "routing/parts/parts.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 using node::QueryRequest;
@@ -146,16 +146,16 @@ Error merge(QueryRequest& whole, const Requests& parts) {
 }
 
 /// The parts are listed one after the other.
-void route_page(ShardRoutes& routes, const RequestPointer& whole, const engine::QueueConfig& queue) {
+void route_page(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue) {
   port::Ask ask = whole->get<QueryRequest>().ask;
   const std::uint64_t part = (ask.page.after.value & cursor_part_mask) >> cursor_part_shift;
   if (part >= queue.shards.size())
-    return routes.end(whole, {errc::invalid_argument, "after is not from a page of this queue"});
+    return router.end(whole, {errc::invalid_argument, "after is not from a page of this queue"});
   ask.page.after.value &= ~cursor_part_mask;
   const bool is_last = part + 1 == queue.shards.size();
-  routes.fan_out(whole, {request_for_part<QueryRequest>(whole, queue, part, ask)},
-                 [&routes, whole, part, is_last](const Requests& ended) {
-                   if (ended.front()->error != errc::ok) return routes.end(whole, ended.front()->error);
+  router.fan_out(whole, {request_for_part<QueryRequest>(whole, queue, part, ask)},
+                 [&router, whole, part, is_last](const Requests& ended) {
+                   if (ended.front()->error != errc::ok) return router.end(whole, ended.front()->error);
                    auto& page = whole->get<QueryRequest>().answer.page =
                        std::move(ended.front()->get<QueryRequest>().answer.page);
                    if (page->next) {
@@ -163,26 +163,26 @@ void route_page(ShardRoutes& routes, const RequestPointer& whole, const engine::
                    } else if (!is_last) {
                      page->next = Sequence{(part + 1) << cursor_part_shift};
                    }
-                   routes.end(whole);
+                   router.end(whole);
                  });
 }
 
 }  // namespace
 
-void route_query(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
+void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const port::Ask& ask = request->get<QueryRequest>().ask;
-  if (ask.question == Question::page) return route_page(routes, request, *queue);
+  if (ask.question == Question::page) return route_page(router, request, *queue);
   if (ask.question == Question::outcome) {  // it stays with the part that the request was sent to
     const std::size_t part = engine::part_of(ask.id.incarnation);
-    if (part >= queue->shards.size()) return routes.end(request, errc::message_not_found);
-    return submit_to_part(routes, request, *queue, part, Caller::asynchronous);
+    if (part >= queue->shards.size()) return router.end(request, errc::message_not_found);
+    return submit_to_part(router, request, *queue, part, Caller::asynchronous);
   }
   Requests parts;
   for (std::size_t part = 0; part < queue->shards.size(); ++part)
     parts.push_back(request_for_part<QueryRequest>(request, *queue, part, ask));
-  routes.fan_out(request, std::move(parts), [&routes, request](const Requests& ended) {
-    routes.end(request, merge(request->get<QueryRequest>(), ended));
+  router.fan_out(request, std::move(parts), [&router, request](const Requests& ended) {
+    router.end(request, merge(request->get<QueryRequest>(), ended));
   });
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

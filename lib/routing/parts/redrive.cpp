@@ -13,7 +13,7 @@
 #include "peerq/engine/commands/empty_redrive.hpp"
 #include "routing/parts/parts.hpp"
 
-namespace peerq::spread {
+namespace peerq::routing {
 namespace {
 
 /// The most pages that are read from each part, so that a deep queue does not make the call time out.
@@ -30,8 +30,8 @@ Number take_share(Number& left, std::size_t takers) {
 /// **Thread** any; each step begins when the requests of the previous one have ended.
 class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
  public:
-  RedriveStarter(ShardRoutes& routes, RequestPointer whole, SpreadQueue queue)
-      : routes_(routes),
+  RedriveStarter(Router& router, RequestPointer whole, SpreadQueue queue)
+      : router_(router),
         whole_(std::move(whole)),
         queue_(std::move(queue)),
         command_(*node::command_if<engine::StartRedrive>(*whole_)),
@@ -40,12 +40,11 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
 
   /// Asks each part for its last redrive, and whether it has already applied this call.
   void read_statuses() {
-    port::Ask earlier{.question = port::Question::available};
-    earlier.id = {QueueId(whole_->origin.session.value), Sequence{whole_->origin.sequence}};
     Requests questions;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
       questions.push_back(question(part, {.question = port::Question::redrive_status}));
-      questions.push_back(question(part, earlier));
+      questions.push_back(question(part, {.question = port::Question::available}));
+      questions.back()->get<node::QueryRequest>().availability.retried = whole_->origin;
     }
     submit(std::move(questions), &RedriveStarter::check_statuses);
   }
@@ -73,16 +72,16 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
 
   RequestPointer start_request(std::size_t part, engine::StartRedrive own) const {
     own.queue = engine::part_id(queue_->id, part);
-    const SpreadQueue target = find_spread(*routes_.catalog(), own.target);
+    const SpreadQueue target = find_spread(*router_.catalog(), own.target);
     if (target != nullptr && target->shards.size() > 1) own.target = engine::part_id(own.target, part);
     return request_for_part<node::CommandRequest>(whole_, *queue_, part, engine::CommandBody(own));
   }
 
   /// Continues with `then` if all requests succeed.
   void submit(Requests requests, void (RedriveStarter::*then)(const Requests&)) {
-    routes_.fan_out(whole_, std::move(requests), [self = shared_from_this(), then](const Requests& ended) {
+    router_.fan_out(whole_, std::move(requests), [self = shared_from_this(), then](const Requests& ended) {
       if (Error error = joint_result(ended); error != errc::ok)
-        return self->routes_.end(self->whole_, std::move(error));
+        return self->router_.end(self->whole_, std::move(error));
       (self.get()->*then)(ended);
     });
   }
@@ -95,13 +94,13 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     for (std::size_t part = 0; part < parts_.size(); ++part) {
       const auto& last = answers[2 * part]->get<node::QueryRequest>().answer.redrive;
       is_running = is_running || (last && !last->finished);
-      if (answers[2 * part + 1]->reply.count == node::receive_is_remembered) ++applied;
+      if (answers[2 * part + 1]->get<node::QueryRequest>().availability.is_remembered) ++applied;
     }
     if (applied == 0 && is_running)
-      return routes_.end(whole_, {errc::in_use, "a redrive of this queue is running; stop it first"});
+      return router_.end(whole_, {errc::in_use, "a redrive of this queue is running; stop it first"});
     if (applied == parts_.size() || (!is_limited() && command_.rate == 0)) return start_undivided();
     if (applied == 0 || !is_limited()) return is_counted_ ? start_divided() : read_pages();
-    routes_.end(whole_, {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"});
+    router_.end(whole_, {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"});
   }
 
   void read_pages() {
@@ -113,7 +112,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   }
 
   void count_pages(const Requests& answers) {
-    const auto catalog = routes_.catalog();
+    const auto catalog = router_.catalog();
     const auto would_move = [&](const engine::MessageInfo& message) {
       return node::is_selected(command_, message) &&
              (command_.target != QueueId() ||
@@ -171,9 +170,9 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     submit(std::move(starts), &RedriveStarter::finish);
   }
 
-  void finish(const Requests& /*started*/) { routes_.end(whole_); }
+  void finish(const Requests& /*started*/) { router_.end(whole_); }
 
-  ShardRoutes& routes_;
+  Router& router_;
   const RequestPointer whole_;
   const SpreadQueue queue_;
   const engine::StartRedrive& command_;
@@ -199,10 +198,10 @@ Error check_may_redrive(const node::Request& request, const engine::QueueConfig&
 
 }  // namespace
 
-void route_redrive(ShardRoutes& routes, const RequestPointer& request, const SpreadQueue& queue) {
-  if (Error error = check_may_redrive(*request, *queue, *routes.catalog()); error != errc::ok)
-    return routes.end(request, std::move(error));
-  std::make_shared<RedriveStarter>(routes, request, queue)->read_statuses();
+void route_redrive(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
+  if (Error error = check_may_redrive(*request, *queue, *router.catalog()); error != errc::ok)
+    return router.end(request, std::move(error));
+  std::make_shared<RedriveStarter>(router, request, queue)->read_statuses();
 }
 
-}  // namespace peerq::spread
+}  // namespace peerq::routing

@@ -13,15 +13,15 @@ constexpr auto recheck_pause = std::chrono::milliseconds(10);
 }  // namespace
 
 std::optional<Error> AvailabilityWatchers::admit(const Query& query) {
-  const port::Ask& ask = query->ask;
-  const engine::Origin origin{SessionId(ask.id.incarnation.value), ask.id.sequence.value, {}};
-  const bool is_remembered = (origin.session != SessionId() && replica_.queues->remembers(origin)) ||
-                             receivers_.is_repeated(query->queue, ask.name);
-  query->reply.count =
-      is_remembered ? receive_is_remembered : receivers_.unclaimed(query->queue, ask.max == 0);
-  if (query->reply.count != 0 || ask.max == 0) return Error();
-  const SteadyTime until = std::min(query->deadline, context_.now + Milliseconds(ask.max));
-  query->stage = Stage::waiting;
+  Availability& asked = query->availability;
+  const bool is_watch = asked.wait > Milliseconds(0);
+  asked.is_remembered = (asked.retried.session != SessionId() && replica_.queues->remembers(asked.retried)) ||
+                        receivers_.is_repeated(query->queue, asked.attempt_id);
+  if (asked.is_remembered) return Error();
+  asked.count = receivers_.unclaimed(query->queue, !is_watch);
+  if (asked.count != 0 || !is_watch) return Error();
+  const SteadyTime until = std::min(query->deadline, context_.now + asked.wait);
+  query->move_to(Stage::waiting);
   queues_[query->queue].watches.push_back({query, until});
   next_deadline_ = std::min(next_deadline_, until);
   return std::nullopt;
@@ -53,7 +53,7 @@ void AvailabilityWatchers::answer(QueueId queue, Watched& watched) {
   watched.check_at = available == 0 ? SteadyTime::never() : context_.now + recheck_pause;
   const std::uint64_t answered = std::min<std::uint64_t>(available, watched.watches.size());
   for (std::uint64_t i = 0; i < answered; ++i) {
-    watched.watches.front().query->reply.count = available / answered;
+    watched.watches.front().query->availability.count = available / answered;
     context_.results.finish(watched.watches.front().query);
     watched.watches.pop_front();
   }

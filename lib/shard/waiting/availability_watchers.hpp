@@ -1,10 +1,5 @@
 #pragma once
-// Answers `Question::available`, with which a router finds the parts of a queue that have messages. The
-// question takes no lease and needs no entry. Its fields are:
-// - `max`: how many milliseconds it may wait for a message. A question that waits is a *watch*;
-// - `name` and `id`: the attempt id, and the session and number, of a receive that may be a repeat.
-// The answer is in `Reply::count`: `receive_is_remembered`, or how many messages (for a FIFO queue, groups) a
-// receive could get.
+// Answers `Question::available` (see `Availability`). The question takes no lease and needs no entry.
 
 #include <cstdint>
 #include <deque>

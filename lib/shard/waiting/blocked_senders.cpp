@@ -126,12 +126,12 @@ void BlockedSenders::reserve_and_propose(WaitQueue& queue, Send send) {
 }
 
 void BlockedSenders::wait(Send send) {
-  send->stage = Stage::waiting;
+  send->move_to(Stage::waiting);
   bytes_ += send->payload_bytes;
   by_deadline_.emplace(std::pair(send->deadline, send->wait_position), send.get());
   if (send->wait_observer != nullptr) {
     // The observer must be called off the strand, like a completion handler.
-    const auto note = std::make_shared<TimerRequest>();
+    const auto note = std::make_shared<Notification>();
     note->inline_done = true;
     note->on_done = [observer = std::exchange(send->wait_observer, nullptr),
                      number = send->call_number](Request&) { observer->waits(number, false); };

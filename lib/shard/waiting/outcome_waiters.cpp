@@ -11,7 +11,7 @@ void OutcomeWaiters::admit(const Query& query) {
   if (auto result = answer(*query)) return results.finish(query, std::move(*result));
   if (by_message_.size() >= limits::waiters_max)
     return results.finish(query, engine::limit_reached(limits::waiters_max, "calls waiting for an outcome"));
-  query->stage = Stage::waiting;
+  query->move_to(Stage::waiting);
   query->wait_position = ++last_position_;
   by_deadline_.emplace(std::pair(query->deadline, query->wait_position), query.get());
   by_message_.emplace(std::pair(query->ask.id, query->wait_position), query);

@@ -136,7 +136,7 @@ void ReceiveWaiters::take_waiters(QueueId queue, Available left, std::vector<Req
   for (std::size_t taken = 0; left.messages > 0 && left.groups > 0 && waiters_.waiting(queue); ++taken) {
     if (taken == piggybacked_max) return wake(queue);
     Receive waiter = waiters_.remove(*waiters_.first(queue));
-    waiter->stage = Stage::proposed;
+    waiter->move_to(Stage::proposed);
     // A message that is deleted at once leaves its group open.
     waiter->promised = {std::min<std::uint64_t>(waiter->max_messages, left.messages),
                         has_groups && !waiter->erase ? 1U : 0U};

@@ -24,7 +24,7 @@ class Waiters {
   /// Adds a waiter at the end or, if it has a ticket, at that position.
   void add(Waiter waiter) {
     if (waiter->ticket == 0) waiter->ticket = ++last_ticket_;
-    waiter->stage = Stage::waiting;
+    waiter->move_to(Stage::waiting);
     by_deadline_.emplace(std::pair(waiter->wait_until, waiter->ticket), waiter.get());
     if (!waiter->attempt_id.empty()) by_attempt_[{waiter->queue, waiter->attempt_id}] = waiter.get();
     waiter->visit_queues([&](QueueId queue) { queues_[queue].emplace(waiter->ticket, waiter); });

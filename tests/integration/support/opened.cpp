@@ -72,6 +72,11 @@ class Served final : public Behind {
 
 Reached Opened::enter() {
   if (way() == "node") return Node::open({.data_dir = directory.inside("data")}).value();
+  if (way() == "spread") {
+    Node opened = Node::open({.data_dir = directory.inside("data")}).value();
+    REQUIRE(opened.configure_shards({.spread_by_default = true}));
+    return opened;
+  }
   auto served = std::make_shared<Served>(directory);
   behind = served;
   return served->connect();

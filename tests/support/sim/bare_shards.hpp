@@ -124,7 +124,7 @@ class BareShards {
   struct Shard final : node::Stepper {
     Shard(ShardId id, node::ShardParts&& parts, BareShards& all)
         : context(all.shared.resources, all.shared.life),
-          strand(all.shared.scheduler, *this, id),
+          strand(all.shared.strands, *this, id),
           guard(context),
           runner(
               id, std::move(parts),
@@ -159,7 +159,8 @@ class BareShards {
   };
 
   /// All shards are served here. In a cluster, this is peer 1 of three voters.
-  explicit BareShards(Mode mode = Mode::clustered) : shared(make_resources(mode), shard_count) {
+  explicit BareShards(Mode mode = Mode::clustered)
+      : scheduler(make_resources(mode)), shared(scheduler, make_resources(mode), shard_count) {
     for (Shard* shard : all_) {
       runners.push_back(&shard->runner);
       shard->context.now = simulation.clock()->steady();
@@ -178,7 +179,7 @@ class BareShards {
       shard->view.publish();
       strands.push_back(&shard->strand);
     }
-    shared.scheduler.poke(strands);
+    scheduler.poke(strands);
     simulation.scheduler().run_until([this] { return simulation.executor()->waiting() == 0; },
                                      SteadyTime::never());
     for (Shard* shard : all_) shard->view.refresh();
@@ -202,6 +203,7 @@ class BareShards {
   const std::shared_ptr<FakeStore> store =
       std::make_shared<FakeStore>(simulation.disk().open({}, *simulation.entropy()).value());
   const std::shared_ptr<FakeNetwork> network = std::make_shared<FakeNetwork>();
+  node::Scheduler scheduler;
   node::SharedParts shared;
   std::vector<node::ShardRunner*> runners;
   Shard catalog{catalog_shard, make_parts(catalog_shard, "catalog", node::Persistence::durable), *this};

@@ -316,8 +316,8 @@ void ClusterFaults::damage(std::size_t peer) {
   const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
   const std::uint64_t before = times();
   const ShardId shard = scheduler.once_in(2) ? catalog_shard : data_shard;
-  // Not through the router, which would take this for a report about what the leader sent.
-  core_of(cluster, peer)->report_damage(shard, Error(errc::corrupt, simulated_damage));
+  // Not through the service, which would take this for a report about what the leader sent.
+  root_of(cluster, peer)->stop_shard(shard, Error(errc::corrupt, simulated_damage));
   if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
     return town_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
   town_.meet(Sometimes::shard_rebuilt);

@@ -4,18 +4,19 @@
 #include <cstddef>
 #include <memory>
 
+#include "api/node_service.hpp"
 #include "api/node_state.hpp"
-#include "node/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "routing/peer_router.hpp"
 
 namespace peerq::test {
 
-/// The local node of a running peer, without the router that may be in front of it.
-inline std::shared_ptr<node::LocalNode> core_of(testkit::SimCluster& cluster, std::size_t peer) {
-  const auto& service = detail::Access::state(cluster.node(peer))->service();
-  if (const auto* router = dynamic_cast<const remote::Router*>(service.get())) return router->local_node();
-  return std::static_pointer_cast<node::LocalNode>(service);
+/// The service of a running peer.
+inline std::shared_ptr<detail::NodeService> service_of(testkit::SimCluster& cluster, std::size_t peer) {
+  return std::static_pointer_cast<detail::NodeService>(detail::Access::state(cluster.node(peer))->service());
+}
+
+inline std::shared_ptr<node::StoreHost> root_of(testkit::SimCluster& cluster, std::size_t peer) {
+  return service_of(cluster, peer)->local_node().root();
 }
 
 /// Nothing that it says gets to others, nor what they say to it, until `SimCluster::heal`.

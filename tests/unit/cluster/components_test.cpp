@@ -129,7 +129,7 @@ TEST_CASE("heartbeats fall on multiples of their interval, and missed ones are n
 
 TEST_CASE("the messages of all shards in one round reach each peer in one frame, in order") {
   test::BareShards shards;
-  PeerOutbox outbox(shards.shared.scheduler, shards.network.get());
+  PeerOutbox outbox(shards.shared.strands, *shards.network);
   const auto send = [&outbox](test::BareShards::Shard& shard, std::uint64_t peer, std::uint64_t number) {
     PeerMessages messages;
     messages[PeerId(peer)].push_back({shard.replica.id, port::SnapshotRequest{.chunk = number}});

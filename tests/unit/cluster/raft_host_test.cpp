@@ -85,8 +85,8 @@ struct HostedCatalog : test::BareShards {
     return std::get<port::StatusReport>(messages[0].what);
   }
 
-  PeerOutbox outbox{shared.scheduler, network.get()};
-  RaftHost host{catalog.runner, shared.contacts, shared.snapshot_limits, outbox, nullptr};
+  PeerOutbox outbox{shared.strands, *network};
+  RaftHost host{catalog.runner, shared.contacts, shared.snapshot_limits, &outbox, nullptr};
 };
 
 TEST_CASE("a granted vote is followed by a status report, unlike a pre-vote or a refusal") {
@@ -127,8 +127,8 @@ TEST_CASE("after a pause of half an election timeout, a leader's reads wait for 
 TEST_CASE("the question for its status wakes an idle shard only if that has no leader") {
   test::BareShards shards;
   shards.data.context.spread = std::make_shared<SpreadReplica>();
-  PeerOutbox outbox(shards.shared.scheduler, shards.network.get());
-  RaftHost host(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, outbox, nullptr);
+  PeerOutbox outbox(shards.shared.strands, *shards.network);
+  RaftHost host(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, &outbox, nullptr);
   const auto wakes = [&](port::Question question, std::uint64_t leader) {
     shards.data.group().leader_id = PeerId(leader);
     host.idle.set_idle(true);

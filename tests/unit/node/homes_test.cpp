@@ -39,11 +39,11 @@ class Ways final : public node::Forwarder {
         request->deadline = here(request->deadline);
         auto* const receive = request->as<node::ReceiveRequest>();
         if (receive != nullptr) receive->wait_until = here(receive->wait_until);
-        return test::core_of(*cluster, i)->submit(request);
+        return test::service_of(*cluster, i)->submit(request);
       }
       request->error = errc::no_quorum;
       node::Done done{request};
-      node::complete(test::core_of(*cluster, from)->executor(), done);
+      node::complete(test::service_of(*cluster, from)->executor(), done);
     });
   }
   void forward_cancellation(const node::Cancellation&) override {}
@@ -71,7 +71,7 @@ struct Town {
   void start(std::size_t peer) {
     REQUIRE(cluster.start(peer));
     ways[peer] = std::make_shared<Ways>(cluster, peer);
-    test::core_of(cluster, peer)->set_forwarder(ways[peer]);
+    test::root_of(cluster, peer)->set_forwarder(ways[peer]);
   }
 
   Queue queue(std::size_t peer, const std::string& name) {
@@ -156,7 +156,7 @@ TEST_CASE(
   CHECK(town.received(town.third, "cache") == "again");
   CHECK(town.received(town.third, "log") == "kept");
   CHECK(old.send("late").error() == errc::queue_deleted);
-  CHECK(test::core_of(town.cluster, town.home)->store().queues(interval_shard).queues().size() == 1);
+  CHECK(test::root_of(town.cluster, town.home)->store().queues(interval_shard).queues().size() == 1);
 }
 
 TEST_CASE(

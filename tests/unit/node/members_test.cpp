@@ -104,7 +104,7 @@ TEST_CASE(
   Members members(4, 3);
   const std::size_t leader = members.cluster.leader().value();
   const auto hearing = std::make_shared<Hearing>();
-  test::core_of(members.cluster, (leader + 1) % 3)->set_forwarder(hearing);
+  test::root_of(members.cluster, (leader + 1) % 3)->set_forwarder(hearing);
   members.cluster.scheduler().run_for(1s);
   const std::size_t before = hearing->heard().size();
   members.take_in(3);

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "call/certain_task.hpp"
+#include "call/tasks.hpp"
 #include "host/forward_queue.hpp"
 #include "host/results.hpp"
 #include "peerq/testkit/simulation.hpp"

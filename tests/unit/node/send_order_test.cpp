@@ -29,11 +29,11 @@ class Beyond final : public node::Forwarder {
  public:
   static std::shared_ptr<Beyond> of(SimCluster& cluster, std::size_t peer) {
     auto beyond = std::make_shared<Beyond>(cluster, peer);
-    beyond->core_.lock()->set_forwarder(beyond);
+    test::root_of(cluster, peer)->set_forwarder(beyond);
     return beyond;
   }
   Beyond(SimCluster& cluster, std::size_t peer)
-      : scheduler_(&cluster.scheduler()), core_(test::core_of(cluster, peer)) {}
+      : scheduler_(&cluster.scheduler()), core_(test::service_of(cluster, peer)) {}
 
   void take(std::shared_ptr<node::Request> request) override { taken_.push_back(std::move(request)); }
   void forward_cancellation(const node::Cancellation&) override {}
@@ -71,7 +71,7 @@ class Beyond final : public node::Forwarder {
 
  private:
   testkit::SimScheduler* scheduler_;
-  std::weak_ptr<node::LocalNode> core_;
+  std::weak_ptr<node::Service> core_;
   node::Done taken_;
 };
 
@@ -162,9 +162,9 @@ TEST_CASE("a leader that is cut off forwards a user's sends in their order (S61)
     INFO("seed " << seed);
     Scene scene(seed);
     auto& scheduler = scene.cluster.scheduler();
-    const auto core = test::core_of(scene.cluster, scene.first);
+    const auto core = test::service_of(scene.cluster, scene.first);
     REQUIRE(scene.cluster.node(scene.first).add_user("ann", {.administrator = true}));
-    const PrincipalId ann = core->store().catalog().user("ann")->row.principal;
+    const PrincipalId ann = core->local_node().root()->store().catalog().user("ann")->row.principal;
     const Queue queue = *scene.town.queue(scene.first, "orders", 30s);
     scheduler.run_for(seed * 17ms);
     test::cut_off(scene.cluster, scene.first);
@@ -224,7 +224,7 @@ TEST_CASE("messages that nobody waits for any more go back although another one 
   core->call(send);
   const auto request = std::make_shared<node::ReceiveRequest>();
   request->queue = send->queue;
-  request->shard = send->shard;
+  request->shard = send->shard.load();
   request->inline_done = true;
   // What gives the message back is proposed by now, and reaches nobody.
   request->on_done = [&scene](const node::Request&) { test::cut_off(scene.cluster, scene.first); };

@@ -67,9 +67,11 @@ class LoneRunner final : public Stepper {
   }
 
   testkit::Simulation simulation;
-  SharedParts shared{resources(), 4};
+  NodeResources own = resources();
+  Scheduler scheduler{own};
+  SharedParts shared{scheduler, own, 4};
   Context context{shared.resources, shared.life};
-  Strand strand{shared.scheduler, *this, memory_shard};
+  Strand strand{shared.strands, *this, memory_shard};
   std::vector<ShardRunner*> runners;
   ShardRunner runner{
       memory_shard,

@@ -18,7 +18,7 @@ class FakePeerService final : public node::Service {
       : Service(node->environment()), node_(std::move(node)) {}
 
   void submit(std::shared_ptr<node::Request> request) override {
-    if (has_leader || request->kind == node::Kind::timer) return node_->submit(std::move(request));
+    if (has_leader) return node_->submit(std::move(request));
     held_.push_back(std::move(request));
   }
   void call(const std::shared_ptr<node::Request>& request) override { node_->call(request); }

@@ -37,11 +37,9 @@ struct PassingScene {
     auto known = std::make_shared<remote::KnownPeers>();
     known->set_committed(servers);
     const remote::PeerRules rules{.cluster = {{std::byte{7}}}, .self = PeerId(2)};
-    const auto executor = std::make_shared<remote::TimerExecutor>(simulation.executor());
-    executor->start(detail::Access::state(node)->service());
     client = std::make_shared<remote::Client>(
         node::Environment{.clock = simulation.clock(),
-                          .executor = executor,
+                          .executor = simulation.executor(),
                           .codec = wire::make_codec(),
                           .digest = security::make_body_digest(),
                           .calendar = calendar::make_calendar(),
@@ -356,14 +354,14 @@ TEST_CASE("passed on: the largest call that a client may make is taken by the ne
   CHECK(queue.statistics().value().ready == 2);
 }
 
-TEST_CASE("a handler is the node's, also when a part with a timer of its own calls it") {
+TEST_CASE("a thread is inside a completion handler only while it runs one") {
   testkit::Simulation simulation;
   bool is_inside = false;
-  const auto request = std::make_shared<node::TimerRequest>();
+  const auto request = std::make_shared<node::Notification>();
   request->inline_done = true;
   request->on_done = [&](const node::Request&) { is_inside = node::completes_here(*simulation.executor()); };
   node::Done done{request};
-  node::complete(*std::make_shared<remote::TimerExecutor>(simulation.executor()), done);
+  node::complete(*simulation.executor(), done);
   CHECK(is_inside);
   CHECK_FALSE(node::completes_here(*simulation.executor()));
 }

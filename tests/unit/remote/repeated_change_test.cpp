@@ -157,12 +157,12 @@ TEST_CASE("a repeated catalog change that is older than what the server remember
   ServedNode served;
   prepare_for(served, grant);
   served.run_for(1s);
-  grant.request->origin.sequence = 7;
+  grant.request->condition.change_id = 7;
   grant.request->guard = {.repeated = true, .first_sent_at = served.simulation.clock()->steady()};
   const auto core = detail::Access::state(served.node)->service();
   for (std::size_t i = 0; i <= node::AppliedChanges::capacity; ++i) {
     const auto other = revertible_queue_changes().at(1).request;
-    other->origin.sequence = 100 + i;
+    other->condition.change_id = 100 + i;
     core->submit(other);
   }
   served.run_for(5s);

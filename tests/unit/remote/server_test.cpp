@@ -36,9 +36,7 @@ class IdleService final : public node::Service {
  public:
   using Service::Service;
 
-  void submit(std::shared_ptr<node::Request> request) override {
-    (request->kind == node::Kind::timer ? timers : requests).push_back(std::move(request));
-  }
+  void submit(std::shared_ptr<node::Request> request) override { requests.push_back(std::move(request)); }
   void call(const std::shared_ptr<node::Request>&) override {}
   void await_word(std::atomic<std::uint32_t>&) override {}
   void cancel(node::Cancellation cancellation) override {
@@ -59,13 +57,8 @@ class IdleService final : public node::Service {
     const auto request = requests.at(index);
     std::exchange(request->on_done, {})(*request);
   }
-  void run_timer() {
-    const auto timer = std::exchange(timers, {}).at(0);
-    timer->on_done(*timer);
-  }
 
   std::vector<std::shared_ptr<node::Request>> requests;
-  std::vector<std::shared_ptr<node::Request>> timers;
   int cancelled = 0;
   bool is_turned_away = false;
   bool was_taken_in = false;
@@ -171,10 +164,7 @@ struct StagedServer {
 
   /// Lets time pass, in which the server looks at its connections.
   void pass(std::chrono::seconds time) {
-    for (; time > 0s; time -= 1s) {
-      sim.run_for(1s);
-      service->run_timer();
-    }
+    sim.run_for(time + 10ms);  // each timer is a little late
   }
   std::vector<std::string> lines() const { return sim.observer()->lines(LogLevel::warning); }
 };

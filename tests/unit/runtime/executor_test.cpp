@@ -2,6 +2,7 @@
 // looked for after something that comes later.
 #include <pthread.h>
 
+#include <array>
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators_range.hpp>
@@ -151,6 +152,33 @@ TEST_CASE("a timer runs at its time on the core lane, not before") {
   });
   done.wait_for(1);
   CHECK(ran_at >= at.ns);
+}
+
+TEST_CASE("timers of different owners run in the order of their times, and each can be cancelled") {
+  auto subject = under_test();
+  auto& executor = *subject.executor;
+  Count done(executor);
+  std::vector<int> order;
+  const std::array<int, 3> owners{};
+  executor.post(Lane::core, [&] {
+    const SteadyTime now = runtime::steady_now();
+    const auto set = [&](const void* owner, std::chrono::milliseconds delay, int number) {
+      executor.set_timer(owner, now + delay, [&order, &done, number] {
+        order.push_back(number);
+        done.up();
+      });
+    };
+    set(&owners[0], 8ms, 4);
+    set(&owners[1], 1ms, 0);
+    set(&owners[2], 1ms, 0);
+    set(nullptr, 4ms, 2);
+    set(nullptr, 4ms, 3);
+    set(&owners[1], 2ms, 1);
+    executor.cancel_timer(&owners[2]);
+    executor.cancel_timer(nullptr);
+  });
+  done.wait_for(4);
+  CHECK(order == std::vector{1, 2, 3, 4});
 }
 
 TEST_CASE("a later timer replaces an earlier one, whichever is due first") {

@@ -265,17 +265,26 @@ struct DeadLetterInTransit : WorkingShards {
     memory.apply(reject);
     REQUIRE(memory.replica.queues->queues_moving() == std::vector{jobs});
     settle();
+    shared.strands.set_owner(owner);
     mover.resume();
   }
 
-  /// The first round asks the target what fits, and the second offers that.
+  /// The first round asks the target what fits, and the second offers that. The test stands in for the
+  /// router.
   void ask_and_offer() {
     for (int round = 0; round < 2; ++round) {
       mover.poll();
       settle();
     }
+    for (const auto& call : std::exchange(memory.context.forwards, {})) {
+      offered = std::get<OutboundCall>(call).request;
+      CHECK(offered->shard.load() == data_shard);
+      data.runner.intake.push(offered);
+    }
   }
 
+  const std::shared_ptr<int> owner = std::make_shared<int>();
+  RequestPointer offered;
   MessageId id;
   MessageMover mover{memory.runner};
 };
@@ -293,6 +302,8 @@ TEST_CASE("the mover lets the source forget a message only after the target has 
 
   test.apply_pending(test.data);
   CHECK(test.data.replica.queues->depth(WorkingShards::dead).messages == 1);
+  CHECK(test.memory.runner.intake.pending.empty());
+  test.offered->on_done(*test.offered);
   CHECK(WorkingShards::only_pending<engine::Moved>(test.memory).refused == errc::ok);
   test.apply_pending(test.memory);
   CHECK(test.memory.replica.queues->queues_moving().empty());

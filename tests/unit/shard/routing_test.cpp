@@ -35,10 +35,10 @@ struct ShardRouting {
       : sequencer(shard, forwards),
         sessions(shard),
         admission(shard, sessions, sequencer),
-        router(shard, {sequencer, sessions, admission, forwards, nullptr, nullptr}) {}
+        dispatcher(shard, {sequencer, sessions, admission, forwards, nullptr, nullptr}) {}
 
   RequestPointer route(const RequestPointer& request) {
-    router.route(request);
+    dispatcher.dispatch(request);
     return request;
   }
   RequestPointer admit(const RequestPointer& request) {
@@ -49,7 +49,7 @@ struct ShardRouting {
   SendSequencer sequencer;
   SessionKeeper sessions;
   Admission admission;
-  Router router;
+  Dispatcher dispatcher;
 };
 
 struct RoutedShards : test::BareShards {
@@ -106,13 +106,13 @@ struct RoutedShards : test::BareShards {
   ShardRouting at_home{memory.runner, shared.forwards};
 };
 
-TEST_CASE("a follower's router forwards a request and its cancellation, but forwards nothing twice") {
+TEST_CASE("a follower's dispatcher forwards a request and its cancellation, but forwards nothing twice") {
   RoutedShards test;
   test.follow_peer_2();
   const Forwards& forwards = test.data.context.forwards;
   const auto own = test.at_data.route(RoutedShards::send());
   CHECK(own->stage == Stage::forwarded);
-  test.at_data.router.cancel({own});
+  test.at_data.dispatcher.cancel({own});
   REQUIRE(forwards.size() == 2);
   CHECK(std::get<RequestPointer>(forwards[0]) == own);
   CHECK(std::get<Cancellation>(forwards[1]).target == own);
@@ -123,7 +123,7 @@ TEST_CASE("a follower's router forwards a request and its cancellation, but forw
   CHECK(forwards.size() == 2);
 }
 
-TEST_CASE("a follower's router allows a stale read only once the peer has caught up (S28)") {
+TEST_CASE("a follower's dispatcher allows a stale read only once the peer has caught up (S28)") {
   RoutedShards test;
   test.configure({});
   test.follow_peer_2();
@@ -141,7 +141,7 @@ TEST_CASE("a follower's router allows a stale read only once the peer has caught
   CHECK(read(true)->error == errc::no_quorum);
 }
 
-TEST_CASE("the router sends a request to its queue's home, and holds it while the queue is new (S82)") {
+TEST_CASE("the dispatcher sends a request to its queue's home, and holds it while the queue is new (S82)") {
   RoutedShards test;
   const auto catalog = std::make_shared<CatalogView>();
   catalog->queues.set(QueueId(1), {"here", memory_shard, PeerId(1)});
@@ -247,7 +247,7 @@ TEST_CASE("the sequencer holds no more than max_waiting_bytes, except for blocke
   blocked->holds_caller = true;
   CHECK(test.at_data.route(blocked)->stage == Stage::held);
   CHECK(test.shared.storage.waiting_bytes.value() == 105);
-  test.at_data.router.cancel({blocked});
+  test.at_data.dispatcher.cancel({blocked});
   CHECK(blocked->error == Error(errc::cancelled));
   CHECK(test.shared.storage.waiting_bytes.value() == 100);
 }
@@ -300,56 +300,80 @@ TEST_CASE("the send fence stops a send behind a later one of the same session an
   CHECK_FALSE(fence.is_overtaken(*numbered(3, 2, 1)));
 }
 
-TEST_CASE("a home refreshes a session on the data shard at once, then every tenth of its idle time (S18)") {
-  RoutedShards test;
-  test.advance(1h);
+/// The memory shard of a peer is a home.
+struct HomeSessions : RoutedShards {
+  HomeSessions() {
+    advance(1h);
+    request->origin.session = session;
+  }
+
+  /// Removes the calls that the home has made of the data shard, and returns their number.
+  std::size_t take_keeps() {
+    const Forwards calls = std::exchange(memory.context.forwards, {});
+    for (const auto& call : calls)
+      CHECK(std::get<OutboundCall>(call).request->get<SessionRequest>().verb == SessionRequest::Verb::keep);
+    return calls.size();
+  }
+
+  SessionCopier copier{memory.runner};
+  const std::shared_ptr<SendRequest> request = send();
+};
+
+TEST_CASE("a home keeps a session at the data shard at once, then every tenth of its idle time (S18)") {
+  HomeSessions test;
   test.open_session(test.data);
-  const auto request = RoutedShards::send();
-  request->origin.session = RoutedShards::session;
-  REQUIRE(test.at_home.sessions.open_at_home(*request));
-  CHECK(RoutedShards::take_verbs(test.memory) == SessionVerbs{SessionRequest::Verb::open});
-  const auto touch_after = [&](Milliseconds pause) {
+  const auto keeps_after = [&](Milliseconds pause) {
     test.advance(pause);
-    test.at_home.sessions.touch(*request);
-    test.settle();
-    return RoutedShards::take_verbs(test.data);
+    REQUIRE(test.copier.admit(test.request));
+    return test.take_keeps();
   };
-  const SessionVerbs keep{SessionRequest::Verb::keep};
-  CHECK(touch_after(0ms) == keep);
-  CHECK(touch_after(5'400ms).empty());
-  CHECK(touch_after(600ms) == keep);
-  CHECK(touch_after(5'999ms).empty());
-  // It is due now, but the home notifies the other shards only every hundredth of the idle time.
-  CHECK(touch_after(599ms).empty());
-  CHECK(touch_after(1ms) == keep);
+  CHECK(keeps_after(0ms) == 1);
+  CHECK(RoutedShards::take_verbs(test.memory) == SessionVerbs{SessionRequest::Verb::open});
+  CHECK(keeps_after(5'999ms) == 0);
+  CHECK(keeps_after(1ms) == 1);
+  CHECK(keeps_after(5'999ms) == 0);
   CHECK(RoutedShards::take_verbs(test.memory).empty());
-  CHECK(RoutedShards::take_verbs(test.interval).empty());  // the session has never used it
 }
 
 TEST_CASE("a home waits one second to learn of a session, and does not open an unknown one") {
-  RoutedShards test;
-  SessionKeeper& sessions = test.at_home.sessions;
-  const auto request = RoutedShards::send();
-  request->origin.session = RoutedShards::session;
-  CHECK_FALSE(sessions.open_at_home(*request));
+  HomeSessions test;
+  CHECK_FALSE(test.copier.admit(test.request));
   CHECK(test.memory.context.next_deadline == test.now() + 1s);
   test.advance(999ms);
-  CHECK_FALSE(sessions.open_at_home(*request));
-  test.advance(1ms);
-  CHECK(sessions.open_at_home(*request));
-  CHECK(RoutedShards::take_verbs(test.memory).empty());
+  test.copier.poll();
+  REQUIRE(test.request->stage == Stage::unopened);
+  SECTION("it learns of it") {
+    test.open_session(test.data);
+    test.copier.poll();
+    CHECK(test.memory.context.results.take_handed_back().value().request == test.request);
+    CHECK(RoutedShards::take_verbs(test.memory) == SessionVerbs{SessionRequest::Verb::open});
+  }
+  SECTION("it does not") {
+    test.advance(1ms);
+    test.copier.poll();
+    CHECK(test.request->error == errc::session_expired);
+    CHECK(RoutedShards::take_verbs(test.memory).empty());
+  }
+  CHECK(test.take_keeps() == 0);
 }
 
-TEST_CASE("a session that ends on the data shard is closed on the local shards that have it") {
-  RoutedShards test;
+TEST_CASE("a restarted home closes a session that the data shard lacks, once that has caught up") {
+  HomeSessions test;
   test.open_session(test.memory, PrincipalId(3));
-  test.at_data.sessions.close_at_home(RoutedShards::session);
+  test.data.replica.raft.horizon.await_snapshot();
   test.settle();
+  test.copier.resume();
+  test.copier.poll();
+  CHECK(RoutedShards::take_verbs(test.memory) == SessionVerbs{SessionRequest::Verb::keep});
+
+  test.data.replica.raft.horizon = {};
+  test.settle();
+  test.advance(2s);
+  test.copier.poll();
   REQUIRE(test.memory.runner.intake.pending.size() == 1);
   CHECK(test.memory.runner.intake.pending.first().origin.principal == PrincipalId(3));
   CHECK(RoutedShards::take_verbs(test.memory) == SessionVerbs{SessionRequest::Verb::close});
-  CHECK(RoutedShards::take_verbs(test.interval).empty());
-  CHECK(RoutedShards::take_verbs(test.data).empty());
+  CHECK(test.take_keeps() == 0);
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ struct CountingLog final : port::Log {
 
 /// A strand whose step runs its tasks, keeps its requests, and then calls `after_tasks`.
 struct Probe final : Stepper {
-  Probe(Scheduler& scheduler, std::optional<ShardId> shard) : strand(scheduler, *this, shard) {}
+  Probe(StrandGroup& group, std::optional<ShardId> shard) : strand(group, *this, shard) {}
 
   /// The flags are relaxed, so that they hide no data race from the thread sanitizer.
   void step(Round& round) override {
@@ -64,9 +64,9 @@ struct Probe final : Stepper {
 struct Strands {
   Strands(std::shared_ptr<port::Clock> clock, std::shared_ptr<port::Executor> executor)
       : resources(make_resources(std::move(clock), std::move(executor))) {
-    scheduler.set_owner(owner);
+    group.set_owner(owner);
     closer.after_tasks = [this](Round& round) {
-      if (scheduler.holds_all()) scheduler.step_all(round);
+      if (group.holds_all()) group.step_all(round);
     };
   }
   explicit Strands(const testkit::Simulation& simulation)
@@ -98,10 +98,11 @@ struct Strands {
   TableLock tables{life, shard_count};
   StorageMonitor storage{resources, life, writer, tables};
   ForwardQueue forwards;
-  Scheduler scheduler{resources, life, writer, storage, forwards};
-  Probe first{scheduler, data_shard};
-  Probe second{scheduler, interval_shard};
-  Probe closer{scheduler, std::nullopt};
+  Scheduler scheduler{resources};
+  StrandGroup group{scheduler, resources, life, writer, storage, forwards};
+  Probe first{group, data_shard};
+  Probe second{group, interval_shard};
+  Probe closer{group, std::nullopt};
 };
 
 const testkit::SimulationOptions callers_run{.executor = {.callers_may_run = true}};
@@ -147,15 +148,15 @@ TEST_CASE("tasks that a strand sends run after its step, in order, on the thread
   CHECK(simulation.executor()->waiting() == 0);
 }
 
-TEST_CASE("what is posted before the scheduler starts waits for the first step") {
+TEST_CASE("what is posted before its group joins the scheduler waits for the first step") {
   const testkit::Simulation simulation(callers_run);
   Strands test(simulation);
   std::vector<int> seen;
-  test.scheduler.hold_all();
+  test.group.hold_all();
   test.second.post([&seen] { seen.push_back(1); });
   test.first.strand.send(test.second.strand, [&seen] { seen.push_back(2); });
   CHECK(test.second.steps == 0);
-  test.scheduler.start();
+  test.scheduler.join(test.group);
   CHECK(seen == std::vector{1, 2});
   CHECK(test.first.steps == 1);
   CHECK(test.second.steps == 1);
@@ -290,7 +291,8 @@ TEST_CASE("a blocked caller runs its own commit, without any task of the executo
     round.done = std::exchange(test.first.requests, {});
   };
   const RequestPointer request = make_command(engine::Tick{});
-  test.scheduler.call(test.first.strand, request);
+  test.scheduler.begin_call(test.first.strand, request);
+  test.scheduler.await(*request);
   CHECK(request->finished());
   CHECK(test.log.commits == std::vector<std::size_t>{1});
   CHECK(simulation.scheduler().steps() == 0);
@@ -342,9 +344,9 @@ TEST_CASE("once the node closes, all steps run inside those of the closing stran
   std::vector<bool> was_in_closer;
   const auto note = [&] { was_in_closer.push_back(test.closer.is_stepping); };
   test.first.post(note);
-  CHECK_FALSE(test.scheduler.holds_all());
-  test.scheduler.begin_closing();
-  CHECK(test.scheduler.holds_all());
+  CHECK_FALSE(test.group.holds_all());
+  test.scheduler.begin_closing(test.group);
+  CHECK(test.group.holds_all());
   test.first.post([&] {
     note();
     test.first.strand.send(test.second.strand, note);
@@ -355,17 +357,58 @@ TEST_CASE("once the node closes, all steps run inside those of the closing stran
   test.second.post([&] { test.second.strand.arm(start + 20ms); });
   test.second.after_tasks = [&](Round&) {
     if (test.now() < start + 20ms || test.life.closed.exchange(true)) return;
-    test.scheduler.note_progress();
+    test.scheduler.note_progress(test.group);
   };
-  CHECK_FALSE(test.scheduler.await_closed(start + 10ms));
-  CHECK(test.scheduler.await_closed(start + 1s));
+  CHECK_FALSE(test.scheduler.await_closed(test.group, start + 10ms));
+  CHECK(test.scheduler.await_closed(test.group, start + 1s));
   CHECK(test.now() == start + 20ms);
+}
+
+TEST_CASE("the scheduler steps the groups that have joined it and not left, each on its own lanes") {
+  testkit::Simulation simulation;
+  Strands test(simulation);
+  NodeResources resources = test.resources;
+  const auto lanes = std::make_shared<testkit::SimExecutor>(simulation.scheduler());
+  resources.own_lanes = lanes;
+  StrandGroup other(test.scheduler, resources, test.life, test.writer, test.storage, test.forwards);
+  Probe replica(other, std::nullopt);
+  other.set_owner(test.owner);
+  const auto steps_after_poke = [&](const StrandGroup* except) {
+    test.first.steps = replica.steps = 0;
+    test.scheduler.poke_groups(except);
+    simulation.run_for(1ms);
+    return std::pair(test.first.steps, replica.steps);
+  };
+  for (StrandGroup* group : {&test.group, &other}) {
+    CHECK(steps_after_poke(nullptr).second == 0);
+    group->hold_all();
+    test.scheduler.join(*group);
+  }
+  CHECK(steps_after_poke(nullptr) == std::pair(1, 1));
+  CHECK(steps_after_poke(&test.group) == std::pair(0, 1));
+  lanes->set_paused(true);
+  CHECK(steps_after_poke(nullptr) == std::pair(1, 0));
+  lanes->set_paused(false);
+  simulation.run_for(1ms);
+  test.scheduler.leave(other);
+  CHECK(steps_after_poke(nullptr) == std::pair(1, 0));
+}
+
+TEST_CASE("a strand is current only on the thread that is in its step") {
+  const testkit::Simulation simulation(callers_run);
+  Strands test(simulation);
+  test.group.hold_all();
+  test.scheduler.join(test.group);
+  std::pair<bool, bool> in_step;
+  test.first.post([&] { in_step = {test.first.strand.is_current(), test.second.strand.is_current()}; });
+  CHECK(in_step == std::pair(true, false));
+  CHECK_FALSE(test.first.strand.is_current());
 }
 
 /// Runs `interruption` once when the scheduler asks whether a caller may run, which is just before a step.
 struct InterruptingExecutor final : port::Executor {
   void post(port::Lane, Task) override {}
-  void arm(SteadyTime, Task) override {}
+  void set_timer(const void*, SteadyTime, Task) override {}
   void wait(std::atomic<std::uint32_t>&, std::uint32_t, SteadyTime) override {}
   void wake(std::atomic<std::uint32_t>&) override {}
   void stop() override {}
@@ -380,10 +423,10 @@ struct InterruptingExecutor final : port::Executor {
 TEST_CASE("a strand is surrendered if the node begins to close just before its step") {
   const auto executor = std::make_shared<InterruptingExecutor>();
   Strands test(std::make_shared<testkit::SimClock>(), executor);
-  executor->interruption = [&test] { test.scheduler.begin_closing(); };
+  executor->interruption = [&test] { test.scheduler.begin_closing(test.group); };
   test.scheduler.poke(test.first.strand);
   CHECK(test.life.is_closing());
-  CHECK(test.scheduler.holds_all());
+  CHECK(test.group.holds_all());
 }
 
 TEST_CASE("a step that a stopped executor drops closes the node, and the closing strand runs it") {
@@ -424,11 +467,11 @@ TEST_CASE("a strand that is in a step when the node closes is surrendered after 
   Strands test;
   {
     const HeldStep held(test.first);
-    test.scheduler.begin_closing();
-    CHECK_FALSE(test.scheduler.holds_all());
+    test.scheduler.begin_closing(test.group);
+    CHECK_FALSE(test.group.holds_all());
     CHECK(test.second.steps == 0);
   }
-  CHECK(test.scheduler.holds_all());
+  CHECK(test.group.holds_all());
   CHECK(test.first.steps == 2);
   CHECK(test.second.steps == 1);
 }

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <variant>
 
-#include "node/peer_words.hpp"
+#include "node/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {
@@ -21,7 +21,7 @@ TEST_CASE("the retries for a part that is down write nothing to the other parts 
   cluster.scheduler().run_for(5s);
   const ShardId down(node.cluster_status().value().shards.at(0).id);
   cluster.drop_messages([down](std::size_t, std::size_t, const port::PeerEnvelope& message) {
-    return !spread::is_root_message(message) && message.shard == down;
+    return !node::is_root_message(message) && message.shard == down;
   });
   options.visibility_timeout = 1min;
   REQUIRE_FALSE(node.create_or_update_queue("events", options));
@@ -29,7 +29,7 @@ TEST_CASE("the retries for a part that is down write nothing to the other parts 
   cluster.overhear([&entries, down](std::size_t, const port::PeerEnvelope& message) {
     const auto* raft = std::get_if<port::PeerMessage>(&message.what);
     const auto* append = raft == nullptr ? nullptr : std::get_if<port::AppendEntries>(&raft->body);
-    if (append != nullptr && !spread::is_root_message(message) && message.shard != down)
+    if (append != nullptr && !node::is_root_message(message) && message.shard != down)
       entries += append->records.size();
   });
   cluster.scheduler().run_for(15s);

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "node/peer_words.hpp"
+#include "node/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {
@@ -35,7 +35,7 @@ TEST_CASE("peers do not redial while their shards have no leader, and still find
 
   const std::uint64_t before = cluster.accepted_connections();
   cluster.drop_messages([](std::size_t, std::size_t, const port::PeerEnvelope& message) {
-    return !spread::is_root_message(message);
+    return !node::is_root_message(message);
   });
   cluster.scheduler().run_for(2s);
   for (const Queue& queue : queues)
@@ -85,7 +85,7 @@ TEST_CASE("a restarted preferred leader waits for its replica, if it has one, an
   cluster.scheduler().run_for(2s);
   if (!has_replica) cluster.lose_replica(peer, cluster.replicas(peer).at(0));
   cluster.drop_messages([peer](std::size_t, std::size_t to, const port::PeerEnvelope& message) {
-    return to == peer && !spread::is_root_message(message);
+    return to == peer && !node::is_root_message(message);
   });
   REQUIRE(cluster.start(peer));
   cluster.scheduler().run_for(1s);

@@ -143,7 +143,7 @@ TEST_CASE("a receive of a session stays with a slow part, while another one move
   REQUIRE(receive->finished());
   REQUIRE(receive->error == errc::ok);
   CHECK(receive->reply.grants.size() == 1);
-  CHECK(receive->spread_shard.load() == ShardId(has_session ? 4 : 5));
+  CHECK(receive->shard.load() == ShardId(has_session ? 4 : 5));
 }
 
 }  // namespace

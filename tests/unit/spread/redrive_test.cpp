@@ -38,7 +38,7 @@ struct RedrivenParts : VirtualSpreadNode {
     command.queue = detail::Access::handle(dead)->id;
     node::RequestPointer request = node::make_command(command);
     request->shard = data_shard;
-    request->spread_shard = shard;
+    request->shard = shard;
     request->origin = origin;
     request->deadline = service().clock().steady() + 60s;
     service().submit(request);

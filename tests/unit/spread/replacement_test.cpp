@@ -10,7 +10,7 @@
 #include "api/node_state.hpp"
 #include "integration/spread/spread.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "spread/shard_router.hpp"
+#include "support/sim/one_peer.hpp"
 
 namespace peerq::test {
 
@@ -49,13 +49,12 @@ struct FailingReplicas {
 
   ShardSummary shard() { return cluster.node(leader).cluster_status().value().shards.at(0); }
   Queue queue_at(std::size_t peer) { return cluster.node(peer).open_queue("jobs").value(); }
-  spread::RunningReplica replica_on(std::size_t peer) {
-    const auto service = detail::Access::state(cluster.node(peer))->service();
-    return dynamic_cast<const spread::ShardRouter&>(*service).replicas().all().at(0);
+  node::RunningReplica replica_on(std::size_t peer) {
+    return service_of(cluster, peer)->local_node().replicas().at(0);
   }
   ReplicaId id_on(std::size_t peer) { return replica_on(peer).name.replica; }
   void stop(std::size_t peer, errc why = errc::node_failed) {
-    replica_on(peer).node->report_damage(data_shard, Error(why, "by a test"));
+    replica_on(peer).host->stop_shard(data_shard, Error(why, "by a test"));
   }
   void check_whole() {
     const ShardSummary summary = shard();

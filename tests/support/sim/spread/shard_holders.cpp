@@ -126,7 +126,7 @@ bool ShardHolders::has_desired_members(std::size_t leader) const {
     if (!change_->removes() || change_->subject != peer)
       desired[PeerId(peer + 1)] = !learners_.contains(peer);
   }
-  const auto board = shard_router_of(town_.cluster(), leader)->local_node()->board();
+  const auto board = local_node_of(town_.cluster(), leader)->root()->board();
   return std::ranges::all_of(std::array{catalog_shard, data_shard}, [&](ShardId shard) {
     std::map<PeerId, bool> actual;
     for (const port::Server& server : board->get(shard)->raft->committed_members)

@@ -1,4 +1,5 @@
 #include "support/sim/spread/shard_watch.hpp"
+#include "support/sim/one_peer.hpp"
 
 #include <fmt/format.h>
 
@@ -9,9 +10,9 @@ namespace peerq::test {
 
 using namespace std::chrono_literals;
 
-const spread::ShardRouter* shard_router_of(testkit::SimCluster& cluster, std::size_t peer) {
+const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t peer) {
   if (cluster.store(peer) == nullptr) return nullptr;
-  return dynamic_cast<const spread::ShardRouter*>(detail::Access::state(cluster.node(peer))->service().get());
+  return &service_of(cluster, peer)->local_node();
 }
 
 void ShardWatch::begin() {
@@ -70,13 +71,13 @@ void ShardWatch::check_answer(std::size_t from, const port::PeerEnvelope& word,
 
 void ShardWatch::look() {
   for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer) {
-    const spread::ShardRouter* const router = shard_router_of(town_.cluster(), peer);
-    if (router == nullptr) continue;
-    const auto catalog = router->local_node()->board()->get(catalog_shard)->catalog;
+    const node::LocalNode* const local = local_node_of(town_.cluster(), peer);
+    if (local == nullptr) continue;
+    const auto catalog = local->catalog();
     follow_catalog(peer, *catalog);
-    for (const spread::RunningReplica& replica : router->replicas().all()) {
+    for (const node::RunningReplica& replica : local->replicas()) {
       compare_state(replica);
-      if (replica.node->serves_queues() && *catalog->shards != *map_)
+      if (replica.host->serves_queues() && *catalog->shards != *map_)
         town_.meet(Sometimes::shard_leader_with_stale_root);
     }
   }
@@ -100,8 +101,8 @@ void ShardWatch::check_placement(const engine::QueueConfig& queue) {
     violation(shards.front(), fmt::format("I18: the shards of queue {} have changed", queue.name));
 }
 
-void ShardWatch::compare_state(const spread::RunningReplica& replica) {
-  const port::QueueMachine& machine = replica.node->store().queues(data_shard);
+void ShardWatch::compare_state(const node::RunningReplica& replica) {
+  const port::QueueMachine& machine = replica.host->store().queues(data_shard);
   if (machine.damage() != errc::ok) return;
   const StateDigest digest = machine.digest();
   if (digests_.try_emplace({replica.name.shard, machine.applied()}, digest).first->second != digest)
@@ -135,8 +136,8 @@ void ShardWatch::check_deletions() {
 
 std::optional<std::size_t> ShardWatch::leader_of(ShardId shard) const {
   for (std::size_t peer = 0; peer < town_.cluster().size(); ++peer) {
-    const spread::ShardRouter* const router = shard_router_of(town_.cluster(), peer);
-    const auto replica = router != nullptr ? router->replicas().find(shard).node : nullptr;
+    const node::LocalNode* const local = local_node_of(town_.cluster(), peer);
+    const auto replica = local != nullptr ? local->find(shard).host : nullptr;
     if (replica != nullptr && replica->serves_queues()) return peer;
   }
   return std::nullopt;
@@ -149,10 +150,10 @@ bool ShardWatch::is_whole(const std::vector<std::size_t>& peers, std::size_t fac
   const auto is_whole_shard = [&](const engine::ShardPlace& shard) {
     std::set<LogIndex> applied;
     for (const engine::ReplicaPlace& place : shard.replicas) {
-      const spread::ShardRouter* const router = shard_router_of(cluster, place.peer.value - 1);
-      const auto replica = router != nullptr ? router->replicas().find(shard.id) : spread::RunningReplica();
+      const node::LocalNode* const local = local_node_of(cluster, place.peer.value - 1);
+      const auto replica = local != nullptr ? local->find(shard.id) : node::RunningReplica();
       if (replica.name.replica != place.id) return false;
-      applied.insert(replica.node->store().queues(data_shard).applied());
+      applied.insert(replica.host->store().queues(data_shard).applied());
     }
     return shard.replicas.size() == factor && !shard.is_moving() && applied.size() == 1 &&
            leader_of(shard.id);

@@ -11,13 +11,13 @@
 #include <utility>
 #include <vector>
 
-#include "spread/shard_router.hpp"
+#include "node/local_node.hpp"
 #include "support/sim/cluster_clients.hpp"
 
 namespace peerq::test {
 
-/// The service of a peer with `SimClusterOptions::spread`. Null if the peer is not running or is closing.
-const spread::ShardRouter* shard_router_of(testkit::SimCluster& cluster, std::size_t peer);
+/// Null if the peer is not running or is closing.
+const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t peer);
 
 /// Violations go to the town.
 class ShardWatch {
@@ -54,7 +54,7 @@ class ShardWatch {
   void check_answer(std::size_t from, const port::PeerEnvelope& word, const port::PeerMessage& message);
   void follow_catalog(std::size_t peer, const node::CatalogView& catalog);
   void check_placement(const engine::QueueConfig& queue);
-  void compare_state(const spread::RunningReplica& replica);
+  void compare_state(const node::RunningReplica& replica);
   void check_deletions();
   void violation(ShardId shard, const std::string& what);
 

@@ -1,6 +1,7 @@
 #pragma once
-// A task that runs even if its executor is stopped first.
+// Tasks that run even if their executor is stopped first, or only while their object exists.
 
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -35,5 +36,13 @@ class CertainTask {
   ExceptionGuard* const guard_ = ExceptionGuard::current();
   std::optional<Function> function_;
 };
+
+/// Returns a task that calls `function` with the object, unless that has been destroyed.
+template <class Object, class Function>
+Task while_alive(Object& object, Function function) {
+  return [weak = object.weak_from_this(), function = std::move(function)]() mutable {
+    if (const auto alive = weak.lock()) std::invoke(function, *alive);
+  };
+}
 
 }  // namespace peerq::node

@@ -1,6 +1,6 @@
 // A burst from one peer connection is split by Raft group.
 
-#include "node/peer_words.hpp"
+#include "node/local_node.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
@@ -14,10 +14,10 @@ port::PeerEnvelope word_between(ShardId shard, std::uint32_t sender, std::uint32
 }
 
 TEST_CASE("messages of different Raft groups are never delivered together", "[spread]") {
-  const auto runs = spread::split_by_group({word_between(ShardId(4), 1, 2), word_between(ShardId(4), 1, 2),
-                                            word_between(ShardId(5), 1, 2), word_between(catalog_shard, 0, 0),
-                                            word_between(data_shard, 0, 0), word_between(ShardId(5), 1, 2),
-                                            word_between(ShardId(5), 7, 2), word_between(ShardId(5), 7, 8)});
+  const auto runs = node::split_by_group({word_between(ShardId(4), 1, 2), word_between(ShardId(4), 1, 2),
+                                          word_between(ShardId(5), 1, 2), word_between(catalog_shard, 0, 0),
+                                          word_between(data_shard, 0, 0), word_between(ShardId(5), 1, 2),
+                                          word_between(ShardId(5), 7, 2), word_between(ShardId(5), 7, 8)});
   std::vector<std::size_t> sizes;
   sizes.reserve(runs.size());
   for (const auto& run : runs) sizes.push_back(run.size());

@@ -1,10 +1,11 @@
 #pragma once
-// The sessions (S18) of a spread shard. The root's data shard decides how long a session lives. A spread
-// shard opens it with its first request there, and closes it after the root has.
+// The sessions (S18) of a spread shard or a home. The root's data shard decides how long a session lives.
+// Such a shard opens a copy with the session's first request there, and closes it after the root has.
 //
-// A session that was closed here must never be opened again, or a retry would be applied twice. This peer's
-// copy of the root may be old, so the root's leader is asked first. It can confirm only a session that has
-// not ended, and such a session has never been closed here.
+// A session that was closed here must never be opened again, or a retry would be applied twice. The leader of
+// a spread shard changes, and its peer's copy of the root may be old, so it asks the root's leader first.
+// That can confirm only a session that has not ended. A home must work without a majority, and trusts its own
+// peer's copy of the root in both decisions, which only moves forward.
 
 #include <cstdint>
 #include <deque>
@@ -18,12 +19,18 @@
 namespace peerq::node {
 
 /// Only the shard's leader has a state. **Thread** the shard's strand.
-class SessionMirror {
+class SessionCopier {
  public:
-  explicit SessionMirror(ShardRunner& shard) : shard_(shard), context_(shard.services.context) {}
+  explicit SessionCopier(ShardRunner& shard)
+      : shard_(shard), context_(shard.services.context), asks_leader_(context_.is_spread()) {}
 
-  /// Whether the request can go on. Otherwise it is handed back to the router once its session is open here.
+  /// Whether the request can go on. Otherwise it is handed back to the dispatcher once its session is open
+  /// here.
   bool admit(const RequestPointer& request);
+  /// The request must be waiting here.
+  void cancel(const RequestPointer& request);
+  /// Ends the waiting requests whose deadline has passed. Returns how many it examined.
+  std::size_t expire();
   /// This peer has begun to serve the shard.
   void resume();
   /// It no longer does, or the node is closing: hands back the waiting requests.
@@ -48,8 +55,15 @@ class SessionMirror {
     std::vector<RequestPointer> requests;
     /// The root's answer, once it has come.
     std::optional<Error> answer;
+    /// At a home: when the session counts as ended if this peer has not learned of it.
+    SteadyTime known_by;
   };
 
+  bool await_opening(Key key, const RequestPointer& request);
+  bool open_if_known(SessionId session);
+  void open(Key key, bool is_in_root);
+  bool has_ended(SessionId session, const Use& use) const;
+  void poll_waiting();
   void keep_at_root(Key key);
   void answered(Key key, const Error& error);
   void release_answered();
@@ -57,6 +71,7 @@ class SessionMirror {
 
   ShardRunner& shard_;
   Context& context_;
+  const bool asks_leader_;
   /// The sessions that are open, or will be when the proposed entries are applied.
   std::map<SessionId, Use> open_;
   /// The requests that wait for the root's answer, and their sessions in the order in which they began to

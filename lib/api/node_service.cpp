@@ -1,0 +1,173 @@
+#include "api/node_service.hpp"
+
+#include <utility>
+
+#include "call/tasks.hpp"
+
+namespace peerq::detail {
+
+void PeerConnections::attach(std::shared_ptr<remote::Server> server) {
+  const std::lock_guard lock(mutex_);
+  server_ = std::move(server);
+}
+
+std::shared_ptr<remote::Server> PeerConnections::server() const {
+  const std::lock_guard lock(mutex_);
+  return server_;
+}
+
+void PeerConnections::disconnect() {
+  links->close();
+  std::unique_lock lock(mutex_);
+  const auto attached = std::exchange(server_, nullptr);
+  lock.unlock();
+  if (attached != nullptr) attached->abandon();
+}
+
+NodeService::NodeService(std::shared_ptr<routing::Router> router,
+                         std::shared_ptr<PeerConnections> connections, std::optional<ShardManagement> shards)
+    : Service(router->environment()),
+      router_(std::move(router)),
+      connections_(std::move(connections)),
+      shards_(std::move(shards)) {}
+
+std::shared_ptr<NodeService> NodeService::make(std::shared_ptr<routing::Router> router,
+                                               std::shared_ptr<PeerConnections> connections,
+                                               std::optional<ShardManagement> shards) {
+  std::shared_ptr<NodeService> service(
+      new NodeService(std::move(router), std::move(connections), std::move(shards)));
+  service->node_.set_front(service);
+  if (service->shards_) {
+    const auto note_change = [weak = service->weak_from_this()] {
+      if (const auto self = weak.lock()) self->note_root_changed();
+    };
+    service->node_.root()->board()->observe(note_change);
+    service->router_->on_held(note_change);
+  }
+  // The clients, the executors and the stores have registered themselves.
+  if (const auto& guard = service->environment().guard) {
+    guard->on_discard(service, [](NodeService& failed) {
+      failed.router_->stop();
+      failed.router_->root_route().stop_dialling();
+      if (failed.connections_ == nullptr) return;
+      failed.connections_->disconnect();
+      failed.connections_->release_transports();
+    });
+  }
+  return service;
+}
+
+/// On a strand of the root, or any other thread. Nothing but the root runs until the catalog has shards.
+void NodeService::note_root_changed() {
+  if (router_->note_catalog_changed() && !is_follow_posted_.exchange(true))
+    shards_->executor->post(port::Lane::core, node::while_alive(*this, &NodeService::follow_root));
+}
+
+void NodeService::follow_root() {
+  is_follow_posted_ = false;
+  if (router_->follow_catalog()) shards_->balancer->poll();
+  shards_->keeper->poll();
+  node_.wake_replicas();
+}
+
+void NodeService::call(const node::RequestPointer& request) {
+  request->holds_caller = true;
+  router_->submit(request, routing::Caller::blocking);
+  node_.scheduler().await(*request);
+}
+
+/// A forwarded receive costs a round trip, which a second one hides.
+std::size_t NodeService::standing_receives() const noexcept {
+  return forwards() || (router_->has_shards() && node_.is_clustered()) ? 2 : 1;
+}
+
+/// A learner remembers a leader that it has lost contact with, so the connections are checked as well.
+bool NodeService::reaches_leader() const {
+  if (!forwards()) return true;
+  const auto server = leader();
+  return server && connections_->links->unsent_bytes(server->id).has_value() &&
+         !router_->root_route().is_stalled();
+}
+
+std::optional<port::Server> NodeService::leader_of(ShardId shard) {
+  const auto route = router_->route_to(shard);
+  return route != nullptr ? route->leader() : std::nullopt;
+}
+
+SteadyTime NodeService::admit_relay(PeerId from, ShardId shard) {
+  const auto route = router_->route_to(shard);
+  return route != nullptr ? route->admit_relay(from, clock().steady()) : SteadyTime();
+}
+
+void NodeService::retire() {
+  if (const auto server = connections_ != nullptr ? connections_->server() : nullptr) server->retire();
+}
+
+void NodeService::stop_routing() {
+  if (shards_) shards_->keeper->stop();
+  router_->close();
+}
+
+/// The replicas close first: they need the root's connections to transfer their leadership.
+Result<void> NodeService::close(SteadyTime deadline) {
+  retire();
+  stop_routing();
+  Result<void> spread = close_spread(deadline);
+  Result<void> root = close_root(deadline);
+  if (spread.error() == errc::timeout) return spread;  // the caller must abandon what is left
+  return root ? spread : root;
+}
+
+/// Forwarded calls get a third of the time, and the replicas half of the rest.
+Result<void> NodeService::close_spread(SteadyTime deadline) {
+  if (!shards_) return {};
+  const auto share = [&](int divisor) { return clock().steady() + (deadline - clock().steady()) / divisor; };
+  const SteadyTime forwarded_by = share(3);
+  Result<void> result = shards_->keeper->quiet(share(2)) ? Result<void>() : errc::timeout;
+  router_->stop();
+  for (const auto& route : router_->spread_routes()) {
+    if (auto closed = route->close(forwarded_by); !closed) result = std::move(closed);
+  }
+  if (auto closed = node_.close_replicas(share(2)); !closed) result = std::move(closed);
+  return result;
+}
+
+/// Forwarded calls get only half of the time, so that the root has the rest.
+Result<void> NodeService::close_root(SteadyTime deadline) {
+  const SteadyTime now = clock().steady();
+  Result<void> forwarded = router_->root_route().close(now + (deadline - now) / 2);
+  Result<void> closed = node_.root()->close(deadline);
+  if (connections_ != nullptr) {
+    connections_->links->close();
+    if (const auto server = connections_->server()) server->close(deadline);
+  }
+  return closed ? forwarded : closed;
+}
+
+void NodeService::abandon() {
+  stop_routing();
+  node_.abandon();
+  router_->stop();
+  router_->root_route().abandon();
+  for (const auto& route : router_->spread_routes()) route->abandon();
+}
+
+bool NodeService::quiet(SteadyTime deadline) {
+  return (!shards_ || shards_->keeper->quiet(deadline)) && node_.quiet(deadline);
+}
+
+/// The root goes last, because its store holds the lock of the directory.
+void NodeService::shut() {
+  stop_routing();
+  if (shards_) shards_->executor->stop();
+  node_.shut_replicas();
+  router_->stop();
+  for (const auto& route : router_->spread_routes()) route->shut();
+  if (shards_ && shards_->stop_threads) shards_->stop_threads();
+  if (connections_ != nullptr) connections_->disconnect();
+  router_->root_route().shut();
+  node_.root()->shut();
+  if (connections_ != nullptr) connections_->release_transports();
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,117 @@
+#pragma once
+// The service of a single node or a peer. It gives requests to the router and peer messages to the local
+// node, and ends the node's parts in the right order.
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <vector>
+
+#include "remote/peer/peer_links.hpp"
+#include "remote/server/server.hpp"
+#include "spread/balancer.hpp"
+#include "spread/replica_keeper.hpp"
+
+namespace peerq::detail {
+
+/// A peer's connections to the others. **Thread** any.
+class PeerConnections {
+ public:
+  PeerConnections(std::shared_ptr<const remote::KnownPeers> known_peers,
+                  std::shared_ptr<remote::PeerLinks> peer_links,
+                  std::vector<std::shared_ptr<port::Transport>> transports) noexcept
+      : known(std::move(known_peers)), links(std::move(peer_links)), transports_(std::move(transports)) {}
+
+  /// The server is then closed with the peer.
+  void attach(std::shared_ptr<remote::Server> server);
+  /// Null until `attach` and after `disconnect`.
+  std::shared_ptr<remote::Server> server() const;
+  /// Ends all connections at once, and breaks the ownership cycle between the server and the service.
+  void disconnect();
+  /// The transports end here and not with their last owner, which may be one of their threads.
+  void release_transports() noexcept { transports_.clear(); }
+
+  const std::shared_ptr<const remote::KnownPeers> known;
+  const std::shared_ptr<remote::PeerLinks> links;
+
+ private:
+  std::vector<std::shared_ptr<port::Transport>> transports_;
+  mutable std::mutex mutex_;
+  std::shared_ptr<remote::Server> server_;
+};
+
+/// What starts, moves and stops the replicas of spread shards.
+struct ShardManagement {
+  /// The keeper and the balancer run on it, so that opening a store does not delay the root's reads.
+  std::shared_ptr<port::Executor> executor;
+  std::shared_ptr<spread::ReplicaKeeper> keeper;
+  std::shared_ptr<spread::Balancer> balancer;
+  /// Called last, when that executor and those of the replicas have stopped. May be null.
+  std::function<void()> stop_threads;
+};
+
+/// **Thread** any.
+class NodeService final : public node::Service,
+                          public port::PeerListener,
+                          public std::enable_shared_from_this<NodeService> {
+ public:
+  /// Call it before the root recovers. `connections` is null on a single node. Without `shards`, spread
+  /// queues are not supported.
+  static std::shared_ptr<NodeService> make(std::shared_ptr<routing::Router> router,
+                                           std::shared_ptr<PeerConnections> connections,
+                                           std::optional<ShardManagement> shards);
+
+  node::LocalNode& local_node() const noexcept { return node_; }
+
+  void submit(node::RequestPointer request) override {
+    router_->submit(std::move(request), routing::Caller::asynchronous);
+  }
+  void submit_all(std::span<node::RequestPointer> requests) override { router_->submit_all(requests); }
+  void call(const node::RequestPointer& request) override;
+  void await_word(std::atomic<std::uint32_t>& word) override { node_.scheduler().await_word(word); }
+  void cancel(node::Cancellation cancellation) override { router_->cancel(cancellation); }
+  void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override {
+    node_.on_messages(from, std::move(messages));
+  }
+
+  void retire() override;
+  Result<void> close(SteadyTime deadline) override;
+  void abandon() override;
+  bool quiet(SteadyTime deadline) override;
+  void shut() override;
+
+  std::shared_ptr<const port::Permissions> permissions() const override {
+    return node_.catalog()->permissions;
+  }
+  std::size_t standing_receives() const noexcept override;
+  bool is_outsider() const override { return forwards() && connections_->known->is_outsider(); }
+  bool was_member() const override { return connections_ != nullptr && connections_->known->was_member(); }
+  std::optional<port::Server> leader() const override { return router_->root_route().leader(); }
+  std::optional<port::Server> leader_of(ShardId shard) override;
+  bool reaches_leader() const override;
+  SteadyTime admit_relay(PeerId from, ShardId shard) override;
+  void confirm_clock() override { node_.confirm_clock(); }
+  void report_damage(ShardId shard, Error damage) override { node_.report_damage(shard, std::move(damage)); }
+
+ private:
+  NodeService(std::shared_ptr<routing::Router> router, std::shared_ptr<PeerConnections> connections,
+              std::optional<ShardManagement> shards);
+
+  /// Whether the requests for the root go to another peer.
+  bool forwards() const noexcept { return connections_ != nullptr && !node_.root()->serves_queues(); }
+  void note_root_changed();
+  void follow_root();
+  void stop_routing();
+  Result<void> close_spread(SteadyTime deadline);
+  Result<void> close_root(SteadyTime deadline);
+
+  const std::shared_ptr<routing::Router> router_;
+  node::LocalNode& node_ = router_->node();
+  const std::shared_ptr<PeerConnections> connections_;
+  const std::optional<ShardManagement> shards_;
+  std::atomic<bool> is_follow_posted_{false};
+};
+
+}  // namespace peerq::detail

@@ -1,0 +1,227 @@
+#include "node/admission/session_copier.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+
+#include "call/retries.hpp"
+#include "node/admission/session_keeper.hpp"
+#include "peerq/base/plant.hpp"
+
+namespace peerq::node {
+namespace {
+
+constexpr auto root_call_timeout = std::chrono::seconds(5);
+/// How long a home waits to learn of a session. Replication takes far less.
+constexpr auto session_patience = std::chrono::seconds(1);
+/// The least time between two sweeps, each of which visits every session.
+constexpr auto sweep_spacing = std::chrono::milliseconds(50);
+/// How often the root is asked about a session that this peer's copy has never had.
+constexpr auto doubt_interval = std::chrono::seconds(2);
+/// A session's timer in this shard only limits how long a forgotten row stays.
+constexpr auto refresh_interval = limits::session_idle_max / 8;
+
+}  // namespace
+
+bool SessionCopier::admit(const RequestPointer& request) {
+  const Key key{request->origin.session, request->origin.principal};
+  if (key.first == SessionId() || request->kind == Kind::session) return true;
+  auto found = open_.find(key.first);
+  if (found != open_.end() && !swept_.is_copy_of(shard_.view.sessions()) &&
+      has_ended(key.first, found->second)) {
+    propose_session(shard_, SessionRequest::Verb::close, key.first, found->second.principal);
+    open_.erase(found);
+    return true;  // the engine refuses it
+  }
+  if (found == open_.end() || waiting_.contains(key)) return await_opening(key, request);
+  Use& use = found->second;
+  // The shortest idle time spares most requests the lookup.
+  if (use.principal != key.second || context_.now < use.kept_at + limits::session_idle_min / 10) return true;
+  const SessionInfo* const known = shard_.view.sessions().find(key.first);
+  if (known == nullptr || context_.now < use.kept_at + known->idle / 10) return true;
+  use.kept_at = context_.now;
+  keep_at_root(key);
+  return true;
+}
+
+/// Returns whether the request can go on at once.
+bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
+  if (!asks_leader_ && !waiting_.contains(key) && open_if_known(key.first)) return admit(request);
+  const auto [waiting, is_new] = waiting_.try_emplace(key);
+  request->move_to(Stage::unopened);
+  waiting->second.requests.push_back(request);
+  if (!is_new) return false;
+  waiting_order_.push_back(key);
+  waiting->second.known_by = context_.now + session_patience;
+  asks_leader_ ? keep_at_root(key) : context_.note_deadline(waiting->second.known_by);
+  return false;
+}
+
+/// At a home. If the request is another user's, the engine refuses it.
+bool SessionCopier::open_if_known(SessionId session) {
+  const SessionInfo* const known = shard_.view.sessions().find(session);
+  if (known != nullptr) open({session, known->principal}, true);
+  return open_.contains(session);
+}
+
+/// `is_in_root`: this peer's copy of the root has it. Otherwise the root's leader has just kept it.
+void SessionCopier::open(Key key, bool is_in_root) {
+  const Use use{.principal = key.second,
+                .was_in_root = is_in_root,
+                .kept_at = is_in_root ? SteadyTime() : context_.now,
+                .refreshed_at = context_.now};
+  if (shard_.replica.is_stopped() || !open_.try_emplace(key.first, use).second) return;
+  propose_session(shard_, SessionRequest::Verb::open, key.first, key.second);
+  sweep_at_ = std::min(sweep_at_, context_.now + sweep_spacing);
+}
+
+/// A root that has stopped here may have lost its list. A home has opened only sessions that the list had,
+/// and after a restart that is certain again once the root has applied what it had applied before.
+bool SessionCopier::has_ended(SessionId session, const Use& use) const {
+  const Role& root = shard_.view.root_data().role;
+  const bool was_in_root = use.was_in_root || (!asks_leader_ && root.covers_state);
+  return was_in_root && !root.is_stopped() && !shard_.view.sessions().contains(session);
+}
+
+void SessionCopier::cancel(const RequestPointer& request) {
+  const auto removed =
+      std::erase(waiting_.at({request->origin.session, request->origin.principal}).requests, request);
+  PEERQ_ASSERT(removed == 1);
+  context_.results.finish(request, errc::cancelled);
+}
+
+std::size_t SessionCopier::expire() {
+  std::size_t examined = 0;
+  for (auto& [key, waiting] : waiting_) {
+    examined += waiting.requests.size();
+    if (!asks_leader_ && waiting.known_by > context_.now) context_.note_deadline(waiting.known_by);
+    for (const RequestPointer& request : std::exchange(waiting.requests, {})) {
+      if (request->deadline <= context_.now) {
+        context_.results.finish(request, errc::no_quorum);
+        continue;
+      }
+      context_.note_deadline(request->deadline);
+      waiting.requests.push_back(request);
+    }
+  }
+  return examined;
+}
+
+void SessionCopier::keep_at_root(Key key) {
+  const auto request = std::make_shared<SessionRequest>();
+  request->shard = data_shard;
+  request->verb = SessionRequest::Verb::keep;
+  request->session = key.first;
+  request->origin.principal = key.second;
+  request->deadline = context_.now + root_call_timeout;
+  // Only a question that was asked while the session was not open here may open it.
+  const bool opens = !open_.contains(key.first);
+  PEERQ_ASSERT(asks_leader_ || !opens);
+  shard_.call(request, [this, key, opens, resets = resets_](const Request& ended) {
+    if (resets != resets_) return;
+    if (opens) return answered(key, PEERQ_PLANTED(session_reopened) ? Error() : ended.error);
+    if (asks_leader_ && ended.error == errc::session_expired && open_.erase(key.first) != 0)
+      propose_session(shard_, SessionRequest::Verb::close, key.first, key.second);
+  });
+}
+
+void SessionCopier::answered(Key key, const Error& error) {
+  if (error == errc::ok) open(key, false);
+  Waiting& waiting = waiting_.at(key);
+  // It keeps its position while it asks again. If another user's request has opened it, there is no need to.
+  if (is_unanswered(error) && !waiting.requests.empty() && !shard_.replica.is_stopped() &&
+      !open_.contains(key.first))
+    return keep_at_root(key);
+  waiting.answer = error;
+  release_answered();
+}
+
+void SessionCopier::release_answered() {
+  for (; !waiting_order_.empty() && waiting_.at(waiting_order_.front()).answer; waiting_order_.pop_front()) {
+    const auto waiting = waiting_.extract(waiting_order_.front());
+    const Error& error = *waiting.mapped().answer;
+    const bool is_refused = error != errc::ok && !is_unanswered(error);
+    for (const RequestPointer& request : waiting.mapped().requests) {
+      request->move_to(Stage::fresh);
+      if (is_refused || shard_.replica.is_stopped()) {
+        context_.results.finish(request, is_refused ? error : shard_.replica.stopped);
+      } else if (request->deadline <= context_.now) {
+        context_.results.finish(request, error == errc::ok ? errc::timeout : errc::no_quorum);
+      } else {
+        context_.results.hand_back(Results::Next::route, request);
+      }
+    }
+  }
+}
+
+void SessionCopier::resume() {
+  if (shard_.replica.is_stopped()) return;
+  for (const SessionId session : shard_.replica.queues->sessions()) {
+    if (const auto row = shard_.replica.queues->session(session))
+      open_.emplace(session, Use{.principal = row->principal, .kept_at = {}, .refreshed_at = {}});
+  }
+  if (!open_.empty()) sweep_at_ = context_.now;
+}
+
+void SessionCopier::reset() {
+  ++resets_;
+  open_.clear();
+  sweep_at_ = SteadyTime::never();
+  for (const Key& key : std::exchange(waiting_order_, {})) {
+    for (const RequestPointer& request : waiting_.at(key).requests) {
+      request->move_to(Stage::fresh);
+      context_.results.hand_back(Results::Next::route, request);
+    }
+  }
+  waiting_.clear();
+}
+
+/// At a home, this peer's copy of the root gives the answers.
+void SessionCopier::poll_waiting() {
+  for (auto& [key, waiting] : waiting_) {
+    if (waiting.answer) continue;
+    if (open_if_known(key.first)) {
+      waiting.answer = Error();
+    } else if (waiting.known_by <= context_.now) {
+      waiting.answer = errc::session_expired;
+    }
+  }
+  release_answered();
+}
+
+void SessionCopier::poll() {
+  if (!asks_leader_ && !waiting_.empty()) poll_waiting();
+  if (!open_.empty() && !swept_.is_copy_of(shard_.view.sessions()))
+    sweep_at_ = std::min(sweep_at_, swept_at_ + sweep_spacing);
+  if (sweep_at_ > context_.now) return;
+  sweep_at_ = SteadyTime::never();
+  if (!shard_.replica.is_stopped()) sweep();
+}
+
+void SessionCopier::sweep() {
+  swept_ = shard_.view.sessions();
+  swept_at_ = context_.now;
+  for (auto at = open_.begin(); at != open_.end();) {
+    auto& [session, use] = *at;
+    const bool is_in_root = swept_.contains(session);
+    if (has_ended(session, use)) {
+      propose_session(shard_, SessionRequest::Verb::close, session, use.principal);
+      at = open_.erase(at);
+      continue;
+    }
+    use.was_in_root = is_in_root;
+    if (!is_in_root && use.kept_at + doubt_interval <= context_.now) {
+      use.kept_at = context_.now;
+      if (asks_leader_) keep_at_root({session, use.principal});
+    }
+    if (use.refreshed_at == SteadyTime() || use.refreshed_at + refresh_interval <= context_.now) {
+      use.refreshed_at = context_.now;
+      propose_session(shard_, SessionRequest::Verb::keep, session, use.principal);
+    }
+    sweep_at_ =
+        std::min(sweep_at_, is_in_root ? use.refreshed_at + refresh_interval : use.kept_at + doubt_interval);
+    ++at;
+  }
+}
+
+}  // namespace peerq::node

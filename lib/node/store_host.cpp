@@ -1,0 +1,223 @@
+#include "node/store_host.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <thread>
+
+#include "call/guard/exception_guard.hpp"
+#include "node/recovery.hpp"
+#include "node/shutdown.hpp"
+
+namespace peerq::node {
+
+struct StoreHost::Parts {
+  Parts(Scheduler& scheduler, NodeResources resources, std::vector<ShardParts>&& shards,
+        const ReopenShard& reopen)
+      : first(resources.spread != nullptr ? data_shard : catalog_shard),
+        shared(scheduler, std::move(resources), first.value + shards.size()),
+        outbox(is_root() && shared.resources.network != nullptr
+                   ? std::make_unique<PeerOutbox>(shared.strands, *shared.resources.network)
+                   : nullptr),
+        loops(make_loops(std::move(shards), reopen)),
+        shutdown(shared, loops) {}
+
+  std::vector<std::unique_ptr<ShardLoop>> make_loops(std::vector<ShardParts>&& shards,
+                                                     const ReopenShard& reopen) {
+    std::vector<std::unique_ptr<ShardLoop>> made;
+    runners.resize(first.value);
+    for (ShardParts& shard : shards) {
+      const ShardId id(static_cast<std::uint32_t>(runners.size()));
+      made.push_back(
+          std::make_unique<ShardLoop>(id, std::move(shard), shared, runners, outbox.get(), reopen));
+      runners.push_back(&made.back()->parts.runner);
+    }
+    return made;
+  }
+  bool is_root() const noexcept { return first == catalog_shard; }
+  ShardComponents& shard(ShardId id) const { return loops[id.value - first.value]->parts; }
+  /// One thread serves all connections, so it must not do the work of every spread shard.
+  void poke_from_network(std::span<Strand* const> strands) {
+    if (is_root()) return shared.strands.scheduler.poke(strands);
+    for (Strand* strand : strands) shared.strands.scheduler.poke_on_lane(*strand);
+  }
+  Runners own_runners() const { return Runners(runners).subspan(first.value); }
+
+  /// The lowest shard id.
+  const ShardId first;
+  SharedParts shared;
+  const PeerId self = shared.resources.store->identity().peer;
+  /// When `check_health` may next look for disk space.
+  std::atomic<SteadyTime> next_space_check{SteadyTime()};
+  const std::unique_ptr<PeerOutbox> outbox;
+  /// By shard id; null below `first`.
+  std::vector<ShardRunner*> runners;
+  const std::vector<std::unique_ptr<ShardLoop>> loops;
+  Shutdown shutdown;
+};
+
+StoreHost::StoreHost(std::shared_ptr<Scheduler> scheduler, NodeResources resources,
+                     std::vector<ShardParts> shards, const ReopenShard& reopen)
+    : scheduler_(std::move(scheduler)),
+      parts_(std::make_unique<Parts>(*scheduler_, std::move(resources), std::move(shards), reopen)) {}
+
+StoreHost::~StoreHost() = default;
+
+void StoreHost::set_forwarder(std::weak_ptr<Forwarder> forwarder) {
+  parts_->shared.forwards.connect(std::move(forwarder));
+}
+
+void StoreHost::set_front(std::weak_ptr<Service> front) {
+  parts_->shared.forwards.connect_front(std::move(front));
+}
+
+std::shared_ptr<StatusBoard> StoreHost::board() { return {shared_from_this(), &parts_->shared.board}; }
+
+const Environment& StoreHost::environment() const noexcept { return parts_->shared.resources; }
+
+const StrandGroup& StoreHost::strands() const noexcept { return parts_->shared.strands; }
+
+Result<void> StoreHost::recover() {
+  StrandGroup& strands = parts_->shared.strands;
+  strands.set_owner(weak_from_this());
+  if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
+  parts_->shared.storage.refresh();
+  // Other threads may post as soon as a shard has published its status.
+  strands.hold_all();
+  for (const auto& loop : parts_->loops) loop->open();
+  for (const auto& loop : parts_->loops) loop->start();
+  Observer& observer = *environment().observer;
+  if (parts_->is_root()) observer.event(NodeEvent::recovered, "", 1);
+  scheduler_->join(strands);
+  if (parts_->is_root()) observer.event(NodeEvent::opened, "", 1);
+  return {};
+}
+
+Strand& StoreHost::strand_of(const Request& request) const noexcept {
+  if (!parts_->is_root() || request.scope == Scope::node) return parts_->shard(data_shard).strand;
+  const ShardId shard = request.scope == Scope::queue ? request.shard.load() : catalog_shard;
+  PEERQ_ASSERT(!engine::is_spread(shard));
+  return parts_->shard(shard).strand;
+}
+
+void StoreHost::submit_all(std::span<RequestPointer> requests) {
+  std::vector<Strand*> strands;
+  for (RequestPointer& request : requests) {
+    Strand* const strand = &strand_of(*request);
+    strand->mailbox().push(std::move(request));
+    if (std::ranges::find(strands, strand) == strands.end()) strands.push_back(strand);
+  }
+  parts_->poke_from_network(strands);
+}
+
+void StoreHost::flush(Task then) {
+  ShardComponents& data = parts_->shard(data_shard);
+  data.strand.post(Task(
+      [&data, then = std::move(then)]() mutable { data.context.forwards.emplace_back(std::move(then)); }));
+}
+
+void StoreHost::cancel(Cancellation cancellation) {
+  Strand& strand = strand_of(*cancellation.target);
+  const auto has_strand = [&strand](const auto& loop) { return &loop->parts.strand == &strand; };
+  Dispatcher& dispatcher = (*std::ranges::find_if(parts_->loops, has_strand))->parts.dispatcher;
+  strand.post(Task([&dispatcher, cancellation = std::move(cancellation)]() mutable {
+    dispatcher.cancel(std::move(cancellation));
+  }));
+}
+
+void StoreHost::begin_close() { scheduler_->begin_closing(parts_->shared.strands); }
+
+Result<void> StoreHost::close(SteadyTime deadline) {
+  begin_close();
+  return quiet(deadline) ? parts_->shutdown.result() : errc::timeout;
+}
+
+void StoreHost::abandon() {
+  parts_->shutdown.request_abandon();
+  begin_close();
+}
+
+bool StoreHost::quiet(SteadyTime deadline) {
+  return scheduler_->await_closed(parts_->shared.strands, deadline);
+}
+
+/// Only callers' threads are left, and they release their strands soon.
+void StoreHost::shut() {
+  const auto step = [this] { scheduler_->run_stopped(parts_->shared.strands); };
+  while (guarded(environment().guard.get(), step) && !parts_->shutdown.has_released_store())
+    std::this_thread::yield();
+  scheduler_->leave(parts_->shared.strands);
+}
+
+void StoreHost::discard() {
+  for (const auto& loop : parts_->loops) loop->discard();
+  parts_->shared.resources.store.reset();
+}
+
+void StoreHost::confirm_clock() {
+  std::vector<Strand*> strands;
+  for (ShardRunner* runner : parts_->own_runners()) {
+    strands.push_back(&runner->services.strand);
+    strands.back()->mailbox().push(Task([runner] { runner->clock.confirm(); }));
+  }
+  scheduler_->poke(strands);
+}
+
+void StoreHost::stop_shard(ShardId shard, Error damage) {
+  ShardRunner& runner = parts_->shard(shard).runner;
+  runner.services.strand.post(Task([&runner, damage = std::move(damage)] { runner.stop(damage); }));
+}
+
+/// Messages for shards that are not replicated here are dropped.
+void StoreHost::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
+  parts_->shared.contacts.note_heard(from, environment().clock->steady());
+  // Only a follower needs to hear of the other shard's reports, which would double the steps of a leader.
+  const bool follows = !serves_queues();
+  std::vector<Strand*> strands;
+  for (const auto& loop : parts_->loops) {
+    RaftHost* const raft = loop->parts.raft.get();
+    if (raft == nullptr) continue;
+    PeerFrame frame{.from = from, .is_partial = messages.empty()};
+    for (port::PeerEnvelope& word : messages) {
+      if (word.shard == loop->parts.runner.replica.id) {
+        frame.messages.push_back({word.shard, std::move(word.what)});
+      } else if (follows && std::holds_alternative<port::StatusReport>(word.what)) {
+        ++frame.other_reports;
+      }
+    }
+    if (frame.messages.empty() && frame.other_reports == 0 && !frame.is_partial) continue;
+    strands.push_back(&loop->parts.strand);
+    strands.back()->mailbox().push(
+        Task([raft, frame = std::move(frame)]() mutable { raft->receive(frame); }));
+  }
+  parts_->poke_from_network(strands);
+}
+
+void StoreHost::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor) {
+  ShardRunner& runner = parts_->shard(shard).runner;
+  Task task = [&runner, visitor = std::move(visitor)]() mutable { visitor(runner); };
+  guarded(environment().guard.get(), [&] { runner.services.strand.post(std::move(task)); });
+}
+
+/// Otherwise only a refused send would look for space, and a node that is not ready gets no sends.
+Health StoreHost::check_health() {
+  constexpr auto space_check_pause = std::chrono::milliseconds(250);
+  const Health health = health_of(parts_->shared, parts_->self);
+  if (health != Health::disk_full) return health;
+  const SteadyTime now = environment().clock->steady();
+  if (now < parts_->next_space_check.load()) return health;
+  parts_->next_space_check.store(now + space_check_pause);
+  Strand* const strand = &parts_->shard(data_shard).strand;
+  strand->mailbox().push(
+      Task([&storage = parts_->shared.storage] { (void)storage.check_room(healthy_room_min); }));
+  guarded(environment().guard.get(), [&] { scheduler_->poke_on_lane(*strand); });
+  return health;
+}
+
+bool StoreHost::serves_queues() const noexcept {
+  return parts_->shard(data_shard).sequencer.is_active_leader();
+}
+
+port::Store& StoreHost::store() const noexcept { return *parts_->shared.resources.store; }
+
+}  // namespace peerq::node

@@ -1,0 +1,373 @@
+#include "routing/router.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "routing/node_queries.hpp"
+#include "routing/parts/part_receiver.hpp"
+
+namespace peerq::routing {
+namespace {
+
+/// A replica that has found no leader in this time may be cut off from it, and the others are asked.
+constexpr auto first_leader_time = std::chrono::seconds(5);
+
+/// The first queue that the request names and `matches` accepts.
+template <class Matches>
+std::optional<QueueId> find_named(const node::Request& request, Matches matches) {
+  std::optional<QueueId> found;
+  const auto visit = [&](QueueId queue) {
+    if (!found && queue != QueueId() && matches(engine::queue_of(queue))) found = engine::queue_of(queue);
+  };
+  visit(request.queue);
+  if (const auto* receive = request.as<node::ReceiveRequest>()) receive->visit_queues(visit);
+  if (const auto* transact = request.as<node::TransactRequest>()) {
+    for (const auto& part : transact->parts) visit(part.queue);
+  }
+  if (const auto* redrive = node::command_if<engine::StartRedrive>(request)) visit(redrive->target);
+  return found;
+}
+
+/// Each part moves its messages to one part, and a group must stay in the part that its id selects.
+Error check_redrive(const node::Request& request, const node::CatalogView& catalog) {
+  const auto* redrive = node::command_if<engine::StartRedrive>(request);
+  if (redrive == nullptr) return {};
+  if (engine::part_of(redrive->target) != 0) return errc::queue_not_found;
+  const SpreadQueue target = find_spread(catalog, redrive->target);
+  const SpreadQueue source = find_spread(catalog, redrive->queue);
+  if (target == nullptr || target->shards.size() == 1 ||
+      (source != nullptr && engine::is_beside(*source, *target)))
+    return {};
+  return {errc::cross_shard,
+          fmt::format(
+              "target queue \"{}\" is on several shards; name no target, so that each message returns to its "
+              "source, or create the two queues beside each other",
+              target->name)};
+}
+
+}  // namespace
+
+/// Holds the requests for queues that this peer's catalog does not have yet, in order. **Thread** any.
+class CatalogGates {
+ public:
+  explicit CatalogGates(Router& router) noexcept : router_(router) {}
+
+  /// Returns whether it has taken the request. With `keeps_order` the request also waits behind earlier ones
+  /// that are about to be released.
+  bool hold(const RequestPointer& request, bool keeps_order) {
+    const QueueId next = router_.catalog()->next_queue;
+    auto awaited = find_named(*request, [next](QueueId queue) { return !engine::is_assigned(queue, next); });
+    if (!awaited && !(keeps_order && has_gates_)) return false;
+    std::unique_lock lock(mutex_);
+    if (is_closed_) return false;
+    if (!awaited) awaited = find_named(*request, [this](QueueId queue) { return gates_.contains(queue); });
+    if (!awaited) return false;
+    auto& gate = gates_[*awaited];
+    if (gate == nullptr) gate = std::make_shared<RequestGate>(router_.environment(), false);
+    has_gates_ = true;
+    const RequestGate::Entry entry = gate->enter(request);
+    if (entry == RequestGate::Entry::passed) gate->leave();
+    lock.unlock();
+    if (entry == RequestGate::Entry::full) router_.end(request, too_many_held());
+    return entry != RequestGate::Entry::passed;
+  }
+
+  /// Calls `pass_on` for the requests whose queues the catalog has now. One call at a time.
+  void release(const std::function<void(RequestPointer)>& pass_on) {
+    if (!has_gates_) return;
+    for (const auto& [queue, gate] : gates()) {
+      if (!engine::is_assigned(queue, router_.catalog()->next_queue)) continue;
+      gate->open([&](RequestPointer request) {
+        if (!hold(request, false)) pass_on(std::move(request));
+      });
+    }
+    const std::lock_guard lock(mutex_);
+    std::erase_if(gates_, [](const auto& one) { return !one.second->holds_any(); });
+    has_gates_ = !gates_.empty();
+  }
+
+  /// Returns whether the request was held. The caller then ends it.
+  bool remove(const node::Request& request) {
+    const auto removes = [&request](const auto& one) { return one.second->remove(request); };
+    return has_gates_ && std::ranges::any_of(gates(), removes);
+  }
+
+  /// Ends the held requests with `closed`, and holds no more.
+  void close() {
+    {
+      const std::lock_guard lock(mutex_);
+      is_closed_ = true;
+    }
+    for (const auto& [queue, gate] : gates())
+      gate->open([this](const RequestPointer& request) { router_.end(request, errc::closed); });
+  }
+
+ private:
+  std::map<QueueId, std::shared_ptr<RequestGate>> gates() const {
+    const std::lock_guard lock(mutex_);
+    return gates_;
+  }
+
+  Router& router_;
+  mutable std::mutex mutex_;
+  std::map<QueueId, std::shared_ptr<RequestGate>> gates_;
+  bool is_closed_ = false;
+  std::atomic<bool> has_gates_{false};
+};
+
+struct Router::Split {
+  Split(RequestPointer own, Requests all, Join joining)
+      : whole(std::move(own)), parts(std::move(all)), join(std::move(joining)), open(parts.size()) {}
+
+  const RequestPointer whole;
+  const Requests parts;
+  Join join;
+  std::atomic<std::size_t> open;
+};
+
+Router::Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding)
+    : node_(std::move(node)),
+      root_(std::make_shared<ShardRoute>(*node_, data_shard, forwarding)),
+      gates_(std::make_unique<CatalogGates>(*this)),
+      receiver_(std::make_unique<PartReceiver>(*this)),
+      forwarding_(std::move(forwarding)) {
+  if (forwarding_->known != nullptr) node_->root()->set_forwarder(root_);
+}
+
+Router::~Router() = default;
+
+bool Router::is_for_root(const node::Request& request) const {
+  if (request.scope == node::Scope::node || request.kind == node::Kind::backup) return !has_shards_;
+  if (node::asks(request, port::Question::backup))
+    return request.get<node::QueryRequest>().ask.backup.shard == ShardId() && !node::involves_spread(request);
+  return !node::involves_spread(request);
+}
+
+void Router::submit_all(std::span<RequestPointer> requests) {
+  std::size_t for_root = 0;
+  for (RequestPointer& request : requests) {
+    if (is_for_root(*request)) {
+      requests[for_root++].swap(request);
+    } else {
+      route(std::move(request), Caller::network);
+    }
+  }
+  if (for_root != 0) node_->root()->submit_all(requests.first(for_root));
+}
+
+void Router::route(RequestPointer request, Caller caller) {
+  if (node::asks(*request, port::Question::cluster)) return answer_cluster(*this, request);
+  if (node::asks(*request, port::Question::usage)) return answer_usage(*this, request);
+  // With spread shards, the caller asks the leader of each shard instead.
+  if (request->kind == node::Kind::backup)
+    return catalog()->shards->shards.empty() ? send(std::move(request)) : end(request, errc::cross_shard);
+  if (node::asks(*request, port::Question::backup)) {
+    const ShardId named = request->get<node::QueryRequest>().ask.backup.shard;
+    request->shard = named != ShardId() ? named : data_shard;
+    return send(std::move(request));
+  }
+  // The peer that forwards a call has decided its shard.
+  if (request->is_forwarded || engine::is_spread(request->shard.load()))
+    return send(std::move(request), caller);
+  // A redrive from a queue of the root only has its target checked.
+  if (request->kind != node::Kind::command || engine::is_spread(request->queue))
+    request->shard = node::undecided_shard;
+  if (!node_->is_clustered() || !request_update_ || !gates_->hold(request, true))
+    return dispatch(std::move(request), caller);
+  request_update_();  // the catalog may have changed meanwhile
+}
+
+void Router::dispatch(RequestPointer request, Caller caller) {
+  if (is_closed_) return end(request, errc::closed);
+  // It is read here: a newer one may have opened the gate that the request has just passed.
+  const auto newest = node_->catalog();
+  const node::CatalogView& catalog = *newest;
+  if (request->kind == node::Kind::transact)
+    return route_transaction(*this, std::move(request), catalog, caller);
+  if (request->kind == node::Kind::receive) return dispatch_receive(std::move(request), catalog, caller);
+  if (Error error = check_redrive(*request, catalog); error != errc::ok)
+    return end(request, std::move(error));
+  if (!engine::is_spread(request->queue)) return send(std::move(request));
+  // Only the node addresses a part: to move a message there, or to release one that it could not deliver.
+  const std::size_t part = engine::part_of(request->queue);
+  const bool names_part =
+      node::holds<engine::Arrive>(*request) || (request->kind == node::Kind::settle && part != 0);
+  const SpreadQueue queue =
+      find_spread(catalog, names_part ? engine::queue_of(request->queue) : request->queue);
+  if (queue == nullptr || part >= queue->shards.size()) return end(request, errc::queue_deleted);
+  if (names_part || queue->shards.size() == 1)
+    return submit_to_part(*this, std::move(request), *queue, part, caller);
+  switch (request->kind) {
+    case node::Kind::send: return route_send(*this, std::move(request), *queue, caller);
+    case node::Kind::settle: return route_settle(*this, std::move(request), *queue, caller);
+    case node::Kind::command: return route_command(*this, request, queue);
+    default: return route_query(*this, request, queue);
+  }
+}
+
+/// A receive from one shard waits there. One from several is checked here, because it may wait without asking
+/// any.
+void Router::dispatch_receive(RequestPointer request, const node::CatalogView& catalog, Caller caller) {
+  Error error;
+  SpreadQueue first;
+  bool is_on_one_shard = true;
+  request->get<node::ReceiveRequest>().visit_queues([&](QueueId queue) {
+    const node::QueuePlace* const place = catalog.queues.find(queue);
+    if (error != errc::ok) return;
+    if (place == nullptr || place->shard != data_shard) return void(error = errc::queue_deleted);
+    if (first == nullptr) first = place->spread;
+    is_on_one_shard = is_on_one_shard && place->spread != nullptr && place->parts() == 1 &&
+                      place->spread->shards == first->shards;
+  });
+  if (error == errc::ok) error = check_may_receive(request->get<node::ReceiveRequest>(), catalog);
+  if (error != errc::ok) return end(request, std::move(error));
+  if (is_on_one_shard) return submit_to_part(*this, std::move(request), *first, 0, caller);
+  receiver_->receive(request, catalog);
+}
+
+void Router::send(RequestPointer request, Caller caller) {
+  const ShardId shard = request->shard;
+  if (!engine::is_spread(shard)) return root_->submit(std::move(request), caller);
+  if (const auto route = route_to(shard)) return route->submit(std::move(request), caller);
+  std::unique_lock lock(mutex_);
+  const errc code = forwarding_ ? errc::no_quorum : errc::closed;
+  lock.unlock();
+  const bool is_deleted = engine::is_spread(request->queue) && catalog()->has_deleted(request->queue);
+  end(request, is_deleted ? errc::queue_deleted : code);
+}
+
+void Router::fan_out(const RequestPointer& whole, Requests parts, Join join) {
+  if (parts.empty()) return join(parts);
+  const auto split = std::make_shared<Split>(whole, std::move(parts), std::move(join));
+  for (const RequestPointer& part : split->parts) {
+    part->inline_done = true;
+    part->on_done = [self = shared_from_this(), split](node::Request&) {
+      if (split->open.fetch_sub(1) != 1) return;
+      {
+        const std::lock_guard lock(self->splits_mutex_);
+        self->splits_.erase(split->whole.get());
+      }
+      std::exchange(split->join, {})(split->parts);
+    };
+  }
+  {
+    const std::lock_guard lock(splits_mutex_);
+    const bool is_new = splits_.emplace(whole.get(), split).second;
+    PEERQ_ASSERT(is_new);  // a request has one set of parts at a time
+  }
+  for (const RequestPointer& part : split->parts) {
+    if (whole->cancelled) part->cancelled = true;
+    send(part, Caller::network);  // so that the shards work in parallel
+  }
+}
+
+/// A request that is on its way between two places is marked. The second search finds it if it has arrived
+/// without seeing the mark.
+void Router::cancel(const node::Cancellation& cancellation) {
+  if (try_cancel(cancellation)) return;
+  cancellation.target->cancelled = true;
+  try_cancel(cancellation);
+}
+
+bool Router::try_cancel(const node::Cancellation& cancellation) {
+  const RequestPointer& target = cancellation.target;
+  const bool is_spread = node::involves_spread(*target);
+  if (is_spread && gates_->remove(*target)) {
+    end(target, errc::cancelled);
+    return true;
+  }
+  if ((is_spread && receiver_->cancel(cancellation)) || (has_shards_ && cancel_split(cancellation)))
+    return true;
+  // A request that names spread queues and a shard of the root may not have reached the router yet.
+  const ShardId shard = target->shard;
+  if (shard == node::undecided_shard || (is_spread && !engine::is_spread(shard))) return false;
+  cancel_sent(cancellation);
+  return true;
+}
+
+bool Router::cancel_split(const node::Cancellation& cancellation) {
+  std::unique_lock lock(splits_mutex_);
+  const auto found = splits_.find(cancellation.target.get());
+  if (found == splits_.end()) return false;
+  const auto split = found->second;
+  lock.unlock();
+  cancellation.target->cancelled = true;
+  for (const RequestPointer& part : split->parts) cancel_sent({part, cancellation.may_ask_again});
+  return true;
+}
+
+void Router::cancel_sent(const node::Cancellation& cancellation) {
+  const ShardId shard = cancellation.target->shard;
+  if (!engine::is_spread(shard)) return root_->cancel(cancellation);
+  if (const auto route = route_to(shard)) route->cancel(cancellation);
+}
+
+std::shared_ptr<ShardRoute> Router::route_to(ShardId shard) {
+  std::unique_lock lock(mutex_);
+  if (const auto found = routes_.find(shard); found != routes_.end()) return found->second;
+  const auto map = catalog()->shards;
+  const engine::ShardPlace* const place = map->find(shard);
+  if (place == nullptr || !forwarding_) return nullptr;
+  auto route = std::make_shared<ShardRoute>(*node_, shard, *forwarding_);
+  if (forwarding_->known != nullptr) {
+    environment().executor->set_timer(route.get(), now() + first_leader_time, [weak = std::weak_ptr(route)] {
+      if (const auto alive = weak.lock()) alive->stop_awaiting_leader();
+    });
+  }
+  routes_[shard] = route;
+  lock.unlock();
+  route->update(*place);
+  return route;
+}
+
+std::vector<std::shared_ptr<ShardRoute>> Router::spread_routes() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::shared_ptr<ShardRoute>> all;
+  for (const auto& [shard, route] : routes_) all.push_back(route);
+  return all;
+}
+
+bool Router::note_catalog_changed() {
+  if (!has_shards_ && catalog()->shards->is_used()) has_shards_ = true;
+  return has_shards_;
+}
+
+bool Router::follow_catalog() {
+  const auto newest = catalog();
+  const auto former = std::exchange(followed_, newest);
+  const bool has_new_places = former == nullptr || former->shards != newest->shards ||
+                              former->members_version != newest->members_version;
+  if (has_new_places) update_routes();
+  gates_->release([this](RequestPointer request) { dispatch(std::move(request), Caller::network); });
+  if (former == nullptr || former->users_version != newest->users_version) receiver_->check_rights(*newest);
+  return has_new_places;
+}
+
+void Router::update_routes() {
+  std::unique_lock lock(mutex_);
+  const auto map = catalog()->shards;
+  const auto routes = routes_;
+  if (forwarding_)
+    std::erase_if(routes_, [&map](const auto& one) { return map->find(one.first) == nullptr; });
+  lock.unlock();
+  for (const auto& [shard, route] : routes) {
+    const engine::ShardPlace* const place = map->find(shard);
+    place != nullptr ? route->update(*place) : route->shut();
+  }
+}
+
+void Router::close() {
+  is_closed_ = true;
+  gates_->close();
+  receiver_->close();
+}
+
+void Router::stop() noexcept {
+  const std::lock_guard lock(mutex_);
+  forwarding_.reset();
+}
+
+}  // namespace peerq::routing
